@@ -4,6 +4,7 @@ import type { Cluster } from '../nodes/cluster.js';
 import { firstMachine } from './client-machine.js';
 import {
   type Application,
+  type ApplicationParts,
   ClosingApplication,
   FollowingApplication,
   ReadingApplication,
@@ -24,14 +25,18 @@ export class ApplicationGroup {
     this.#cluster = cluster;
     this.#isRunning = isRunning;
     let id = 0;
-    const each = <Made>(make: (parts: ConstructorParameters<typeof WritingApplication>[0]) => Made): readonly Made[] =>
+    const each = <Made>(make: (parts: ApplicationParts) => Made): readonly Made[] =>
       streamsOf(cluster).map((stream) => {
         id += 1;
         return make({ cluster, books, id, stream, isRunning });
       });
     const writers = each((parts) => new WritingApplication(parts));
-    // Two that write to one stream get in each other's way.
-    const others = each((parts) => new WritingApplication(parts)).slice(1);
+    // Two that write to one stream get in each other's way. Through one client they share its sessions.
+    const shareClients = cluster.random('clients of applications').chance(0.5);
+    const others = each((parts) => {
+      const partner = shareClients ? writers.find(({ stream }) => stream === parts.stream) : undefined;
+      return new WritingApplication({ ...parts, partner });
+    }).slice(1);
     this.#following = each((parts) => new FollowingApplication(parts));
     this.#working = [...writers, ...others, ...each((parts) => new ReadingApplication(parts))];
     this.#closing = each((parts) => new ClosingApplication(parts));

@@ -27,6 +27,8 @@ export interface ApplicationParts {
   readonly id: number;
   readonly stream: ApplicationStream;
   readonly isRunning: () => boolean;
+  /** Whose client it uses, in place of one of its own. */
+  readonly partner?: Application | undefined;
 }
 
 /** The longest that one that sleeps does not notice that it is to end. */
@@ -64,7 +66,7 @@ export abstract class Application {
     this.stream = parts.stream;
     this.name = `${kind} ${parts.id}`;
     this.random = new RandomStream(parts.cluster.plan.seed, `application ${this.name}`);
-    this.client = clientOn(parts.cluster, parts.id, this.random, this.name);
+    this.client = parts.partner?.client ?? clientOn(parts.cluster, parts.id, this.random, this.name);
     this.#isRunning = parts.isRunning;
   }
 
@@ -158,7 +160,9 @@ export class WritingApplication extends Application {
     const outcome = Promise.all(appends);
     if (isOver) await outcome;
     else outcome.catch((error: unknown) => this.#failed(appender, error));
-    await this.sleep(this.random.exponential(400));
+    // Many programs do something on the full second: then those that share a client send together.
+    const untilSecondMs = 1000 - (this.cluster.world.nowMs % 1000);
+    await this.sleep(this.random.chance(0.2) ? untilSecondMs : this.random.exponential(400));
   }
 
   async #open(): Promise<Appender> {

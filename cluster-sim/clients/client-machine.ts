@@ -1,6 +1,8 @@
 /** Machines outside of the cluster, on which the product's own client runs. */
 import { LogboomClient } from '../../src/client/index.js';
 import type { Logger } from '../../src/base/ports/logger.js';
+import { method } from '../../src/client/connection.js';
+import { appendSessionRequest } from '../../src/client/messages.js';
 import type { ClientCompressor, ClientPorts } from '../../src/client/ports.js';
 import type { RandomStream } from '../engine/random.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
@@ -37,7 +39,11 @@ export function clientOn(cluster: Cluster, id: number, random: RandomStream, nam
       setTimer,
       setAwaitedTimer: setTimer,
     },
-    makeGrpcClient: grpcClientsOf({ sockets, clock, endpoint }),
+    makeGrpcClient: grpcClientsOf({ sockets, clock, endpoint }, (path, message) => {
+      if (path !== method.appendSession) return;
+      const { appends } = appendSessionRequest.decode(message);
+      if (appends.length > 1) cluster.count('messages with appends to several streams');
+    }),
     makeCompressor: () => new ClientSideCompressor(clock),
     endTurn: (callback) => void world.after(0, callback),
     random: () => random.fraction(),

@@ -21,6 +21,7 @@ export interface ChannelParts {
   /** `node-N:PORT` */
   readonly address: string;
   readonly options: ChannelOptions;
+  readonly onRequest: (path: string, message: Buffer) => void;
 }
 
 const machineAt = (address: string): number => Number(/^node-(\d+):/.exec(address)?.[1]);
@@ -42,6 +43,10 @@ export class SimulatedChannel implements ChannelInterface {
 
   get clock(): Clock {
     return this.#parts.clock;
+  }
+
+  get onRequest(): ChannelParts['onRequest'] {
+    return this.#parts.onRequest;
   }
 
   close(): void {
@@ -277,6 +282,7 @@ class ClientCall implements Call {
   sendMessageWithContext({ callback }: { readonly callback?: () => void }, bytes: Buffer): void {
     // The caller may use its buffer again once the message has left.
     const copy = Buffer.from(bytes);
+    this.#channel.onRequest(this.#path, copy);
     this.#send((call) => ({ type: 'message', call, bytes: copy }), callback);
   }
 

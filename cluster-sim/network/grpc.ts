@@ -7,7 +7,10 @@ import type { GrpcMachine } from './grpc-server.js';
 /** Where a node listens for clients. */
 export const clientAddressOf = (machine: number): string => `node-${machine}:7400`;
 
+/** @param onRequest is told of every message that is sent, with the path of its method */
 export const grpcClientsOf =
-  (machine: GrpcMachine): MakeGrpcClient =>
+  (machine: GrpcMachine, onRequest: (path: string, message: Buffer) => void = () => {}): MakeGrpcClient =>
   (address, credentials, options) =>
-    new Client(address, credentials, { channelOverride: new SimulatedChannel({ ...machine, address, options }) });
+    new Client(address, credentials, {
+      channelOverride: new SimulatedChannel({ ...machine, address, options, onRequest }),
+    });

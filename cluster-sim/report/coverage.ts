@@ -169,6 +169,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'drains taken back',
     'leaders cut off after their election',
     'logs that rotted above the last flush',
+    'messages with appends to several streams',
     'network cuts',
     'nodes removed',
     'nodes that joined',
