@@ -81,7 +81,8 @@ describe('the snapshots of a node', () => {
       const taken = node.replica.snapshot().finally(() => (foundMs = world.nowMs - startedMs));
       while (Number.isNaN(foundMs)) {
         await Promise.race([taken, world.sleep(appendEveryMs)]);
-        await node.replica.propose(new Uint8Array(10));
+        // A measurement of 200 ms may meet only one of them.
+        await node.replica.propose(new Uint8Array(20));
       }
     });
     return foundMs;
