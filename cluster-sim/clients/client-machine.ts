@@ -46,6 +46,7 @@ export function clientOn(cluster: Cluster, id: number, random: RandomStream, nam
     }),
     makeCompressor: () => new ClientSideCompressor(clock),
     endTurn: (callback) => void world.after(0, callback),
+    letSend: () => world.sleep(0),
     random: () => random.fraction(),
     makeId: () => `${id}x${random.nextUint32().toString(16)}`,
   };

@@ -24,6 +24,8 @@ export interface ClientPorts {
   readonly makeCompressor: () => ClientCompressor;
   /** Runs something at the end of this turn of the event loop, behind all promise reactions. */
   readonly endTurn: (callback: () => void) => void;
+  /** Resolves when calls that were made so far have had their turn to leave for the network. */
+  readonly letSend: () => Promise<void>;
   /** In [0, 1). */
   readonly random: () => number;
   /** Something that nobody else has, of letters and digits. */
@@ -54,6 +56,8 @@ export const nodePorts: ClientPorts = {
   makeGrpcClient,
   makeCompressor: () => new ZstdCompressor(),
   endTurn: (callback) => queueMicrotask(() => process.nextTick(callback)),
+  // HTTP/2 writes before the immediates of the turn in which it was given something, and grpc-js may take a turn to give it.
+  letSend: () => new Promise((resolve) => setImmediate(() => setImmediate(resolve))),
   random: Math.random,
   makeId: () => randomBytes(12).toString('hex'),
 };

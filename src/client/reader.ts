@@ -37,6 +37,10 @@ export interface ReadOptions extends ReadPageOptions {
   readonly limit?: number | undefined;
 }
 
+type ReadResponse = ReturnType<typeof readResponse.decode>;
+
+const endOf = ({ end }: ReadResponse): Page['end'] => (end === 2 ? 'stream' : 'limit');
+
 /** One page of a stream. Iterating it gives its records in reading order. */
 export class Page implements Iterable<LogRecord> {
   readonly batches: readonly BatchRecords[];
@@ -53,14 +57,14 @@ export class Page implements Iterable<LogRecord> {
   /** The page shows the stream's partition as of this LSN, or newer: a `minLsn` for what is read next. */
   readonly appliedLsn: number;
 
-  constructor(response: ReturnType<typeof readResponse.decode>, batches: readonly BatchRecords[], backward: boolean) {
+  constructor(response: ReadResponse, batches: readonly BatchRecords[], backward: boolean) {
     this.batches = batches;
     this.backward = backward;
     this.recordCount = batches.reduce((sum, batch) => sum + batch.recordCount, 0);
     if (this.recordCount !== response.recordCount)
       throw new ClientError('PROTOCOL', `a page says ${response.recordCount} records and holds ${this.recordCount}`);
     this.nextPageToken = response.nextPageToken;
-    this.end = response.end === 2 ? 'stream' : 'limit';
+    this.end = endOf(response);
     this.firstSeq = response.firstSeq;
     this.nextSeq = response.nextSeq;
     this.streamEpoch = response.streamEpoch;
@@ -113,6 +117,10 @@ export function checkStart(start: ReadStart): void {
 }
 
 export async function readPage(setup: ReaderSetup, stream: string, options: ReadPageOptions): Promise<Page> {
+  return pageOf(setup, await fetchPage(setup, stream, options), options);
+}
+
+async function fetchPage(setup: ReaderSetup, stream: string, options: ReadPageOptions): Promise<ReadResponse> {
   checkStart(options);
   const value = {
     stream,
@@ -127,17 +135,19 @@ export async function readPage(setup: ReaderSetup, stream: string, options: Read
     expectedEpoch: options.expectedEpoch,
     bound: boundMessage(options),
   };
-  const response = await setup.connection.unary(method.read, { message: readRequest, value }, readResponse, {
+  return setup.connection.unary(method.read, { message: readRequest, value }, readResponse, {
     stream: leaderNeeded(stream, options),
     signal: options.signal,
     deadlineMs: options.deadlineMs,
     idempotent: true,
   });
-  const batches = await unpackBatches(response.batches, setup.compressor);
-  return new Page(response, batches, options.reverse ?? false);
 }
 
-/** Pages one after another until the limit or the end of the stream; the next is fetched while one is being used. */
+async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = false }: ReadPageOptions): Promise<Page> {
+  return new Page(response, await unpackBatches(response.batches, setup.compressor), reverse);
+}
+
+/** Pages one after another until the limit or the end of the stream; the next is fetched while one is unpacked and used. */
 export async function* readPages(setup: ReaderSetup, stream: string, options: ReadOptions): AsyncGenerator<Page> {
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
   if (remaining <= 0) return;
@@ -151,13 +161,13 @@ export async function* readPages(setup: ReaderSetup, stream: string, options: Re
   options.signal?.addEventListener('abort', onAbort, { once: true });
   if (options.signal?.aborted) onAbort();
   const { deadlineMs, maxBytes, reverse, expectedEpoch, stale } = options;
-  let upcoming: Promise<Page> | undefined = readPage(setup, stream, { ...options, limit: limit(), signal });
+  let upcoming: Promise<ReadResponse> | undefined = fetchPage(setup, stream, { ...options, limit: limit(), signal });
   try {
     while (upcoming) {
-      const page: Page = await upcoming;
+      const page: ReadResponse = await upcoming;
       remaining -= page.recordCount;
       upcoming = undefined;
-      if (page.end === 'limit' && remaining > 0) {
+      if (endOf(page) === 'limit' && remaining > 0) {
         // The next page may come from another replica, and must not go back behind this one.
         const minLsn = options.minLsn === undefined ? undefined : Math.max(options.minLsn, page.appliedLsn);
         const continuation = {
@@ -169,11 +179,13 @@ export async function* readPages(setup: ReaderSetup, stream: string, options: Re
           minLsn,
           pageToken: page.nextPageToken,
         };
-        upcoming = readPage(setup, stream, { ...continuation, limit: limit(), signal });
+        upcoming = fetchPage(setup, stream, { ...continuation, limit: limit(), signal });
         // Its failure is told when its turn comes.
         upcoming.catch(() => {});
+        // A request leaves with a turn of the event loop, and neither unpacking nor most consumers let there be one.
+        await setup.connection.options.ports.letSend();
       }
-      yield page;
+      yield await pageOf(setup, page, options);
     }
   } finally {
     options.signal?.removeEventListener('abort', onAbort);
