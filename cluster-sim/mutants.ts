@@ -9,6 +9,7 @@ export const simulationMutants = {
   'persisted-reported-at-flush-start': 'a flush is reported complete when it starts',
   'store-keeps-own-log':
     'a database opens with what its own log replays, damaged in the middle, instead of its last flush',
+  'blobs-not-synced': 'a flush makes the pointers to blobs durable, and not the blobs',
   'trim-to-applied': 'the log is trimmed to the applied LSN instead of the persisted one',
   'torn-tail-is-data': 'the frames of a torn commit group count, an entry that is there in part among them',
   'damage-is-served': 'values are read without a look at their checksums',

@@ -9,6 +9,9 @@ const mebibyte = 1024 * kibibyte;
 /** The effects of one entry on the index are smaller, also where it deletes many keys. */
 export const indexMemtableBytesMax = 192 * kibibyte;
 
+/** Above all batches of simulated clients. */
+const noBlobs = mebibyte;
+
 /** Of the build that nodes are upgraded to; it is this one, too, and says that it supports one more. */
 const newerFeatureLevel = supportedFeatureLevel + 1;
 
@@ -24,6 +27,8 @@ export function initialSettings(plan: Omit<Plan, 'actions'>): NodeSettings {
     dirtyBudgetBytes: 96 * mebibyte,
     // With next to none, an apply waits for the databases each time: commits run ahead of it.
     heldBytesMax: new RandomStream(plan.seed, 'held bytes').pick([1, 2 * kibibyte, 128 * kibibyte, 128 * kibibyte]),
+    blobBytesMin:
+      plan.profile === 'calm' ? noBlobs : new RandomStream(plan.seed, 'blobs').pick([1, 200, noBlobs, noBlobs]),
     proposalBytesMax: 64 * mebibyte,
     messageBytesMax: defaultRaftLimits.messageBytesMax,
     inflightMessagesMax: defaultRaftLimits.inflightMessagesMax,
@@ -49,6 +54,8 @@ export function drawSettings(random: RandomStream, plan: Omit<Plan, 'actions'>):
     flushBytes: random.pick([16 * kibibyte, 128 * kibibyte, 8 * mebibyte]),
     dirtyBudgetBytes: random.pick([256 * kibibyte, mebibyte, 96 * mebibyte]),
     heldBytesMax: random.pick([1, 2 * kibibyte, 128 * kibibyte]),
+    // Follows what was drawn anyway: a replay then puts values elsewhere than they were.
+    blobBytesMin: messageBytesMax < mebibyte ? first.blobBytesMin : 150,
     proposalBytesMax: random.pick([32 * kibibyte, mebibyte, 64 * mebibyte]),
     messageBytesMax,
     inflightMessagesMax: random.pick([2, 16, 256]),

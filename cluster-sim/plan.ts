@@ -113,6 +113,8 @@ export interface NodeSettings {
   readonly dirtyBudgetBytes: number;
   /** Applied entries that wait for the databases, of one store. */
   readonly heldBytesMax: number;
+  /** Records values from this size on are kept in blob files. */
+  readonly blobBytesMin: number;
   /** Proposals that are under way, of one replica. */
   readonly proposalBytesMax: number;
   readonly messageBytesMax: number;

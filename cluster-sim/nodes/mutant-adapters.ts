@@ -5,6 +5,7 @@ import { isDiskError, type Disk, type DiskFile } from '../../src/base/ports/disk
 import type { ReplicaObserver, ReplicaStart } from '../../src/partition/index.js';
 import type { OrderedStore, StoreOperation } from '../../src/state-store/index.js';
 import type { StoreSnapshot } from '../../src/state-store/ordered-store.js';
+import { decodePointer } from '../../src/state-store/records/blob-format.js';
 import { markKey, seal, unsealed } from '../../src/state-store/sealed-values.js';
 import type { PartitionLog } from '../../src/wal/types.js';
 import { findLaterGroup, scanGroup } from '../../src/wal/group-scan.js';
@@ -42,7 +43,9 @@ export function mutatedStore(store: OrderedStore, mutant: SimulationMutant | und
 
 function withRightChecksums(snapshot: StoreSnapshot): StoreSnapshot {
   const right = (key: Uint8Array, value: Uint8Array): Uint8Array =>
-    value.length < 4 || unsealed(crc32, key, value) !== undefined ? value : seal(crc32, key, value.subarray(4));
+    value.length < 4 || (unsealed(crc32, key, value) ?? decodePointer(crc32, key, value)) !== undefined
+      ? value
+      : seal(crc32, key, value.subarray(4));
   return {
     get: (key) => {
       const value = snapshot.get(key);
@@ -66,15 +69,23 @@ function withMarksLater(store: OrderedStore): (operations: readonly StoreOperati
 }
 
 export function mutatedDisk(disk: Disk, mutant: SimulationMutant | undefined): Disk {
+  if (mutant === 'blobs-not-synced')
+    return { ...disk, open: async (path, mode) => withoutBlobSyncs(await disk.open(path, mode)) };
   if (mutant !== 'failed-sync-ignored') return disk;
   return { ...disk, open: async (path, mode) => withoutSyncErrors(await disk.open(path, mode)) };
 }
 
-function withoutSyncErrors(file: DiskFile): DiskFile {
-  const sync = (): Promise<void> =>
+const withoutBlobSyncs = (file: DiskFile): DiskFile =>
+  file.path.endsWith('.blob') ? withSync(file, () => Promise.resolve()) : file;
+
+const withoutSyncErrors = (file: DiskFile): DiskFile =>
+  withSync(file, () =>
     file.datasync().catch((error: unknown) => {
       if (!isDiskError(error)) throw error;
-    });
+    }),
+  );
+
+function withSync(file: DiskFile, sync: () => Promise<void>): DiskFile {
   return {
     path: file.path,
     read: (target, position) => file.read(target, position),

@@ -11,17 +11,17 @@ import { mutatedStore } from './mutant-adapters.js';
 
 export class NodeStores implements OrderedStoreProvider {
   readonly #provider: SimulatedStoreProvider;
-  readonly #disk: Disk;
+  readonly fileSystem: Disk;
   readonly #mutant: SimulationMutant | undefined;
 
   constructor(parts: { provider: SimulatedStoreProvider; disk: Disk; mutant: SimulationMutant | undefined }) {
     this.#provider = parts.provider;
-    this.#disk = parts.disk;
+    this.fileSystem = parts.disk;
     this.#mutant = parts.mutant;
   }
 
   async open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore> {
-    const disk = this.#disk;
+    const disk = this.fileSystem;
     if (!(await disk.exists(directory))) await disk.makeDirectory(directory);
     // As the real one does, also of a directory that was there: whoever made it may have died before it synced the name.
     let parent = directory;

@@ -361,7 +361,10 @@ export class SimulatedNode implements Machine {
   #intercept(operation: DiskOperation): DiskFault | undefined {
     const { kind } = operation;
     const { world } = this.#cluster;
-    if (kind === 'write') {
+    const blobKind = /\.(blob|compacting)$/.exec(operation.path)?.[1];
+    const blobCount = blobKind && blobCounts[`${kind} ${blobKind}`];
+    if (blobCount) this.#cluster.count(blobCount);
+    if (kind === 'write' && blobKind === undefined) {
       this.#noteLaterWrite(operation.path);
       this.#lastLogWrite = { path: operation.path, position: operation.position };
     }
@@ -427,6 +430,13 @@ export class SimulatedNode implements Machine {
     if (this.#astray.later === 2) this.#astray = undefined;
   }
 }
+
+/** By operation and kind of file. */
+const blobCounts: Readonly<Record<string, string>> = {
+  'write blob': 'writes to blob files',
+  'removeFile blob': 'blob files removed',
+  'rename compacting': 'blob files compacted',
+};
 
 const crashCounts = {
   disk: 'crashes at an I/O boundary',

@@ -33,6 +33,7 @@ export function sizedOptions({ lazySyncMs }: Plan, settings: NodeSettings): Size
     storeSizes: {
       records: { writeBufferBytes: 512 * kibibyte, tableBytes: 64 * kibibyte, blockCacheBytes: 0 },
       index: { writeBufferBytes: 256 * kibibyte, tableBytes: 64 * kibibyte, blockCacheBytes: 0 },
+      blobs: { valueBytesMin: settings.blobBytesMin, fileBytes: 16 * kibibyte, blockBytes: 512 },
       indexMemtableBytesMax,
       heldBytesMax: settings.heldBytesMax,
     },

@@ -61,6 +61,7 @@ const everyFault = [
   'streams deleted',
   'walks',
   'wiped disks',
+  'writes to blob files',
 ];
 
 /** The same beside an object store. */
@@ -89,6 +90,8 @@ const everyRepository = [
 /** What a range where the simulator places the replicas must have met. */
 const everySwarm = [
   ...everyFault,
+  'blob files compacted',
+  'blob files removed',
   'changes of directories lost',
   'commits',
   'crashes at a write or flush of a database',

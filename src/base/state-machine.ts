@@ -17,6 +17,8 @@ export interface StateReader {
   readonly appliedLsn: Lsn;
   /** The value of an index key, from memory or the page cache; for a few keys an entry, not for scans. */
   getIndex(key: Uint8Array): Uint8Array | undefined;
+  /** The same if it was written so lately that it is at hand without any disk; undefined says nothing. */
+  recentIndex?(key: Uint8Array): Uint8Array | undefined;
   /** Entries with `from <= key < to`, ascending or, when `reverse`, descending; at most `limit`. */
   scanIndex(range: { from: Uint8Array; to: Uint8Array; reverse?: boolean; limit: number }): Promise<IndexEntry[]>;
   /** The records value stored under each LSN; undefined where there is none. */

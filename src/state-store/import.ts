@@ -4,16 +4,8 @@ import type { Crc32 } from '../base/ports/environment.js';
 import type { IndexEntry, StateScan } from '../base/state-machine.js';
 import { defaultStateStoreSizes, type StateStoreOptions } from './options.js';
 import type { OrderedStore, StoreOperation } from './ordered-store.js';
-import {
-  corruptValue,
-  encodeMark,
-  indexKey,
-  logicalIndexKey,
-  markKey,
-  recordsKey,
-  seal,
-  unsealed,
-} from './sealed-values.js';
+import { RecordsStore } from './records/records-store.js';
+import { corruptValue, encodeMark, indexKey, logicalIndexKey, markKey, seal, unsealed } from './sealed-values.js';
 import type { RecordsEntry, StateHash } from './types.js';
 
 /**
@@ -23,14 +15,14 @@ import type { RecordsEntry, StateHash } from './types.js';
  */
 export class StateImport implements StateScan {
   readonly #directory: string;
-  readonly #records: OrderedStore;
+  readonly #records: RecordsStore;
   readonly #index: OrderedStore;
   readonly #crc32: Crc32;
   #lastRecordsLsn: Lsn;
 
   private constructor(
     directory: string,
-    stores: { records: OrderedStore; index: OrderedStore },
+    stores: { records: RecordsStore; index: OrderedStore },
     crc32: Crc32,
     lastRecordsLsn: Lsn,
   ) {
@@ -46,7 +38,7 @@ export class StateImport implements StateScan {
     options: Pick<StateStoreOptions, 'directory' | 'provider' | 'crc32' | 'sizes'> & { lastRecordsLsn?: Lsn },
   ): Promise<StateImport> {
     const { directory, provider, crc32, sizes = defaultStateStoreSizes, lastRecordsLsn = asLsn(0) } = options;
-    const records = await provider.open(`${directory}/records`, sizes.records);
+    const records = await RecordsStore.open(options);
     try {
       const index = await provider.open(`${directory}/index`, sizes.index);
       return new StateImport(directory, { records, index }, crc32, lastRecordsLsn);
@@ -63,12 +55,12 @@ export class StateImport implements StateScan {
 
   /** Ascending LSNs, over all calls: tables that do not overlap are written once. */
   async putRecords(entries: readonly RecordsEntry[]): Promise<void> {
-    const operations = entries.map(({ lsn, value }) => {
+    const writes = entries.map(({ lsn, value }) => {
       assert(lsn > this.#lastRecordsLsn, () => `records of LSN ${lsn} are imported after ${this.#lastRecordsLsn}`);
       this.#lastRecordsLsn = lsn;
-      return this.#put(recordsKey(lsn), value);
+      return { lsn, pieces: [value] };
     });
-    await this.#records.write(operations);
+    await this.#records.put(writes);
   }
 
   async putIndex(entries: readonly IndexEntry[]): Promise<void> {

@@ -44,6 +44,10 @@ export class LevelDbProvider implements OrderedStoreProvider {
     this.#surroundings = surroundings;
   }
 
+  get fileSystem(): Disk {
+    return this.#surroundings.disk;
+  }
+
   /** @param directory absolute */
   async open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore> {
     assert(directory.startsWith('/'), () => `the directory of a database is absolute, this one is ${directory}`);
@@ -227,13 +231,17 @@ class LevelDbStore implements OrderedStore {
       try {
         while (entries.length < range.limit && bytes < maxBytes) {
           const step = await iterator.nextv(Math.min(range.limit - entries.length, scanStepEntries));
-          if (step.length === 0) break;
+          if (step.length === 0) return entries;
           for (const [key, value] of step) {
             entries.push({ key, value });
             bytes += key.length + value.length;
             if (bytes >= maxBytes) break;
           }
         }
+        // LevelDB passes over a table that it cannot read, and classic-level tells of it only when an iterator runs into its end:
+        // that of the range, or its limit, at which the public `nextv` does not ask LevelDB any more.
+        if (entries.length < range.limit) iterator.seek(range.to);
+        await (iterator as unknown as { _nextv(size: number, options: object): Promise<unknown> })._nextv(1, {});
       } finally {
         await iterator.close();
       }

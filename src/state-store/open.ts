@@ -3,6 +3,7 @@ import { LogboomError } from '../base/errors.js';
 import type { Lsn } from '../base/ids.js';
 import { defaultStateStoreSizes, type StateStoreOptions } from './options.js';
 import { type OrderedStore, StoreCorruption } from './ordered-store.js';
+import { lostValue, RecordsStore } from './records/records-store.js';
 import {
   type AppliedMark,
   decodeMark,
@@ -12,7 +13,6 @@ import {
   firstDeletionKey,
   lsnOfDeletionKey,
   markKey,
-  recordsKey,
   replaceAdvice,
   startOfKeys,
   unsealed,
@@ -34,9 +34,9 @@ export async function openStateStore(options: StateStoreOptions): Promise<StateS
     () =>
       `the index is flushed at ${sizes.indexMemtableBytesMax} bytes, its memtable flushes itself at ${sizes.index.writeBufferBytes}`,
   );
-  const opened: OrderedStore[] = [];
+  const opened: (RecordsStore | OrderedStore)[] = [];
   try {
-    const records = await provider.open(`${directory}/records`, sizes.records);
+    const records = await RecordsStore.open(options);
     opened.push(records);
     const index = await provider.open(`${directory}/index`, sizes.index);
     opened.push(index);
@@ -67,10 +67,10 @@ function openingError(directory: string, error: unknown): unknown {
 
 /**
  * The mark of the index, checked against the records. Records become durable in LSN order, so when the newest one that
- * the index counts on is there, all are.
+ * the index counts on is there, a crash has lost none.
  */
 async function readMark(
-  records: OrderedStore,
+  records: RecordsStore,
   index: OrderedStore,
   { directory, crc32 }: StateStoreOptions,
 ): Promise<AppliedMark> {
@@ -95,7 +95,9 @@ async function readMark(
     );
   }
   const mark = decodeMark(value);
-  if (mark.lastRecordsLsn > 0 && records.get(recordsKey(mark.lastRecordsLsn)) === undefined) {
+  if (mark.lastRecordsLsn === 0) return mark;
+  const [last] = await records.getMany([mark.lastRecordsLsn]);
+  if (last === undefined || last === lostValue) {
     throw new LogboomError(
       'STATE_STORE_CORRUPT',
       `the state store in ${directory} does not fit together: its index is at LSN ${mark.appliedLsn} and points to the records of ` +

@@ -5,10 +5,22 @@ import type { Logger } from '../base/ports/logger.js';
 import type { MetricLabels, Metrics } from '../base/ports/metrics.js';
 import type { OrderedStoreOptions, OrderedStoreProvider } from './ordered-store.js';
 
+/** Of the files that large records values are in; why these: docs/decisions/0024-large-records-in-blob-files.md. */
+export interface BlobSizes {
+  /** Smaller values stay in the database. */
+  readonly valueBytesMin: number;
+  /** A file that has reached it gets no further write. */
+  readonly fileBytes: number;
+  /** Writes are padded to a multiple of it: at least what the disk may tear. */
+  readonly blockBytes: number;
+}
+
 /** Sizes of the two databases; why these: docs/decisions/0001-two-databases-a-replica.md. */
 export interface StateStoreSizes {
   readonly records: OrderedStoreOptions;
   readonly index: OrderedStoreOptions;
+  /** {@link defaultBlobSizes} when not set. */
+  readonly blobs?: BlobSizes;
   /** A flush starts by itself before the index memtable holds more; below `index.writeBufferBytes`. */
   readonly indexMemtableBytesMax: number;
   /** Bytes of applied entries that may wait in memory for the databases; above it writes wait. */
@@ -20,6 +32,7 @@ export interface StateStoreSizes {
 }
 
 const mebibyte = 1 << 20;
+export const defaultBlobSizes: BlobSizes = { valueBytesMin: 16 * 1024, fileBytes: 64 * mebibyte, blockBytes: 4096 };
 export const defaultStateStoreSizes: StateStoreSizes = {
   records: { writeBufferBytes: 64 * mebibyte, tableBytes: 64 * mebibyte, blockCacheBytes: mebibyte / 4 },
   index: { writeBufferBytes: 32 * mebibyte, tableBytes: 8 * mebibyte, blockCacheBytes: mebibyte / 4 },

@@ -1,3 +1,5 @@
+import type { Disk } from '../base/ports/disk.js';
+
 /**
  * One ordered key-value database: LevelDB, or a simulated one with every fault a disk has. Its contract is the suite in
  * test/contracts/ordered-store.ts, which every implementation passes.
@@ -64,6 +66,8 @@ export interface StoreSnapshot {
 
 /** Opens databases; the adapter that `server/` picks, or the simulator's. */
 export interface OrderedStoreProvider {
+  /** Which the directories of its databases are on; files may be kept beside them there. None where they have no directories. */
+  readonly fileSystem?: Disk;
   /**
    * Opens the database in `directory`, creating it when it is absent (in a way that survives power loss: staged, flushed,
    * renamed, parent synced). Deletes the database's own log first, so that it opens in the state of its last flush.

@@ -126,7 +126,8 @@ export const emptyMark: AppliedMark = {
   lastRecordsLsn: asLsn(0),
 };
 
-const markVersion = 1;
+/** 2: records may be in blob files, which a build that knows only 1 would take for damage. The mark itself is the same. */
+const markVersion = 2;
 const markBytes = 25;
 export const markKey = Uint8Array.from([metaPrefix, ...Buffer.from('applied')]);
 export const markEntryBytes = markKey.length + checksumBytes + markBytes;
@@ -149,11 +150,11 @@ export function encodeMark(mark: AppliedMark): Uint8Array {
 export function decodeMark(bytes: Uint8Array): AppliedMark {
   assert(bytes.length > 0, () => 'the applied mark is empty');
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  if (view.getUint8(0) !== markVersion) {
-    const version = view.getUint8(0);
+  const version = view.getUint8(0);
+  if (version < 1 || version > markVersion) {
     throw new LogboomError(
       'DATA_DIRECTORY_MISMATCH',
-      `a state store has format ${version}, this build reads format ${markVersion}`,
+      `a state store has format ${version}, this build reads formats 1 to ${markVersion}`,
       {
         facts: { version, supported: markVersion },
       },

@@ -1,18 +1,12 @@
 import { asLsn, type Lsn } from '../base/ids.js';
 import type { IndexEntry } from '../base/state-machine.js';
 import type { StoreSnapshot } from './ordered-store.js';
-import {
-  type AppliedMark,
-  type DatabaseName,
-  indexKey,
-  logicalIndexKey,
-  lsnOfRecordsKey,
-  recordsKey,
-} from './sealed-values.js';
+import type { RecordsSnapshot } from './records/records-store.js';
+import { type AppliedMark, type DatabaseName, indexKey, logicalIndexKey, lsnOfRecordsKey } from './sealed-values.js';
 import type { RecordsEntry, StateHash, StateSnapshot } from './types.js';
 
 interface Parts {
-  readonly records: StoreSnapshot;
+  readonly records: RecordsSnapshot;
   readonly index: StoreSnapshot;
   /** What the index snapshot shows; the records may be ahead of it. */
   readonly mark: AppliedMark;
@@ -72,8 +66,7 @@ export class PairSnapshot implements StateSnapshot {
   sealedRecords(range: { from: Lsn; to: Lsn; limit: number; maxBytes: number }): ReturnType<StoreSnapshot['scan']> {
     const to = asLsn(Math.min(range.to, this.appliedLsn + 1));
     if (range.from >= to) return Promise.resolve([]);
-    const { limit, maxBytes } = range;
-    return this.#parts.records.scan({ from: recordsKey(range.from), to: recordsKey(to), limit, maxBytes });
+    return this.#parts.records.scan({ ...range, to });
   }
 
   /** Keys and values as stored, unchecked; a range of physical keys. */
@@ -86,8 +79,8 @@ export class PairSnapshot implements StateSnapshot {
     return this.#parts.index.scan(range);
   }
 
-  sealedRecordsAt(lsn: Lsn): Uint8Array | undefined {
-    return this.#parts.records.get(recordsKey(lsn));
+  sealedRecordsAt(lsn: Lsn): Promise<Uint8Array | undefined> {
+    return this.#parts.records.get(lsn);
   }
 
   async close(): Promise<void> {

@@ -10,8 +10,9 @@ import { type HeldBatch, limitBelow, mergeHeld } from './held-writes.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './metrics.js';
 import type { StateStoreOptions, StateStoreSizes } from './options.js';
 import { type OrderedStore, StoreCorruption } from './ordered-store.js';
-import { PhysicalDeletions } from './physical-deletions.js';
 import { bytesOfAll, joined } from './pieces.js';
+import { PhysicalDeletions } from './records/physical-deletions.js';
+import type { RecordsStore } from './records/records-store.js';
 import {
   type AppliedMark,
   corruptValue,
@@ -45,7 +46,7 @@ import { WriteBehind } from './write-behind.js';
  * is durable of them one prefix; this class adds checksums, the applied mark, and the life cycle.
  */
 export class PairedStateStore implements StateStore {
-  readonly #records: OrderedStore;
+  readonly #records: RecordsStore;
   readonly #index: OrderedStore;
   readonly #options: StateStoreOptions;
   readonly #crc32: Crc32;
@@ -68,7 +69,7 @@ export class PairedStateStore implements StateStore {
   #isClosed = false;
 
   constructor(parts: {
-    records: OrderedStore;
+    records: RecordsStore;
     index: OrderedStore;
     /** What the index holds; it was checked against the records. */
     mark: AppliedMark;
@@ -192,6 +193,11 @@ export class PairedStateStore implements StateStore {
     return sealed === undefined ? undefined : this.#open('index', physical, sealed);
   }
 
+  recentIndex(key: Uint8Array): Uint8Array | undefined {
+    this.#throwClosed();
+    return this.#behind.held.index(key)?.value;
+  }
+
   async scanIndex(range: {
     from: Uint8Array;
     to: Uint8Array;
@@ -209,19 +215,19 @@ export class PairedStateStore implements StateStore {
   async getRecords(lsns: readonly Lsn[]): Promise<(Uint8Array | undefined)[]> {
     this.#throwClosed();
     const values = new Array<Uint8Array | undefined>(lsns.length);
-    const stored: { at: number; lsn: Lsn; key: Uint8Array }[] = [];
+    const stored: { at: number; lsn: Lsn }[] = [];
     for (const [at, lsn] of lsns.entries()) {
       if (this.#deletions.has(lsn)) continue;
       const held = this.#behind.held.records(lsn);
-      if (held === undefined) stored.push({ at, lsn, key: recordsKey(lsn) });
+      if (held === undefined) stored.push({ at, lsn });
       else values[at] = joined(held.pieces);
     }
     // The newest records are in memory, and whoever follows a stream waits for no database.
     if (stored.length === 0) return values;
-    const sealed = await this.#readingAsync(this.#records.getMany(stored.map(({ key }) => key)));
-    for (const [item, { at, lsn, key }] of stored.entries()) {
+    const sealed = await this.#readingAsync(this.#records.getMany(stored.map(({ lsn }) => lsn)));
+    for (const [item, { at, lsn }] of stored.entries()) {
       const value = sealed[item];
-      if (value !== undefined && !this.#deletions.has(lsn)) values[at] = this.#open('records', key, value);
+      if (value !== undefined && !this.#deletions.has(lsn)) values[at] = this.#open('records', recordsKey(lsn), value);
     }
     return values;
   }
@@ -369,9 +375,9 @@ export class PairedStateStore implements StateStore {
   }
 
   async sizeBytes(): Promise<number> {
-    const sizes = [this.#records, this.#index].map((store) => store.approximateBytes(startOfKeys, endOfKeys));
+    const sizes = [this.#records.databaseBytes(), this.#index.approximateBytes(startOfKeys, endOfKeys)];
     const [records = 0, index = 0] = await this.#readingAsync(Promise.all(sizes));
-    return records + index + this.#dirtyBytes;
+    return records + this.#records.blobBytes() + index + this.#dirtyBytes;
   }
 
   close({ flush = true }: { flush?: boolean } = {}): Promise<void> {

@@ -35,7 +35,7 @@ export async function verifySnapshot(
     try {
       for await (const entries of pages) {
         signal?.throwIfAborted();
-        for (const entry of entries) scan.take(database, entry);
+        for (const entry of entries) await scan.take(database, entry);
         onProgress({ values: scan.values, bytes: scan.bytes });
       }
     } catch (error) {
@@ -85,26 +85,26 @@ class Scan {
     this.#view = view;
   }
 
-  take(database: DatabaseName, { key, value: sealed }: StoreEntry): void {
+  async take(database: DatabaseName, { key, value: sealed }: StoreEntry): Promise<void> {
     this.values++;
     this.bytes += key.length + sealed.length;
     const value = unsealed(this.#crc32, key, sealed);
     if (value === undefined) this.#report(database, key, 'the value fails its checksum');
     else if (database === 'records') this.#takeRecords(key, value);
-    else this.#takeIndex(logicalIndexKey(key), value);
+    else await this.#takeIndex(logicalIndexKey(key), value);
   }
 
   #takeRecords(key: Uint8Array, value: Uint8Array): void {
     if (this.#view === undefined) this.#recordsDigest = this.#digest(this.#recordsDigest, key, value);
   }
 
-  #takeIndex(key: Uint8Array, value: Uint8Array): void {
+  async #takeIndex(key: Uint8Array, value: Uint8Array): Promise<void> {
     if (this.#view !== undefined && !this.#view.isLive(key, value)) return;
     this.#indexDigest = this.#digest(this.#indexDigest, key, value);
     const lsn = this.#view?.recordsLsn(key, value);
     if (lsn === undefined) return;
     const recordsAt = recordsKey(lsn);
-    const sealed = this.#snapshot.sealedRecordsAt(lsn);
+    const sealed = await this.#snapshot.sealedRecordsAt(lsn);
     if (sealed === undefined) {
       this.#report('records', recordsAt, 'an index entry points to this value, and it is not there');
       return;

@@ -5,19 +5,18 @@ import type { Crc32 } from '../base/ports/environment.js';
 import type { IndexWrite } from '../base/state-machine.js';
 import { type Generation, type HeldBatch, HeldWrites } from './held-writes.js';
 import type { OrderedStore, StoreOperation } from './ordered-store.js';
-import { crc32OfAll } from './pieces.js';
+import { bytesOfAll } from './pieces.js';
+import type { RecordsStore } from './records/records-store.js';
 import {
   type DatabaseName,
   deletionKey,
   encodeMark,
   indexKey,
   markKey,
-  recordsKey,
+  recordsEntryBytes,
   seal,
-  sealAll,
 } from './sealed-values.js';
 import type { SerialGate } from './serial-gate.js';
-import type { RecordsWrite } from './types.js';
 
 interface WriteBehindOptions {
   /** Bytes that may wait in memory for the databases; who writes waits above it. */
@@ -63,7 +62,7 @@ const portionOperations = 1024;
  * finished; what is held stays readable until the instance is closed.
  */
 export class WriteBehind {
-  readonly #records: OrderedStore;
+  readonly #records: RecordsStore;
   readonly #index: OrderedStore;
   readonly #clock: Clock;
   readonly #crc32: Crc32;
@@ -88,7 +87,7 @@ export class WriteBehind {
   #failure: Error | undefined;
 
   constructor(parts: {
-    records: OrderedStore;
+    records: RecordsStore;
     index: OrderedStore;
     clock: Clock;
     crc32: Crc32;
@@ -223,14 +222,16 @@ export class WriteBehind {
     for (;;) {
       const writes = this.held.peekRecords(lsn, portionBytes, portionOperations);
       if (writes.length === 0) return;
-      const operations = writes.map((write) => recordsOperation(this.#crc32, write));
       const turn = this.#gate.enter();
       if (turn !== undefined) await turn;
       try {
-        await this.#writeTo('records', operations);
+        this.#throwFailure();
+        await this.#records.put(writes);
       } finally {
         this.#gate.leave();
       }
+      const bytes = writes.reduce((sum, { pieces }) => sum + recordsEntryBytes(bytesOfAll(pieces)), 0);
+      this.#events.onWritten('records', bytes);
       this.held.releaseRecords(writes);
       this.#wakeWaiters();
     }
@@ -244,20 +245,20 @@ export class WriteBehind {
       operations.push(operation);
       bytes += bytesOf(operation);
       if (bytes < portionBytes && operations.length < portionOperations) continue;
-      await this.#writeTo('index', operations);
+      await this.#writePortion(operations);
       operations = [];
       bytes = 0;
     }
-    if (operations.length > 0) await this.#writeTo('index', operations);
+    if (operations.length > 0) await this.#writePortion(operations);
     this.#indexLsn = generation.mark.appliedLsn;
   }
 
-  async #writeTo(database: DatabaseName, operations: readonly StoreOperation[]): Promise<void> {
+  async #writePortion(operations: readonly StoreOperation[]): Promise<void> {
     this.#throwFailure();
-    await (database === 'records' ? this.#records : this.#index).write(operations);
+    await this.#index.write(operations);
     let bytes = 0;
     for (const operation of operations) bytes += bytesOf(operation);
-    this.#events.onWritten(database, bytes);
+    this.#events.onWritten('index', bytes);
   }
 
   /** At one moment: the index database has a state of the replica, and nothing follows before those who wait for it had their turn. */
@@ -356,12 +357,6 @@ interface WriteBehindEvents {
 
 const bytesOf = (operation: StoreOperation): number =>
   operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
-
-function recordsOperation(crc32: Crc32, write: RecordsWrite): StoreOperation {
-  const key = recordsKey(write.lsn);
-  const valueCrc = write.crc32 ?? crc32OfAll(crc32, write.pieces);
-  return { type: 'put', key, value: sealAll(crc32, key, write.pieces, valueCrc) };
-}
 
 function indexOperation(crc32: Crc32, { key: logical, value }: IndexWrite): StoreOperation {
   const key = indexKey(logical);

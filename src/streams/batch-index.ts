@@ -2,7 +2,7 @@
 import type { IndexEntry, StateReader } from '../base/state-machine.js';
 import { decodeBatchValue } from './index-values.js';
 import type { BatchValue } from './index-values.js';
-import { batchRange, keyFirstSeq } from './keys.js';
+import { batchKey, batchRange, keyFirstSeq } from './keys.js';
 import type { StreamView } from './types.js';
 
 export interface BatchEntry extends BatchValue {
@@ -19,8 +19,20 @@ export async function scanBatches(
   to: number,
   limit: number,
 ): Promise<BatchEntry[]> {
-  if (from >= to) return [];
-  return (await reader.scanIndex({ ...batchRange(streamId, from, to), limit })).map(batchEntry);
+  // Each batch begins where the one before ends, so whoever follows a stream finds the newest ones by their keys, without a scan.
+  const recent: BatchEntry[] = [];
+  for (let next = from; next < to && recent.length < limit;) {
+    const key = batchKey(streamId, next);
+    const value = reader.recentIndex?.(key);
+    if (value === undefined) {
+      const rest = await reader.scanIndex({ ...batchRange(streamId, next, to), limit: limit - recent.length });
+      return recent.concat(rest.map(batchEntry));
+    }
+    const batch = batchEntry({ key, value });
+    recent.push(batch);
+    next = batch.endSeq;
+  }
+  return recent;
 }
 
 /** At most `limit` batches whose first seq is in `[from, to)`, descending. */

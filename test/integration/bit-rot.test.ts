@@ -14,7 +14,7 @@ const batches = 40;
 const recordsOfBatch = 10;
 
 /** Two streams of one partition, each batch an own value; stopped, so that all of it lies in tables. */
-async function storedNode(): Promise<ServerHost> {
+async function storedNode(valuesOf = valuesWith(20)): Promise<ServerHost> {
   const host = await ServerHost.make(settings);
   await host.start();
   const client = host.client({ codec: 'none' });
@@ -26,18 +26,20 @@ async function storedNode(): Promise<ServerHost> {
   return host;
 }
 
-const valuesOf = (stream: string, batch: number): string[] =>
-  Array.from({ length: recordsOfBatch }, (_, index) => `${stream} ${batch}/${index}: ${'payload '.repeat(20)}`);
+const valuesWith =
+  (words: number) =>
+  (stream: string, batch: number): string[] =>
+    Array.from({ length: recordsOfBatch }, (_, index) => `${stream} ${batch}/${index}: ${'payload '.repeat(words)}`);
 
 interface Place {
   readonly file: string;
   readonly offset: number;
 }
 
-/** Where bytes lie in the tables of a database: they are not compressed. */
+/** Where bytes lie in the tables and blob files of a database: they are not compressed. */
 function placesOf(host: ServerHost, database: string, bytes: Buffer): Place[] {
   const directory = path.join(host.dataDirectory, 'partitions', '1', database);
-  const tables = readdirSync(directory).filter((name) => /\.(ldb|sst)$/.test(name));
+  const tables = readdirSync(directory).filter((name) => /\.(ldb|sst|blob)$/.test(name));
   return tables.flatMap((name) => {
     const file = path.join(directory, name);
     const offset = readFileSync(file).indexOf(bytes);
@@ -65,48 +67,55 @@ function verifyByCommand(host: ServerHost): { status: number | null; stdout: str
 
 const corrupt = (error: unknown): boolean => isLogboomError(error, 'DATA_CORRUPT');
 
-test('a flipped bit in a records value: the batch is not served, everything else is, and verification names it', async () => {
-  const random = new SeededRandom(testSeed());
-  const host = await storedNode();
-  const batch = random.between(5, batches - 5);
-  const needle = Buffer.from(`damaged ${batch}/${random.below(recordsOfBatch)}: `);
-  const places = placesOf(host, 'records', needle);
-  expect(places.length).toBeGreaterThan(0);
-  const within = random.below(needle.length + 100);
-  for (const { file, offset } of places) flipBit({ file, offset: offset + within }, random);
+test.for([
+  ['.ldb', 20],
+  ['.blob', 400],
+] as const)(
+  'a flipped bit in a %s file: the batch is not served, everything else is, and verification names it',
+  async ([extension, words]) => {
+    const random = new SeededRandom(testSeed());
+    const valuesOf = valuesWith(words);
+    const host = await storedNode(valuesOf);
+    const batch = random.between(5, batches - 5);
+    const needle = Buffer.from(`damaged ${batch}/${random.below(recordsOfBatch)}: `);
+    const places = placesOf(host, 'records', needle);
+    expect(places.map(({ file }) => path.extname(file))).toContain(extension);
+    const within = random.below(needle.length + 100);
+    for (const { file, offset } of places) flipBit({ file, offset: offset + within }, random);
 
-  await host.start();
-  const client = host.client({ codec: 'none', retry: { attemptsMax: 1 } });
-  const firstSeq = batch * recordsOfBatch;
-  // Never served, however it is asked for; what lies before and behind it is.
-  await expect(readStream(client, 'damaged')).rejects.toSatisfy(corrupt);
-  await expect(client.readPage('damaged', { fromSeq: firstSeq, limit: 1 })).rejects.toSatisfy(corrupt);
-  await expect(client.readPage('damaged', { fromSeq: firstSeq + 3, limit: 1, reverse: true })).rejects.toSatisfy(
-    corrupt,
-  );
-  await expect(client.context('damaged', firstSeq + 2, { before: 1, after: 1 })).rejects.toSatisfy(corrupt);
-  const before = await client.readPage('damaged', { limit: firstSeq });
-  expect([...before].map(({ text }) => text)).toEqual(
-    Array.from({ length: batch }, (_, index) => valuesOf('damaged', index)).flat(),
-  );
-  const behind = await readStream(client, 'damaged', firstSeq + recordsOfBatch);
-  expect(behind.values).toHaveLength((batches - batch - 1) * recordsOfBatch);
-  expect((await readStream(client, 'sound')).values).toHaveLength(batches * recordsOfBatch);
+    await host.start();
+    const client = host.client({ codec: 'none', retry: { attemptsMax: 1 } });
+    const firstSeq = batch * recordsOfBatch;
+    // Never served, however it is asked for; what lies before and behind it is.
+    await expect(readStream(client, 'damaged')).rejects.toSatisfy(corrupt);
+    await expect(client.readPage('damaged', { fromSeq: firstSeq, limit: 1 })).rejects.toSatisfy(corrupt);
+    await expect(client.readPage('damaged', { fromSeq: firstSeq + 3, limit: 1, reverse: true })).rejects.toSatisfy(
+      corrupt,
+    );
+    await expect(client.context('damaged', firstSeq + 2, { before: 1, after: 1 })).rejects.toSatisfy(corrupt);
+    const before = await client.readPage('damaged', { limit: firstSeq });
+    expect([...before].map(({ text }) => text)).toEqual(
+      Array.from({ length: batch }, (_, index) => valuesOf('damaged', index)).flat(),
+    );
+    const behind = await readStream(client, 'damaged', firstSeq + recordsOfBatch);
+    expect(behind.values).toHaveLength((batches - batch - 1) * recordsOfBatch);
+    expect((await readStream(client, 'sound')).values).toHaveLength(batches * recordsOfBatch);
 
-  const verification = await client.cluster.verifyPartition(1);
-  expect(verification.damaged.map(({ database }) => database)).toEqual(['records']);
-  const byCommand = verifyByCommand(host);
-  expect(byCommand.status).toBe(1);
-  expect(byCommand.stdout).toContain(verification.damaged[0]?.keyHex);
-  // The node goes on.
-  expect((await client.append('damaged', ['more'])).firstSeq).toBe(batches * recordsOfBatch);
-  expect((await client.append('sound', ['more'])).firstSeq).toBe(batches * recordsOfBatch);
-  expect((await host.metrics()).sum('logboom_state_store_corrupt_values_total')).toBeGreaterThan(0);
-  expect(host.process.hasExited).toBe(false);
-  console.log(
-    `bit rot in records: batch ${batch} at LSN key ${verification.damaged[0]?.keyHex}, byte ${within}; reads refused, the rest served, seed ${random.seed}`,
-  );
-});
+    const verification = await client.cluster.verifyPartition(1);
+    expect(verification.damaged.map(({ database }) => database)).toEqual(['records']);
+    const byCommand = verifyByCommand(host);
+    expect(byCommand.status).toBe(1);
+    expect(byCommand.stdout).toContain(verification.damaged[0]?.keyHex);
+    // The node goes on.
+    expect((await client.append('damaged', ['more'])).firstSeq).toBe(batches * recordsOfBatch);
+    expect((await client.append('sound', ['more'])).firstSeq).toBe(batches * recordsOfBatch);
+    expect((await host.metrics()).sum('logboom_state_store_corrupt_values_total')).toBeGreaterThan(0);
+    expect(host.process.hasExited).toBe(false);
+    console.log(
+      `bit rot in records: batch ${batch} at LSN key ${verification.damaged[0]?.keyHex}, byte ${within}; reads refused, the rest served, seed ${random.seed}`,
+    );
+  },
+);
 
 test('a flipped bit in an index value: found on read and by verification, other streams are served', async () => {
   const random = new SeededRandom(testSeed());

@@ -2,10 +2,11 @@ import { expect, test } from 'vitest';
 
 import { noStoreFaults, SimulatedStoreProvider } from '../../cluster-sim/simulated-ordered-store.js';
 import { asLsn, type Lsn } from '../../src/base/ids.js';
-import { PhysicalDeletions } from '../../src/state-store/physical-deletions.js';
+import { PhysicalDeletions } from '../../src/state-store/records/physical-deletions.js';
+import { RecordsStore } from '../../src/state-store/records/records-store.js';
 import { recordsKey } from '../../src/state-store/sealed-values.js';
 import { SerialGate } from '../../src/state-store/serial-gate.js';
-import { bytes, realClock, seededRandom } from './support.js';
+import { bytes, crc32, realClock, seededRandom } from './support.js';
 import { eventually } from '../support/patience.js';
 
 async function deletionsOf(
@@ -24,7 +25,7 @@ async function deletionsOf(
   await store.flush();
   const removedRequests: Lsn[] = [];
   const deletions = new PhysicalDeletions({
-    records: store,
+    records: await RecordsStore.open({ directory: '', provider: { open: () => Promise.resolve(store) }, crc32 }),
     gate: new SerialGate(),
     clock: realClock,
     sweepDeletionsMin,

@@ -2,9 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 
 import { asLsn } from '../../src/base/ids.js';
-import type { OrderedStore } from '../../src/state-store/index.js';
-import { joinRuns, RangeReclaimer, runsOf } from '../../src/state-store/range-reclaimer.js';
-import { recordsKey } from '../../src/state-store/sealed-values.js';
+import { joinRuns, RangeReclaimer, runsOf } from '../../src/state-store/records/range-reclaimer.js';
 import { eventually } from '../support/patience.js';
 
 const kib = 1024;
@@ -13,32 +11,26 @@ const tableBytes = 64 * kib;
 /** A store of which only the sizes count: `bytesOf` each LSN from 1 to `last`. */
 function storeOf(last: number, bytesOf: (lsn: number) => number) {
   const compacted: [number, number][] = [];
-  const numberOf = (key: Uint8Array): number => (key.length === 1 ? Number(key[0] === 0xff) * (last + 1) : lsnOf(key));
   const store = {
-    approximateBytes: (from: Uint8Array, to: Uint8Array) => {
+    databaseBytes: (from = 0, to = last + 1) => {
       let bytes = 0;
-      for (let lsn = Math.max(1, numberOf(from)); lsn < numberOf(to) && lsn <= last; lsn++) bytes += bytesOf(lsn);
+      for (let lsn = Math.max(1, from); lsn < to && lsn <= last; lsn++) bytes += bytesOf(lsn);
       return Promise.resolve(bytes);
     },
-    compactRange: (from: Uint8Array, to: Uint8Array) => {
-      compacted.push([numberOf(from), numberOf(to) - 1]);
+    compact: (from: number, to: number) => {
+      compacted.push([from, to - 1]);
       return Promise.resolve();
     },
-  } as unknown as OrderedStore;
+  };
   const reclaimer = new RangeReclaimer(store, tableBytes, (error) => {
     throw error;
   });
   return { reclaimer, compacted };
 }
 
-const lsnOf = (key: Uint8Array): number => Number(Buffer.from(key).readBigUInt64BE(key.length - 8));
 const range = (from: number, to: number): ReturnType<typeof asLsn>[] =>
   Array.from({ length: to + 1 - from }, (_, index) => asLsn(from + index));
 const moment = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 10));
-
-test('keys are read back as the test reads them', () => {
-  expect(lsnOf(recordsKey(asLsn(4711)))).toBe(4711);
-});
 
 test('a dense span as large as a table is compacted, and nothing beside it', async () => {
   const { reclaimer, compacted } = storeOf(10_000, () => kib);

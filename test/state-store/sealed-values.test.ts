@@ -32,8 +32,10 @@ test('golden bytes of keys, values and the applied mark', () => {
   expect(hex(seal(crc32, bytes('key'), bytes('value')))).toBe('15f1d53b76616c7565');
   const mark = { appliedLsn: large, stateHash: { low: 0xdeadbeef, high: 0x01020304 }, lastRecordsLsn: asLsn(7) };
   const encoded = encodeMark(mark);
-  expect(hex(encoded)).toBe('01' + '0000010000abcdef' + 'deadbeef' + '01020304' + '0000000000000007');
+  expect(hex(encoded)).toBe('02' + '0000010000abcdef' + 'deadbeef' + '01020304' + '0000000000000007');
   expect(decodeMark(encoded)).toEqual(mark);
+  // As it was written before there were blob files.
+  expect(decodeMark(Uint8Array.of(1, ...encoded.subarray(1)))).toEqual(mark);
 });
 
 test('keys go back to their LSN, and other keys to none', () => {
@@ -68,8 +70,8 @@ test('a value in pieces is sealed as in one', () => {
 
 test('a mark of a newer format is refused, not guessed at', () => {
   const encoded = Buffer.from(encodeMark({ appliedLsn: large, stateHash: { low: 1, high: 2 }, lastRecordsLsn: large }));
-  encoded[0] = 2;
-  expect(() => decodeMark(encoded)).toThrow(/format 2/);
+  encoded[0] = 3;
+  expect(() => decodeMark(encoded)).toThrow(/format 3/);
   try {
     decodeMark(encoded);
   } catch (error) {
@@ -117,11 +119,11 @@ test('marks and keys of any bytes are decoded, none, or refused in words', () =>
     fc.property(
       fc.oneof(
         anyBytes(40),
-        fc.uint8Array({ minLength: 24, maxLength: 24 }).map((rest) => Uint8Array.of(1, ...rest)),
+        fc.uint8Array({ minLength: 24, maxLength: 24 }).map((rest) => Uint8Array.of(2, ...rest)),
       ),
       (raw) => {
         try {
-          expect(Buffer.from(encodeMark(decodeMark(raw))).equals(raw)).toBe(true);
+          expect(Buffer.from(encodeMark(decodeMark(raw))).equals(Uint8Array.of(2, ...raw.subarray(1)))).toBe(true);
         } catch (error) {
           if (!(error instanceof InvariantViolation) && !isLogboomError(error)) throw error;
         }

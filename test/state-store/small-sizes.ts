@@ -4,6 +4,7 @@ import type { StateStoreSizes } from '../../src/state-store/index.js';
 export const smallSizes: StateStoreSizes = {
   records: { writeBufferBytes: 1 << 20, tableBytes: 1 << 20, blockCacheBytes: 1 << 16 },
   index: { writeBufferBytes: 1 << 18, tableBytes: 1 << 20, blockCacheBytes: 1 << 16 },
+  blobs: { valueBytesMin: 1200, fileBytes: 1 << 18, blockBytes: 4096 },
   indexMemtableBytesMax: 200_000,
   heldBytesMax: 50_000,
   sweepDeletionsMin: 100,

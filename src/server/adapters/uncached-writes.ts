@@ -9,8 +9,8 @@ import { reopen } from './second-descriptor.js';
 const blockBytes = 4096;
 /** What goes to the disk in one step. */
 const stagingBytes = 4 << 20;
-/** The log writes a group and fills its next segment at the same time. */
-const stagingsKept = 2;
+/** For a group of the log, its next segment, and blob files; who finds none free writes through the page cache. */
+const stagingsMax = 4;
 
 /** TypeScript's ES library leaves it out. */
 declare const WebAssembly: {
@@ -32,7 +32,8 @@ function makeStaging(): Buffer | undefined {
   }
 }
 
-const stagings: Buffer[] = [];
+const freeStagings: Buffer[] = [];
+let stagingsInUse = 0;
 
 /** The whole blocks within a write: what of it can go past the page cache. */
 export function wholeBlocks(position: number, bytes: number): { readonly from: number; readonly to: number } {
@@ -55,8 +56,9 @@ export function openUncached(descriptor: number): Promise<number | undefined> {
  */
 export async function writeBlocks(descriptor: number, bytes: readonly Uint8Array[], position: number): Promise<number> {
   const source = new Source(bytes);
-  const staging = stagings.pop() ?? makeStaging();
+  const staging = stagingsInUse < stagingsMax ? (freeStagings.pop() ?? makeStaging()) : undefined;
   if (staging === undefined) return 0;
+  stagingsInUse += 1;
   let written = 0;
   try {
     while (source.left > 0) {
@@ -67,7 +69,8 @@ export async function writeBlocks(descriptor: number, bytes: readonly Uint8Array
     }
     return written;
   } finally {
-    if (stagings.length < stagingsKept) stagings.push(staging);
+    stagingsInUse -= 1;
+    freeStagings.push(staging);
   }
 }
 

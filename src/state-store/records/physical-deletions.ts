@@ -1,16 +1,15 @@
-import type { Lsn } from '../base/ids.js';
-import type { Clock } from '../base/ports/clock.js';
-import type { OrderedStore } from './ordered-store.js';
+import type { Lsn } from '../../base/ids.js';
+import type { Clock } from '../../base/ports/clock.js';
 import { RangeReclaimer } from './range-reclaimer.js';
-import { recordsKey } from './sealed-values.js';
-import type { SerialGate } from './serial-gate.js';
+import type { RecordsStore } from './records-store.js';
+import type { SerialGate } from '../serial-gate.js';
 
 /** Few and small deletions wait for more of them, or for an idle moment, but no longer than this. */
 const sweepAgeMs = 60_000;
+/** Deleted blobs that wait no longer. */
+const sweepBlobBytesMin = 16 << 20;
 /** One sweep takes no more at once. */
 const sweepDeletionsMax = 16_384;
-/** Tombstones of one write, so that building it does not hold the JavaScript thread for long. */
-const tombstonesPerWrite = 2048;
 /** Requests that one write to the index takes out. */
 const requestsPerWrite = 128;
 /** A flush of the records that is this quick found little to write, and so will the next one. */
@@ -32,7 +31,7 @@ const quickFlushAttempts = 4;
  *  - a request goes only after its tombstones are flushed.
  */
 export class PhysicalDeletions {
-  readonly #records: OrderedStore;
+  readonly #records: RecordsStore;
   readonly #gate: SerialGate;
   readonly #clock: Clock;
   readonly #onDone: (lsns: readonly Lsn[]) => void;
@@ -53,7 +52,7 @@ export class PhysicalDeletions {
   #closed = false;
 
   constructor(parts: {
-    records: OrderedStore;
+    records: RecordsStore;
     gate: SerialGate;
     clock: Clock;
     /** A sweep of so many is worth the moment for which it holds writes up. */
@@ -116,7 +115,9 @@ export class PhysicalDeletions {
     this.#measuring = true;
     try {
       const covered = [...this.#requested].slice(0, this.#covered);
-      if ((await this.#reclaimer.isWorthwhile(covered)) && this.#covered > 0) this.#startSweep();
+      const blobBytes = covered.reduce((sum: number, lsn) => sum + this.#records.blobBytes(lsn, lsn + 1), 0);
+      const isLarge = blobBytes >= sweepBlobBytesMin || (await this.#reclaimer.isWorthwhile(covered));
+      if (isLarge && this.#covered > 0) this.#startSweep();
     } catch (error) {
       if (!this.#closed) this.#onFailure(error);
     } finally {
@@ -156,11 +157,7 @@ export class PhysicalDeletions {
     }
     await this.#gate.run(async () => {
       await this.#records.flush();
-      for (let at = 0; at < lsns.length; at += tombstonesPerWrite) {
-        const step = lsns.slice(at, at + tombstonesPerWrite);
-        await this.#records.write(step.map((lsn) => ({ type: 'del', key: recordsKey(lsn) })));
-      }
-      await this.#records.flush();
+      await this.#records.delete(lsns);
     });
     for (let at = 0; at < lsns.length; at += requestsPerWrite) {
       const step = lsns.slice(at, at + requestsPerWrite);

@@ -1,6 +1,7 @@
-import { asLsn, type Lsn } from '../base/ids.js';
-import type { OrderedStore } from './ordered-store.js';
-import { endOfKeys, recordsKey, startOfKeys } from './sealed-values.js';
+import { asLsn, type Lsn } from '../../base/ids.js';
+import type { RecordsStore } from './records-store.js';
+
+type Compactable = Pick<RecordsStore, 'compact' | 'databaseBytes'>;
 
 /** Part of the bytes of a span that must be deleted: the rest of the span is written anew. */
 const densityMin = 0.25;
@@ -25,7 +26,7 @@ interface MeasuredRun extends DeletedRun {
 }
 
 /**
- * Gives back the space of deleted records. LevelDB drops a deleted value only when a compaction passes over it, and
+ * Gives back the space of deleted records in the database. LevelDB drops a deleted value only when a compaction passes over it, and
  * over a range that is written once it never passes by itself. A compaction rewrites what lives in the tables that its
  * range touches, so it waits until that is worth it, one of:
  *
@@ -37,7 +38,7 @@ interface MeasuredRun extends DeletedRun {
  * span that covers it takes it along.
  */
 export class RangeReclaimer {
-  readonly #records: OrderedStore;
+  readonly #records: Compactable;
   readonly #bytesMin: number;
   readonly #onFailure: (error: unknown) => void;
   /** Ascending, apart from each other. */
@@ -46,7 +47,7 @@ export class RangeReclaimer {
   #isStopped = false;
 
   /** @param bytesMin deleted bytes of a span that make a compaction worth its while */
-  constructor(records: OrderedStore, bytesMin: number, onFailure: (error: unknown) => void) {
+  constructor(records: Compactable, bytesMin: number, onFailure: (error: unknown) => void) {
     this.#records = records;
     this.#bytesMin = bytesMin;
     this.#onFailure = onFailure;
@@ -90,7 +91,7 @@ export class RangeReclaimer {
       while (end > next && (await this.#bytesBetween({ from: next, to: end })) > stepFactor * this.#bytesMin)
         end = Math.floor((next + end) / 2);
       if (this.#isStopped) return;
-      await this.#records.compactRange(recordsKey(asLsn(next)), recordsKey(asLsn(end + 1)));
+      await this.#records.compact(asLsn(next), asLsn(end + 1));
       next = end + 1;
     }
   }
@@ -110,7 +111,7 @@ export class RangeReclaimer {
     if (deletedBytes < floor) return undefined;
     const span = deletedBytes < this.#bytesMin ? undefined : await this.#denseSpan(measured);
     if (span !== undefined) return span;
-    const storeBytes = await this.#records.approximateBytes(startOfKeys, endOfKeys);
+    const storeBytes = await this.#records.databaseBytes();
     return deletedBytes >= storeBytes * storePartMin ? { from: first.from, to: last.to } : undefined;
   }
 
@@ -128,7 +129,7 @@ export class RangeReclaimer {
   }
 
   #bytesBetween({ from, to }: { readonly from: number; readonly to: number }): Promise<number> {
-    return this.#records.approximateBytes(recordsKey(asLsn(from)), recordsKey(asLsn(to + 1)));
+    return this.#records.databaseBytes(asLsn(from), asLsn(to + 1));
   }
 }
 

@@ -1,0 +1,306 @@
+import { assert } from '../../base/assert.js';
+import { asLsn, type Lsn } from '../../base/ids.js';
+import { type Disk, DiskError, type DiskFile } from '../../base/ports/disk.js';
+import type { Crc32 } from '../../base/ports/environment.js';
+import type { BlobSizes } from '../options.js';
+import { bytesOfAll } from '../pieces.js';
+import { SerialGate } from '../serial-gate.js';
+import type { RecordsWrite } from '../types.js';
+import {
+  blobLsnsMax,
+  blobName,
+  type BlobNameKind,
+  compactedBytes,
+  encodeHeader,
+  type Extent,
+  joinExtents,
+  parseBlobName,
+} from './blob-format.js';
+import { BlobReader } from './blob-reader.js';
+
+export interface BlobFile {
+  readonly firstLsn: Lsn;
+  /** It has nothing that is needed from this LSN on; of one that an earlier instance wrote, an upper bound. */
+  endLsn: Lsn;
+  bytes: number;
+  /** Values of it have been deleted, at any time; the disk knows that, too. */
+  isThinned: boolean;
+}
+
+interface Parts {
+  readonly disk: Disk;
+  readonly crc32: Crc32;
+  readonly directory: string;
+  readonly sizes: BlobSizes;
+}
+
+/** As for the log: docs/decisions/0009-past-the-page-cache.md. */
+const uncachedBytesMin = 256 * 1024;
+const copyStepBytes = 1 << 20;
+/** Free bytes for each that is copied: the last ones are for the flushes that let whole files go, and other partitions copy, too. */
+const copyRoomFactor = 4;
+
+/**
+ * The blob files of one records database. Each is named after its first LSN, and a value is in the last file that begins at or
+ * below its LSN.
+ *
+ * Values come in ascending order. After a crash they begin again above what the replica has persisted, so whoever writes an LSN
+ * needs nothing that was written at or above it before: a file that is begun takes away those that begin at or above it. No file
+ * is written to by two instances, and no block twice: a torn write, or a sync that failed, cannot reach what was synced before.
+ *
+ * Everything rejects with DiskError.
+ */
+export class BlobFiles {
+  readonly #parts: Parts;
+  /** Ascending. */
+  readonly #files: BlobFile[];
+  /** Whatever changes the directory or the newest file. */
+  readonly #gate = new SerialGate();
+  readonly #padding: Uint8Array;
+  #newest: { readonly file: BlobFile; readonly handle: DiskFile; isSynced: boolean } | undefined;
+  /** A system tells of a lost write once: a sync behind the one that failed would succeed. */
+  #failure: Error | undefined;
+
+  private constructor(parts: Parts, files: BlobFile[]) {
+    this.#parts = parts;
+    this.#files = files;
+    this.#padding = new Uint8Array(parts.sizes.blockBytes);
+  }
+
+  static async open(parts: Parts): Promise<BlobFiles> {
+    const { disk, directory } = parts;
+    const files: BlobFile[] = [];
+    // Sorted: a blob file comes before the other names of its LSN.
+    for (const name of await disk.list(directory)) {
+      const parsed = parseBlobName(name);
+      if (parsed === undefined) continue;
+      const { firstLsn, kind } = parsed;
+      const last = files.at(-1);
+      if (kind === 'blob') addFile(files, firstLsn, (await disk.status(`${directory}/${name}`)).sizeBytes);
+      else if (kind === 'thinned' && last?.firstLsn === firstLsn) last.isThinned = true;
+      else await disk.removeFile(`${directory}/${name}`);
+    }
+    return new BlobFiles(parts, files);
+  }
+
+  get all(): readonly BlobFile[] {
+    return this.#files;
+  }
+
+  /** The only one that may have a value of this LSN. */
+  fileOf(lsn: Lsn): BlobFile | undefined {
+    const file = this.#files[this.#firstEndingAbove(lsn)];
+    return file !== undefined && file.firstLsn <= lsn ? file : undefined;
+  }
+
+  /** Of `from <= lsn < to`, as if the LSNs of a file had equal shares of it. */
+  approximateBytes(from: number, to: number): number {
+    let sum = 0;
+    for (let at = this.#firstEndingAbove(from); at < this.#files.length; at += 1) {
+      const { firstLsn, endLsn, bytes } = this.#files[at] as BlobFile;
+      if (firstLsn >= to) break;
+      sum += (bytes * (Math.min(to, endLsn) - Math.max(from, firstLsn))) / (endLsn - firstLsn);
+    }
+    return Math.round(sum);
+  }
+
+  #firstEndingAbove(lsn: number): number {
+    let low = 0;
+    for (let high = this.#files.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if ((this.#files[middle] as BlobFile).endLsn <= lsn) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Answers where each is. Readable then, and durable after `sync`. */
+  append(values: readonly RecordsWrite[]): Promise<Extent[]> {
+    return this.#change(async () => {
+      const extents: Extent[] = [];
+      while (extents.length < values.length) extents.push(...(await this.#appendSome(values.slice(extents.length))));
+      return extents;
+    });
+  }
+
+  /** As many as one file takes, at least one. */
+  async #appendSome(values: readonly RecordsWrite[]): Promise<Extent[]> {
+    const { crc32, sizes } = this.#parts;
+    const { lsn } = values[0] as RecordsWrite;
+    const before = this.#newest?.file;
+    assert(before === undefined || lsn >= before.endLsn, () => `a blob of LSN ${lsn}, below ${before?.endLsn}`);
+    if (before !== undefined && (before.bytes >= sizes.fileBytes || !spans(before, lsn))) await this.#seal();
+    const newest = (this.#newest ??= await this.#begin(lsn));
+    const { file } = newest;
+    const buffers = file.bytes === 0 ? [encodeHeader(crc32, [])] : [];
+    const extents: Extent[] = [];
+    let offset = file.bytes + bytesOfAll(buffers);
+    for (const value of values) {
+      if (!spans(file, value.lsn)) break;
+      const bytes = bytesOfAll(value.pieces);
+      buffers.push(...value.pieces);
+      extents.push({ offset, bytes });
+      offset += bytes;
+      file.endLsn = asLsn(value.lsn + 1);
+    }
+    const end = Math.ceil(offset / sizes.blockBytes) * sizes.blockBytes;
+    buffers.push(this.#padding.subarray(0, end - offset));
+    newest.isSynced = false;
+    await newest.handle.write(buffers, file.bytes, { uncached: end - file.bytes >= uncachedBytesMin });
+    file.bytes = end;
+    return extents;
+  }
+
+  async #begin(firstLsn: Lsn): Promise<{ file: BlobFile; handle: DiskFile; isSynced: boolean }> {
+    const { disk, directory } = this.#parts;
+    for (const file of this.#files.filter((each) => each.firstLsn >= firstLsn)) await this.#remove(file);
+    const handle = await disk.open(this.#pathOf({ firstLsn }, 'blob'), 'create');
+    await disk.syncDirectory(directory).catch(async (error: unknown) => {
+      await handle.close();
+      throw error;
+    });
+    return { file: addFile(this.#files, firstLsn, 0), handle, isSynced: true };
+  }
+
+  /** Makes durable what was appended before the call. */
+  sync(): Promise<void> {
+    return this.#change(() => this.#sync());
+  }
+
+  async #sync(): Promise<void> {
+    const newest = this.#newest;
+    if (newest === undefined || newest.isSynced) return;
+    await newest.handle.datasync();
+    newest.isSynced = true;
+  }
+
+  async #seal(): Promise<void> {
+    await this.#sync();
+    await this.#closeNewest();
+  }
+
+  async #closeNewest(): Promise<void> {
+    const newest = this.#newest;
+    this.#newest = undefined;
+    await newest?.handle.close();
+  }
+
+  /** Undefined for each that the file does not have, or no longer shows. */
+  async read(file: BlobFile, extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
+    const values = await BlobReader.with(this.#parts, this.#pathOf(file, 'blob'), (reader) => reader.read(extents));
+    return values ?? extents.map(() => undefined);
+  }
+
+  /** Before values of these are deleted: they get no further ones, and every later instance looks at what is left of them. */
+  markThinned(files: readonly BlobFile[]): Promise<void> {
+    const { disk, directory } = this.#parts;
+    return this.#change(async () => {
+      const unmarked = files.filter(({ isThinned }) => !isThinned);
+      for (const file of unmarked) {
+        if (file === this.#newest?.file) await this.#seal();
+        await (await disk.open(this.#pathOf(file, 'thinned'), 'create')).close();
+        file.isThinned = true;
+      }
+      if (unmarked.length > 0) await disk.syncDirectory(directory);
+    });
+  }
+
+  /** Nothing of it is needed, whatever a crash brings back. */
+  remove(file: BlobFile): Promise<void> {
+    return this.#gate.run(async () => {
+      if (this.#files.includes(file)) await this.#remove(file);
+    });
+  }
+
+  async #remove(file: BlobFile): Promise<void> {
+    const { disk, directory } = this.#parts;
+    await disk.removeFile(this.#pathOf(file, 'blob'));
+    this.#files.splice(this.#files.indexOf(file), 1);
+    if (!file.isThinned) return;
+    // A file that came back without its mark would never be looked at.
+    await disk.syncDirectory(directory);
+    await disk.removeFile(this.#pathOf(file, 'thinned'));
+  }
+
+  /**
+   * Replaces a thinned file by one with these extents alone. Pointers stay as they are, and either file serves them, so it does not
+   * matter which a crash leaves. A failure leaves the old one.
+   */
+  async compact(file: BlobFile, live: readonly Extent[]): Promise<void> {
+    const { disk, directory } = this.#parts;
+    const [path, staging] = [this.#pathOf(file, 'blob'), this.#pathOf(file, 'compacting')];
+    if ((await disk.freeBytes(directory)) < copyRoomFactor * compactedBytes(live))
+      throw new DiskError('ENOSPC', staging, 'there is too little room for a copy');
+    try {
+      const isDone = await BlobReader.with(this.#parts, path, async (reader) => {
+        // Pointers above the persisted LSN may have survived a crash that their values have not.
+        const kept = joinExtents(reader.present(live, file.bytes));
+        await this.#copy(reader, kept, staging);
+        await this.#gate.run(async () => {
+          if (!this.#files.includes(file)) return;
+          await disk.rename(staging, path);
+          file.bytes = compactedBytes(kept);
+        });
+        return true;
+      });
+      if (isDone === undefined) throw new DiskError('EIO', path, 'it is missing, or its header is damaged');
+    } finally {
+      if (await disk.exists(staging)) await disk.removeFile(staging);
+    }
+  }
+
+  async #copy(source: BlobReader, kept: readonly Extent[], path: string): Promise<void> {
+    const target = await this.#parts.disk.open(path, 'create');
+    try {
+      const header = encodeHeader(this.#parts.crc32, kept);
+      await target.write([header], 0);
+      let position = header.length;
+      for (const { offset, bytes } of kept) {
+        for (let done = 0; done < bytes; done += copyStepBytes) {
+          const [step] = await source.read([{ offset: offset + done, bytes: Math.min(copyStepBytes, bytes - done) }]);
+          if (step === undefined) throw new DiskError('EIO', path, 'the file that it is made of has become shorter');
+          // Past the page cache, or the log would wait behind one large sync.
+          await target.write([step], position, { uncached: true });
+          position += step.length;
+        }
+      }
+      await target.datasync();
+    } finally {
+      await target.close();
+    }
+  }
+
+  /** Without a sync; waits for what is under way. */
+  close(): Promise<void> {
+    this.#failure ??= new DiskError('EOTHER', this.#parts.directory, 'the blob files are closed');
+    return this.#gate.run(() => this.#closeNewest());
+  }
+
+  /** One at a time, and none after one that failed. */
+  #change<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#gate.run(async () => {
+      if (this.#failure !== undefined) throw this.#failure;
+      try {
+        return await work();
+      } catch (error) {
+        this.#failure = error as Error;
+        throw error;
+      }
+    });
+  }
+
+  #pathOf({ firstLsn }: { readonly firstLsn: Lsn }, kind: BlobNameKind): string {
+    return `${this.#parts.directory}/${blobName(firstLsn, kind)}`;
+  }
+}
+
+const spans = ({ firstLsn }: BlobFile, lsn: Lsn): boolean => lsn < firstLsn + blobLsnsMax;
+
+/** Behind all others, of which the last ends there. */
+function addFile(files: BlobFile[], firstLsn: Lsn, bytes: number): BlobFile {
+  const last = files.at(-1);
+  if (last !== undefined && last.endLsn > firstLsn) last.endLsn = firstLsn;
+  const file = { firstLsn, endLsn: asLsn(firstLsn + blobLsnsMax), bytes, isThinned: false };
+  files.push(file);
+  return file;
+}
