@@ -259,7 +259,7 @@ export class ProtobufWriter {
   /** Bytes written so far. */
   length = 0;
   readonly #parts: Uint8Array[] = [];
-  #scratch = new Uint8Array(scratchBytesMin);
+  #scratch = allocateBytes(scratchBytesMin);
   /** Where the open part of the scratch begins and ends. */
   #from = 0;
   #to = 0;
@@ -341,7 +341,7 @@ export class ProtobufWriter {
   #byte(value: number): this {
     if (this.#to === this.#scratch.length) {
       this.#close();
-      this.#scratch = new Uint8Array(Math.min(scratchBytesMax, 2 * this.#scratch.length));
+      this.#scratch = allocateBytes(Math.min(scratchBytesMax, 2 * this.#scratch.length));
       this.#from = this.#to = 0;
     }
     this.#scratch[this.#to++] = value;

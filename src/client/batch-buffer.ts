@@ -34,6 +34,8 @@ type WritableBuffer = Buffer & {
 
 /** Below this a loop is quicker than making a view for a native copy. */
 const loopBytesMax = 96;
+/** Up to this size the way into Node costs more than a slow copy. */
+const setBytesMax = 200;
 
 /**
  * Encodes records, one after another, as a `RecordSet` in one growing buffer, with room in front for the header of the
@@ -124,7 +126,7 @@ export class BatchBuffer {
   add(record: RecordInput): void {
     const value = typeof record === 'string' || record instanceof Uint8Array ? record : record.value;
     const at = this.#begin();
-    if (typeof value !== 'string') this.bytes.set(value, at);
+    if (typeof value !== 'string') this.#copy(value, at);
     else if (value.length === this.#valueBytes) this.bytes.latin1Write(value, at);
     else this.bytes.utf8Write(value, at);
     this.#end(at);
@@ -135,8 +137,14 @@ export class BatchBuffer {
     if (end - start <= loopBytesMax) {
       const target = this.bytes;
       for (let from = start, to = at; from < end; from += 1, to += 1) target[to] = source[from] as number;
-    } else source.copy(this.bytes, at, start, end);
+    } else this.#copy(source.subarray(start, end), at);
     this.#end(at);
+  }
+
+  /** V8 copies into shared memory byte by byte, unless both sides are aligned alike; `fill` is Node's, and fifteen times as fast. */
+  #copy(source: Uint8Array, at: number): void {
+    if (this.#shared && source.length > setBytesMax) this.bytes.fill(source, at, at + source.length);
+    else this.bytes.set(source, at);
   }
 
   #measured(valueBytes: number, tail: Tail): number {

@@ -70,16 +70,28 @@ export class LinkFormatError extends Error {
   }
 }
 
-const blockBytes = 8192;
+const blockBytes = 64 * 1024;
 /** Below this, a copy is cheaper than one more chunk. */
-const gatherBytesMin = 1024;
+const gatherBytesMin = 4096;
 /** Of a varint. */
 const numberBytesMax = 8;
+
+/**
+ * What the last frame has left of its block, for the next one. Most frames have a few dozen bytes, and memory of its own for each is
+ * what V8 counts towards its next full collection.
+ */
+let restOfBlock: Buffer | undefined;
+
+function takeBlock(): Buffer {
+  const block = restOfBlock ?? Buffer.allocUnsafeSlow(blockBytes);
+  restOfBlock = undefined;
+  return block;
+}
 
 /** Collects small pieces in blocks, and keeps large ones as they are. */
 class ChunkSink implements ByteSink {
   readonly chunks: Uint8Array[] = [];
-  #block = Buffer.allocUnsafeSlow(blockBytes);
+  #block = takeBlock();
   /** What of the block is in no chunk yet. */
   #start = 0;
   #at = frameHeaderBytes;
@@ -111,7 +123,7 @@ class ChunkSink implements ByteSink {
 
   raw(value: Uint8Array): void {
     if (value.length >= gatherBytesMin) {
-      this.flush();
+      this.#flush();
       this.chunks.push(value);
       this.#bytesBefore += value.length;
       return;
@@ -121,7 +133,13 @@ class ChunkSink implements ByteSink {
     this.#at += value.length;
   }
 
-  flush(): void {
+  /** Nothing more is written. */
+  end(): void {
+    this.#flush();
+    if (this.#block.length - this.#at >= frameHeaderBytes) restOfBlock = this.#block.subarray(this.#at);
+  }
+
+  #flush(): void {
     if (this.#at === this.#start) return;
     this.chunks.push(this.#block.subarray(this.#start, this.#at));
     this.#bytesBefore += this.#at - this.#start;
@@ -130,7 +148,7 @@ class ChunkSink implements ByteSink {
 
   #reserve(bytes: number): void {
     if (this.#at + bytes <= this.#block.length) return;
-    this.flush();
+    this.#flush();
     this.#block = Buffer.allocUnsafeSlow(blockBytes);
     this.#start = 0;
     this.#at = 0;
@@ -184,7 +202,7 @@ export function decodePresence({ body }: Frame): number {
 }
 
 function finish(crc32: Crc32, sink: ChunkSink, kind: FrameKind, count: number): EncodedFrame {
-  sink.flush();
+  sink.end();
   const { chunks, bytes, header } = sink;
   header.writeUInt32LE(bytes, 4);
   header[8] = frameVersion;

@@ -27,9 +27,15 @@ const packageDefinition = loadSync(protoFiles, { ...codecOptions, includeDirs: [
 
 /** What reflection tells clients about: with the names of fields as the proto files have them. */
 export const reflectedDefinition: PackageDefinition = {
-  ...loadSync(protoFiles, { keepCase: true, includeDirs: [protoDirectory] }),
-  ...loadSync(healthProtoPath, { keepCase: true }),
+  ...oneTypeOf(loadSync(protoFiles, { keepCase: true, includeDirs: [protoDirectory] })),
+  ...oneTypeOf(loadSync(healthProtoPath, { keepCase: true })),
 };
+
+/** Each type carries the descriptors of all files, and reflection would decode them for each: a tenth of the time that a start takes. */
+function oneTypeOf(definition: PackageDefinition): PackageDefinition {
+  const types = Object.entries(definition).filter(([, each]) => 'fileDescriptorProtos' in each);
+  return Object.fromEntries(types.slice(0, 1));
+}
 
 /** A decoded request of a cold method, or why it is none: only the handler can answer INVALID_ARGUMENT. */
 export type Decoded = { readonly message: unknown; readonly bytes: Buffer } | { readonly refusal: LogboomError };

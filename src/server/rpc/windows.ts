@@ -29,5 +29,6 @@ export function http2ServersOf(server: Server): Iterable<Http2Server> {
 
 function widen(session: ServerHttp2Session): void {
   session.setLocalWindowSize(connectionWindowBytes);
-  session.settings({ initialWindowSize: callWindowBytes });
+  // Each frame, of 16 KiB by default, is a way through Node's streams and grpc-js.
+  session.settings({ initialWindowSize: callWindowBytes, maxFrameSize: callWindowBytes });
 }
