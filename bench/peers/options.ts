@@ -38,8 +38,8 @@ const usual: Sizes = {
   // CPU a record takes in a fresh Node server was seen to fall for the first 25 s, by a third to a half.
   warmUpSeconds: 25,
   readBytes: 1024 * mebibyte,
-  restartBytes: 1024 * mebibyte,
-  fillSecondsMax: 60,
+  restartBytes: 5120 * mebibyte,
+  fillSecondsMax: 300,
   tailRecordsPerSecond: 20_000,
 };
 
@@ -73,7 +73,8 @@ export const usage = `npm run bench:peers -- [OPTION...]
   --seconds S           measured part of each append (${usual.seconds})
   --warm-up S           before it, in the same way (${usual.warmUpSeconds})
   --read-mib N          of the catch-up read (1024)
-  --restart-mib N       stored before the restart (1024)
+  --restart-mib N       stored before the restart (5120)
+  --fill-seconds S      that a system gets for storing either (${usual.fillSecondsMax})
   --tail-rate N         records a second of the tail (20000)
   --best-codec          only the codec to recommend of each system, not every one
   --together            servers are started once a round, not for every measurement
@@ -118,6 +119,7 @@ export function parseOptions(args: readonly string[]): Options {
       warmUpSeconds: number('warm-up', values['warm-up'], base.warmUpSeconds),
       readBytes: number('read-mib', values['read-mib'], base.readBytes / mebibyte) * mebibyte,
       restartBytes: number('restart-mib', values['restart-mib'], base.restartBytes / mebibyte) * mebibyte,
+      fillSecondsMax: number('fill-seconds', values['fill-seconds'], base.fillSecondsMax),
       tailRecordsPerSecond: number('tail-rate', values['tail-rate'], base.tailRecordsPerSecond),
     },
     together: values.together || isSmoke,
@@ -145,6 +147,7 @@ function parse(args: readonly string[]) {
         'warm-up': { type: 'string' },
         'read-mib': { type: 'string' },
         'restart-mib': { type: 'string' },
+        'fill-seconds': { type: 'string' },
         'tail-rate': { type: 'string' },
         'best-codec': { type: 'boolean', default: false },
         together: { type: 'boolean', default: false },

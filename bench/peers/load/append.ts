@@ -17,7 +17,7 @@ export async function runAppend(context: LoadContext): Promise<Figures> {
   let records = 0;
   let turn = 0;
   const warmUntilMs = performance.now() + sizes.warmUpSeconds * 1000;
-  const untilMs = warmUntilMs + sizes.seconds * 1000;
+  let untilMs = Number.POSITIVE_INFINITY;
   let isMeasuring = false;
   const lane = async (): Promise<void> => {
     for (let startedMs = performance.now(); startedMs < untilMs;) {
@@ -38,6 +38,8 @@ export async function runAppend(context: LoadContext): Promise<Figures> {
   consumption.begin();
   isMeasuring = true;
   const fromMs = performance.now();
+  // From here, not from when it was due: a client that keeps timers waiting would be measured by one burst of answers.
+  untilMs = fromMs + sizes.seconds * 1000;
   await Promise.race([sleepUntil(untilMs), lanes]);
   // One that answers nothing in the time is measured until it does: lanes end with their last answer.
   if (records === 0) await lanes;

@@ -26,7 +26,7 @@ export async function runRead(context: LoadContext): Promise<Figures> {
   return {
     recordsPerSecond: records / seconds,
     mbPerSecond: bytes / 1e6 / seconds,
-    readMb: bytes / 1e6,
+    filledMb: bytes / 1e6,
     ...consumption.end(bytes),
   };
 }

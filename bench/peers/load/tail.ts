@@ -67,8 +67,10 @@ export async function runTail(context: LoadContext): Promise<Figures> {
     if (performance.now() > giveUpMs) throw new Error(`${arrived} of ${sent} records arrived, ${pending} are pending`);
     await delay(sendEveryMs);
   }
-  if (samplesMs.length === 0) throw new Error(`only ${sent} records could be sent in ${sendingSeconds.toFixed(1)} s`);
-  const taken = consumption.end(samplesMs.length * workload.recordBytes);
+  const taken = samplesMs.length === 0 ? {} : consumption.end(samplesMs.length * workload.recordBytes);
+  // What could not even be sent is at least so late: left out, it would flatter a system that falls behind.
+  const endedMs = performance.now();
+  for (let index = Math.max(sent, warmUp); index < total; index += 1) samplesMs.push(endedMs - dueMs(index));
   await checkStored(context, sent);
   return {
     recordsPerSecond: sent / sendingSeconds,

@@ -54,6 +54,7 @@ const costs = [
   ['clientCpuMsPerMb', 'CPU ms/MB, client'],
   ['diskBytesPerByte', 'disk bytes/byte'],
   ['serverMemoryMb', 'memory MB, servers'],
+  ['filledMb', 'stored before, MB'],
 ] as const;
 
 /** A line a system, workload and codec: medians of all that was measured. */

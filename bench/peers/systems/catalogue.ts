@@ -1,3 +1,5 @@
+import { connectBare } from './bare/client.js';
+import { bare } from './bare/system.js';
 import { connectEtcd } from './etcd/client.js';
 import { etcd } from './etcd/system.js';
 import { connectJetStream } from './jetstream/client.js';
@@ -8,10 +10,10 @@ import { connectLogboom } from './logboom/client.js';
 import { logboom } from './logboom/system.js';
 import type { Connect, System, SystemName } from './system.js';
 
-export const systems: readonly System[] = [logboom, ...jetStreams, etcd, ...kafkas];
+export const systems: readonly System[] = [logboom, ...jetStreams, etcd, ...kafkas, bare];
 
 /** Without the variants. */
-export const defaultSystems: readonly SystemName[] = ['logboom', 'jetstream', 'etcd', 'kafka'];
+export const defaultSystems: readonly SystemName[] = ['logboom', 'jetstream', 'etcd', 'kafka', 'bare'];
 
 export const connectTo: Readonly<Record<SystemName, Connect>> = {
   logboom: connectLogboom,
@@ -21,4 +23,5 @@ export const connectTo: Readonly<Record<SystemName, Connect>> = {
   etcd: connectEtcd,
   kafka: connectKafka,
   'kafka-sync': connectKafka,
+  bare: connectBare,
 };

@@ -6,7 +6,7 @@ const names = (items: readonly { readonly name: string }[]): readonly string[] =
 
 test('without options everything is measured, against the peers without their variants', () => {
   const options = parseOptions([]);
-  expect(names(options.systems)).toEqual(['logboom', 'jetstream', 'etcd', 'kafka']);
+  expect(names(options.systems)).toEqual(['logboom', 'jetstream', 'etcd', 'kafka', 'bare']);
   expect(options.workloads).toEqual(workloads);
   expect(options).toMatchObject({ rounds: 3, minutes: undefined, together: false, everyCodec: true });
 });
