@@ -139,8 +139,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
       if (!request) return;
       if (request.length > sharedRequestBytesMax && !this.#isAlone) {
         this.#isAlone = true;
-        if (this.#sentCount > 0) return;
-        this.#leaveCall();
+        return this.pump();
       }
       this.#seat ??= this.#joinCall();
       this.#sentCount += 1;
@@ -165,7 +164,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.mayGo();
   }
 
-  #shouldMove({ route: present }: SessionSeat): boolean {
+  #shouldMove({ route: present, isShared }: SessionSeat): boolean {
+    if (this.#isAlone && isShared) return true;
     const route = this.#connection.route(this.#options.stream);
     return route.address !== present.address && this.#connection.isDirect(route);
   }

@@ -165,8 +165,8 @@ export class Appender {
       {
         stored: (batch, response) => this.#stored(batch, response),
         failed: (batch, error, fatal) => this.#batchFailed(batch, error, fatal),
-        interrupted: (cause) => setup.onInterruption?.(cause),
-        resumed: () => setup.onResumption?.(),
+        interrupted: (cause) => this.#tell(() => setup.onInterruption?.(cause)),
+        resumed: () => this.#tell(() => setup.onResumption?.()),
         mayGo: () => this.#sendLater(),
       },
     );
@@ -536,6 +536,18 @@ export class Appender {
     this.#session.end();
     this.#wake(this.#readyWaiters.splice(0));
     this.#setup.onRelease();
+  }
+
+  /** Callbacks run amid the answers of a call that others share: one that throws must not cost them theirs. */
+  #tell(callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      this.#setup.calls.connection.options.logger.error('a callback of an appender threw', {
+        stream: this.stream,
+        error,
+      });
+    }
   }
 
   #wake(waiters: (() => void)[]): void {

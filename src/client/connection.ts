@@ -318,6 +318,12 @@ export class Connection {
     return this.#unlessReplaced(refusal, address, this.#sentWith.get(call));
   }
 
+  /** Whether the token that a stream was opened with has been replaced. */
+  hasOldToken(call: object): boolean {
+    const sent = this.#sentWith.get(call);
+    return sent !== undefined && this.options.credentials.hasChangedSince(sent);
+  }
+
   close(): void {
     this.#closed = true;
     // A closed channel lets its calls go on, and these would for ever. Sessions are ended by their appenders.

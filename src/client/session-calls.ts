@@ -53,11 +53,16 @@ const endMsMax = 1000;
 export class SessionSeat {
   readonly #call: SessionCall;
   readonly member: SessionMember;
+  /** Whether the call is one for several members, however many it has now. */
+  readonly isShared: boolean;
   isTaken = true;
+  /** It has waited and was told `mayGo`, which holds even if another member sends before it asks again. */
+  hasPass = false;
 
-  constructor(call: SessionCall, member: SessionMember) {
+  constructor(call: SessionCall, member: SessionMember, isShared: boolean) {
     this.#call = call;
     this.member = member;
+    this.isShared = isShared;
   }
 
   get route(): Route {
@@ -106,14 +111,17 @@ export class SessionCalls {
   join(route: Route, member: SessionMember, { idempotent, alone }: Sharing): SessionSeat {
     // Streams of several partitions would wait for one that has no leader.
     if (alone || !idempotent || route.partition === undefined)
-      return new SessionCall(this.connection, route, idempotent, () => {}).join(member);
+      return new SessionCall(this.connection, route, idempotent, () => {}).join(member, false);
     const key = `${route.partition} ${route.address}`;
     let call = this.#shared.get(key);
-    if (call === undefined) {
-      call = new SessionCall(this.connection, route, idempotent, () => this.#shared.delete(key));
+    // A call has the rights of the token that it was opened with, which may not cover the newcomer's stream.
+    if (call === undefined || call.hasOldToken()) {
+      call = new SessionCall(this.connection, route, idempotent, () => {
+        if (this.#shared.get(key) === call) this.#shared.delete(key);
+      });
       this.#shared.set(key, call);
     }
-    return call.join(member);
+    return call.join(member, true);
   }
 }
 
@@ -163,10 +171,14 @@ class SessionCall {
     );
   }
 
-  join(member: SessionMember): SessionSeat {
-    const seat = new SessionSeat(this, member);
+  join(member: SessionMember, isShared: boolean): SessionSeat {
+    const seat = new SessionSeat(this, member, isShared);
     this.#seats.add(seat);
     return seat;
+  }
+
+  hasOldToken(): boolean {
+    return this.#connection.hasOldToken(this.#call);
   }
 
   send(seat: SessionSeat, request: SessionRequest): void {
@@ -179,6 +191,9 @@ class SessionCall {
   }
 
   hasRoom(seat: SessionSeat, batchBytes: number, unsettled: number, limits: GatheringLimits): boolean {
+    const { hasPass } = seat;
+    seat.hasPass = false;
+    if (hasPass && unsettled === 0) return true;
     // One more in what leaves anyway.
     const inFlight = this.#outgoing.length > 0 ? unsettled : Math.max(unsettled, this.#recentFlights());
     if (this.#gathering.mayGo(batchBytes, inFlight, limits)) return true;
@@ -201,7 +216,10 @@ class SessionCall {
     this.#waitingTimer = undefined;
     const waiting = this.#waiting;
     this.#waiting = new Set();
-    for (const seat of waiting) seat.member.mayGo();
+    for (const seat of waiting) {
+      seat.hasPass = true;
+      seat.member.mayGo();
+    }
   }
 
   leave(seat: SessionSeat): void {

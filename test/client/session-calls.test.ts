@@ -1,10 +1,14 @@
+import { writeFile } from 'node:fs/promises';
+import path from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { noLogger } from '../../src/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import type { Appender, AppenderOptions } from '../../src/client/index.js';
 import { appendSessionRequest } from '../../src/client/messages.js';
 import { messagesOf } from '../../src/client/session-calls.js';
 import { Drop, FakeServer, Refusal } from './fake-server.js';
+import { temporaryDirectory } from '../server/support/temporary-directory.js';
 import { eventually } from '../support/patience.js';
 
 let server: FakeServer;
@@ -149,6 +153,63 @@ describe('streams of one partition', () => {
     expect(server.values('a').map(({ length }) => length)).toEqual([5, 50_000, 5]);
     await second!.close();
     await eventually(() => expect(server.openSessions).toBe(1));
+  });
+
+  test('one whose first large batch comes behind a small one in flight moves to a call of its own too', async () => {
+    const [first] = await warm({ batchRecordsMax: 1 });
+    await Promise.all([first!.append('small'), first!.append('large'.repeat(10_000)), first!.flush()]);
+    expect(server.sessions).toBe(2);
+    expect(server.values('a').map(({ length }) => length)).toEqual([4, 5, 50_000]);
+  });
+
+  test('a quiet one gets its turn beside one that always has something in flight', async () => {
+    const [busy, quiet] = await warm({ inFlightBatchesMax: 1, batchRecordsMax: 1 });
+    for (let index = 0; index < 50; index++) busy!.enqueue('busy');
+    await Promise.all([busy!.flush(), quiet!.append('quiet')]);
+    const sent = server.requests.filter(({ method }) => method === 'AppendSession').slice(streams.length);
+    expect(sent.slice(0, 3).map(({ request }) => (request as { stream: string }).stream)).toContain('b');
+  });
+
+  test.each(['onInterruption', 'onResumption'])(
+    'an %s that throws is logged, and costs nobody an answer',
+    async (name) => {
+      const logged: unknown[] = [];
+      await client.close();
+      client = new LogboomClient({
+        address: server.address,
+        logger: { ...noLogger, error: (_message, fields) => void logged.push(fields?.['error']) },
+      });
+      const error = new Error('of the application');
+      const all = await warm({
+        giveUpAfterMs: 5000,
+        [name]: () => {
+          throw error;
+        },
+      });
+      server.before = (method, _request, count) => {
+        // Long enough to be told.
+        if (method === 'AppendSession' && count <= 2 * streams.length) throw new Refusal('QUEUE_FULL', {}, 1100);
+      };
+      await Promise.all(all.map((appender) => appender.append('1')));
+      for (const stream of streams) expect(server.values(stream)).toEqual(['warm', '1']);
+      expect(logged).toEqual(streams.map(() => error));
+    },
+  );
+
+  test('do not join a call that was opened with a token since replaced', async () => {
+    const tokenFile = path.join(await temporaryDirectory(), 'token');
+    await writeFile(tokenFile, 'old');
+    await client.close();
+    client = new LogboomClient({ address: server.address, tokenFile });
+    const [first, second, third] = await appenders();
+    await first!.append('1');
+    await writeFile(tokenFile, 'new');
+    await second!.append('1');
+    expect(server.sessions).toBe(2);
+    // The end of the old call leaves the new one to be shared.
+    await first!.close();
+    await third!.append('1');
+    expect(server.sessions).toBe(2);
   });
 });
 

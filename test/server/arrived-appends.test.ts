@@ -5,6 +5,7 @@ import { asPartitionId } from '../../src/base/ids.js';
 import { ProtobufWriter } from '../../src/base/protobuf.js';
 import { ArrivedAppends } from '../../src/server/forwarding/arrived-appends.js';
 import { encodeAppendSessionOk } from '../../src/server/wire/responses.js';
+import { ManualClock } from './support/manual-clock.js';
 import { streamCodecs } from './support/proto-codecs.js';
 import type { Route } from '../../src/server/forwarding/leaders.js';
 import type { SessionAppends, SessionRequest } from '../../src/server/services/session-appends.js';
@@ -50,6 +51,7 @@ class Setup {
           routeOf: () => (this.isServing ? { type: 'local' } : undefined),
           arrived: () => arriving,
         },
+        clock: new ManualClock(),
         partitionOf: () => asPartitionId(1),
         publicError: (error) => error as LogboomError,
       },

@@ -2,9 +2,12 @@
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { asNodeId, asPartitionId, asReplicaId } from '../../src/base/ids.js';
+import { ProtobufWriter } from '../../src/base/protobuf.js';
 import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
 import { initialCommand } from '../../src/server/cluster/cluster-start.js';
+import { ArrivedAppends } from '../../src/server/forwarding/arrived-appends.js';
 import { Leaders } from '../../src/server/forwarding/leaders.js';
+import { RoutedAppends, type RoutedAppendsParts } from '../../src/server/forwarding/routed-appends.js';
 import { streamNameOf } from '../../src/server/forwarding/stream-name.js';
 import { decodeErrorInfo, encodeStatus } from '../../src/server/wire/status.js';
 import { ManualClock } from './support/manual-clock.js';
@@ -218,4 +221,34 @@ test('every member would begin the metadata with the same entry', () => {
   for (const { replicas } of command.partitions) {
     expect(replicas.map(({ nodeId }) => nodeId).toSorted()).toEqual([1, 2, 3]);
   }
+});
+
+test.each([
+  ['a leader', RoutedAppends, 3000],
+  ['this node to serve', ArrivedAppends, 1000],
+])('appends of a session wait for %s from their arrival, not one after another', async (_name, Appends, waitMs) => {
+  const view = new View();
+  view.isBecomingLeader = true;
+  const manual = new ManualClock();
+  // Nothing gets as far as to need the others.
+  const parts = {
+    leaders: new Leaders(view, manual),
+    clock: manual,
+    partitionOf: () => partition,
+    publicError: (error: unknown) => error,
+  } as unknown as RoutedAppendsParts;
+  const appends = new Appends(parts, parts.local);
+  const append = new ProtobufWriter().string(1, 'web').finish();
+  const request = { message: Buffer.alloc(0), requestId: Uint8Array.of(7), append };
+  const answers: string[] = [];
+  let previous = Promise.resolve();
+  for (let index = 0; index < 3; index++) {
+    const answer = appends.answer(request, call.signal, { previous, done: () => {} });
+    previous = answer.then((bytes) => void answers.push(bytes.toString()));
+  }
+  await manual.advance(0);
+  await manual.advance(waitMs - 50);
+  expect(answers).toEqual([]);
+  await manual.advance(50);
+  expect(answers.map((answer) => answer.includes('NOT_LEADER'))).toEqual([true, true, true]);
 });

@@ -1,12 +1,15 @@
 import { encodeAppendSessionError } from '../wire/responses.js';
+import { becomingWaitMs } from './leaders.js';
 import { streamNameOf } from './stream-name.js';
 import type { LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
+import type { Clock } from '../../base/ports/clock.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../services/session-appends.js';
 import type { Leaders } from './leaders.js';
 
 export interface ArrivedAppendsParts {
   readonly leaders: Pick<Leaders, 'routeOf' | 'arrived'>;
+  readonly clock: Clock;
   readonly partitionOf: (stream: string) => PartitionId;
   readonly publicError: (error: unknown) => LogboomError;
 }
@@ -25,14 +28,16 @@ export class ArrivedAppends implements SessionAppends {
   }
 
   async answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
-    const { leaders, partitionOf, publicError } = this.#parts;
+    const { leaders, clock, partitionOf, publicError } = this.#parts;
     const stream = streamNameOf(request.append);
     const partitionId = stream === undefined ? undefined : partitionOf(stream);
     const isServed = partitionId === undefined || leaders.routeOf(partitionId)?.type === 'local';
     if (isServed) return this.#local.answer(request, signal, turn);
+    // From its arrival, not from its turn: the waits of those before it would add up.
+    const untilMs = clock.monotonicMs() + becomingWaitMs;
     try {
       await turn.previous;
-      await leaders.arrived(partitionId, signal);
+      await leaders.arrived(partitionId, signal, untilMs);
     } catch (error) {
       turn.done();
       return encodeAppendSessionError(request.requestId, publicError(error));

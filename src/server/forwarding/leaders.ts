@@ -4,12 +4,12 @@ import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 
 /** How long a request waits for an election to end before it is refused: a few of them, should the first ones be split. */
-const leaderWaitMs = 3000;
+export const leaderWaitMs = 3000;
 /** Where nothing tells of a change, it is looked for this often. */
 const lookAgainMs = 50;
 const refusedRetryAfterMs = 100;
 /** How long a request that another node has sent here waits for a replica that was elected to serve. */
-const becomingWaitMs = 1000;
+export const becomingWaitMs = 1000;
 
 /** What is looked at of a replica here. */
 export interface LeadingReplica {
@@ -149,10 +149,14 @@ export class Leaders {
    * Waits until this node serves as the leader, when it was elected and does not do so yet: for requests that another node has
    * sent here. Refused at once, they would come back after a pause, which is long beside the moment that is missing.
    *
+   * @param untilMs monotonic
    * @throws LogboomError NOT_LEADER; the signal's reason
    */
-  async arrived(partitionId: PartitionId, signal: AbortSignal): Promise<Route> {
-    const untilMs = this.#clock.monotonicMs() + becomingWaitMs;
+  async arrived(
+    partitionId: PartitionId,
+    signal: AbortSignal,
+    untilMs = this.#clock.monotonicMs() + becomingWaitMs,
+  ): Promise<Route> {
     for (;;) {
       if (signal.aborted) throw signal.reason;
       const replica = this.#view.replicaOf(partitionId);

@@ -7,6 +7,7 @@
  * unknown outcome, and later ones go to its successor, where record numbers and conditions tell whether they fit.
  */
 import { encodeAppendSessionError } from '../wire/responses.js';
+import { leaderWaitMs } from './leaders.js';
 import { streamNameOf } from './stream-name.js';
 import { UpstreamSession } from './upstream-session.js';
 import type { LogboomError } from '../../base/errors.js';
@@ -43,15 +44,17 @@ export class RoutedAppends implements SessionAppends {
   }
 
   async answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
-    const { local, leaders, admission, partitionOf, publicError } = this.#parts;
+    const { local, leaders, admission, clock, partitionOf, publicError } = this.#parts;
     const stream = streamNameOf(request.append);
     if (stream === undefined) return local.answer(request, signal, turn);
     const partitionId = partitionOf(stream);
     if (leaders.routeOf(partitionId)?.type === 'local') return local.answer(request, signal, turn);
     let release: (() => void) | undefined;
+    // From its arrival, not from its turn: the waits of those before it would add up.
+    const untilMs = clock.monotonicMs() + leaderWaitMs;
     try {
       await turn.previous;
-      const route = await leaders.await(partitionId, signal);
+      const route = await leaders.await(partitionId, signal, untilMs);
       if (route.type === 'local') return await local.answer(request, signal, turn);
       release = admission.admit(request.message.length);
       const answer = this.#upstreamTo(route, partitionId).send(partitionId, request);

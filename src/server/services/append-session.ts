@@ -8,8 +8,8 @@
  *   the client.
  * - Batches are verified side by side and proposed in the order received.
  */
-import { LogboomError } from '../../base/errors.js';
-import { decodeAppendSessionRequest } from '../wire/requests.js';
+import { isForwarded } from '../forwarding/forwarding.js';
+import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../wire/requests.js';
 import { encodeAppendSessionAnswers, withAppendsMax } from '../wire/responses.js';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import type { CallContext } from '../rpc/calls.js';
@@ -26,9 +26,6 @@ type SessionCall = ServerDuplexStream<Buffer, Buffer>;
 
 const noBytes = new Uint8Array(0);
 
-/** Of one message: what a turn of the event loop may take on beside everything else. */
-const appendsMax = 256;
-
 /** Resolves when the client has ended its side and everything is answered; rejects to end the call with an error. */
 export function runAppendSession(
   call: SessionCall,
@@ -44,11 +41,12 @@ class AppendSession {
   readonly #context: CallContext;
   readonly #appends: SessionAppends;
   readonly #options: AppendSessionOptions;
+  readonly #appendsMax: number;
   /** Settles when the newest append, and all before it, were proposed or refused. */
   #proposed: Promise<void> = Promise.resolve();
   /** Settles when the newest answer was written. */
   #answered: Promise<void> = Promise.resolve();
-  #hasAnswered = false;
+  #owesAppendsMax: boolean;
   #bytes = 0;
   #items = 0;
   #paused = false;
@@ -61,6 +59,9 @@ class AppendSession {
     this.#context = context;
     this.#appends = appends;
     this.#options = options;
+    this.#appendsMax = Math.min(messageAppendsMax, options.inFlightItemsMax);
+    // A node that forwards relays answers as they are: an older one would promise its client what it cannot take.
+    this.#owesAppendsMax = !isForwarded(context);
   }
 
   run(): Promise<void> {
@@ -89,7 +90,7 @@ class AppendSession {
     if (this.#ended) return;
     let requests: readonly SessionRequest[];
     try {
-      requests = requestsOf(message);
+      requests = requestsOf(message, this.#appendsMax);
     } catch (error) {
       // Without a request id there is nothing to answer to.
       return this.#end(error);
@@ -122,8 +123,8 @@ class AppendSession {
 
   /** Resolves when the message left for the network; never when the call ends before, and nothing waits for it then. */
   #write(answer: Buffer): Promise<void> {
-    const message = this.#hasAnswered ? answer : withAppendsMax(answer, appendsMax);
-    this.#hasAnswered = true;
+    const message = this.#owesAppendsMax ? withAppendsMax(answer, this.#appendsMax) : answer;
+    this.#owesAppendsMax = false;
     return new Promise((resolve) => this.#call.write(message, () => resolve()));
   }
 
@@ -163,18 +164,11 @@ class AppendSession {
  *
  * @throws LogboomError INVALID_ARGUMENT
  */
-function requestsOf(message: Buffer): readonly SessionRequest[] {
-  const { requestId, append, appends } = decodeAppendSessionRequest(message);
+function requestsOf(message: Buffer, appendsMax: number): readonly SessionRequest[] {
+  const { requestId, append, appends } = decodeAppendSessionRequest(message, appendsMax);
   if (appends.length === 0) return [{ message, requestId, append: append ?? noBytes }];
-  if (appends.length > appendsMax) {
-    throw new LogboomError(
-      'INVALID_ARGUMENT',
-      `appends: a message of a session may have ${appendsMax} appends, this one has ${appends.length}`,
-      { facts: { field: 'appends', value: appends.length, max: appendsMax } },
-    );
-  }
   return appends.map((bytes) => {
-    const one = decodeAppendSessionRequest(bytes);
+    const one = decodeSessionAppend(bytes);
     return { message: bytes as Buffer, requestId: one.requestId, append: one.append ?? noBytes };
   });
 }

@@ -29,7 +29,7 @@ export interface SessionAppend {
 }
 
 export interface AppendSessionRequest extends SessionAppend {
-  /** Encoded SessionAppends; with any of them, `requestId` and `append` say nothing. */
+  /** Encoded SessionAppends; with any of them, there is no `append`, and `requestId` says nothing. */
   readonly appends: readonly Uint8Array[];
 }
 
@@ -139,7 +139,15 @@ function readProducerPosition(reader: ProtobufReader): ProducerPosition {
 
 const noAppends: readonly Uint8Array[] = [];
 
-export function decodeAppendSessionRequest(bytes: Uint8Array): AppendSessionRequest {
+/** Of one message: what a turn of the event loop may take on beside everything else. */
+export const messageAppendsMax = 256;
+
+/** Refuses `appends` in it: its bytes may be forwarded as a message, and the leader would take them for that message's. */
+export function decodeSessionAppend(bytes: Uint8Array): SessionAppend {
+  return decodeAppendSessionRequest(bytes, 0);
+}
+
+export function decodeAppendSessionRequest(bytes: Uint8Array, appendsMax = messageAppendsMax): AppendSessionRequest {
   return decode('AppendSessionRequest', bytes, (reader) => {
     let requestId: Uint8Array = zeroVarint;
     let append: Uint8Array | undefined;
@@ -158,14 +166,26 @@ export function decodeAppendSessionRequest(bytes: Uint8Array): AppendSessionRequ
           append = reader.bytes();
           break;
         case 3:
-          (appends ??= []).push(reader.bytes());
+          appends ??= [];
+          // Not afterwards: a message has room for millions of empty ones.
+          if (appends.length >= appendsMax) throw tooManyAppends(appendsMax);
+          appends.push(reader.bytes());
           break;
         default:
           reader.skip();
       }
     }
+    if (append !== undefined && appends !== undefined) throw new ProtobufError('append comes beside appends');
     return { requestId, append, appends: appends ?? noAppends };
   });
+}
+
+function tooManyAppends(max: number): LogboomError {
+  const message =
+    max === 0
+      ? 'appends: one of them has appends of its own'
+      : `appends: a message of this session may have ${max} appends, this one has more`;
+  return new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'appends', max } });
 }
 
 export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
