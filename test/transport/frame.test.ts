@@ -209,3 +209,10 @@ describe('golden files', () => {
     if (frame!.kind === FrameKind.presence) expect(decodePresence(frame!)).toBe(5_000_000_000);
   });
 });
+
+it('frames that share a block of memory leave each other alone, wherever it ends', () => {
+  const bodies = Array.from({ length: 20_000 }, (_, at) => Buffer.alloc(at % 500 === 0 ? 5000 : at % 61, at));
+  const chunks = bodies.flatMap((body) => encodeFrame(nodeCrc32, FrameKind.payload, body).chunks);
+  const frames = new FrameAssembler(nodeCrc32, 1 << 20).push(Buffer.concat(chunks));
+  expect(frames.filter(({ body }, at) => bodies[at]?.equals(body))).toHaveLength(bodies.length);
+});
