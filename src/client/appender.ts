@@ -27,6 +27,11 @@ export interface AppendResult {
 export interface AppenderLimits {
   /** A batch is closed before it has more encoded bytes than this; a larger record goes alone. */
   readonly batchBytesMax: number;
+  /**
+   * Up to this a batch grows that has to wait for others anyway, as far as it is expected to be within `batchBytesMax` when it is
+   * compressed. Who sets only that one has set both.
+   */
+  readonly backlogBatchBytesMax: number;
   readonly batchRecordsMax: number;
   /** Batches sent and not answered. Always 1 without a producer. */
   readonly inFlightBatchesMax: number;
@@ -126,6 +131,8 @@ export class Appender {
   #flushScheduled = false;
   #skipBatches = 0;
   #skipStep = 0;
+  /** Of the last batch that was tried. */
+  #compressionRatio = 1;
   #failure: Error | undefined;
   /** Of records that were enqueued without a promise; told by the next flush. */
   #unreported: Error | undefined;
@@ -314,12 +321,19 @@ export class Appender {
     this.#pendingBytes += encodedBytes;
     if (
       open.recordCount > 0 &&
-      (open.recordCount >= limits.batchRecordsMax || open.payloadBytes + encodedBytes > limits.batchBytesMax)
+      (open.recordCount >= limits.batchRecordsMax || open.payloadBytes + encodedBytes > this.#batchBytesMax())
     ) {
       this.#seal();
       this.#open.copyMeasure(open);
     }
     return this.#open;
+  }
+
+  /** Not larger than the usual ones while there is room in flight: a single large one would have client and servers take turns. */
+  #batchBytesMax(): number {
+    const { batchBytesMax, backlogBatchBytesMax, inFlightBatchesMax } = this.#setup.limits;
+    if (this.#session.unsettledCount < inFlightBatchesMax) return batchBytesMax;
+    return Math.max(batchBytesMax, Math.min(backlogBatchBytesMax, batchBytesMax * this.#compressionRatio));
   }
 
   #accepted(): void {
@@ -437,6 +451,7 @@ export class Appender {
     const worth = compressedBytes <= payloadBytes * compressedShareMax;
     this.#skipStep = worth ? 0 : Math.min(skippedBatchesMax, this.#skipStep * 2 || 4);
     this.#skipBatches = this.#skipStep;
+    this.#compressionRatio = worth ? payloadBytes / compressedBytes : 1;
     return worth;
   }
 

@@ -81,6 +81,7 @@ export interface AppenderOptions extends Partial<AppenderLimits> {
 
 const defaultAppenderLimits: AppenderLimits = {
   batchBytesMax: 1024 * 1024,
+  backlogBatchBytesMax: 4 * 1024 * 1024,
   batchRecordsMax: 10_000,
   inFlightBatchesMax: 4,
   gatherBytes: 64 * 1024,
@@ -264,6 +265,7 @@ const codecOf = (name: 'zstd' | 'none'): Codec => Codec[name];
 
 function appenderLimits(options: AppenderOptions, server: Limits): AppenderLimits {
   const limits = { ...defaultAppenderLimits };
+  limits.backlogBatchBytesMax = options.batchBytesMax ?? limits.backlogBatchBytesMax;
   for (const name of Object.keys(limits) as (keyof AppenderLimits)[]) {
     const given = options[name];
     if (given === undefined) continue;
@@ -273,6 +275,7 @@ function appenderLimits(options: AppenderOptions, server: Limits): AppenderLimit
   return {
     ...limits,
     batchBytesMax: Math.min(limits.batchBytesMax, server.batchBytes),
+    backlogBatchBytesMax: Math.min(limits.backlogBatchBytesMax, server.batchBytes),
     batchRecordsMax: Math.min(limits.batchRecordsMax, server.batchRecords),
   };
 }

@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto';
 import { getEventListeners } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -138,6 +139,19 @@ describe('batching', () => {
       { key: 'ключ', value: 'ü' },
     ]);
     expect(records[0]!.timestampNanos).toBeUndefined();
+  });
+
+  test.each([
+    ['text', { backlogBatchBytesMax: 8200 }, [2, 2, 8, 2]],
+    ['noise', { backlogBatchBytesMax: 8200 }, [2, 2, 2, 2, 2, 2, 2]],
+    ['text', {}, [2, 2, 2, 2, 2, 2, 2]],
+  ])('batches that wait anyway grow by what compression saves: %s, %o', async (kind, limits, expected) => {
+    connect({ codec: 'zstd' });
+    const appender = await client.appender('s', { batchBytesMax: 2100, inFlightBatchesMax: 2, ...limits });
+    const values = numbers(14).map((text) => (kind === 'text' ? Buffer.alloc(1000, text) : randomBytes(1000)));
+    await Promise.all(values.map((value) => appender.append(value)));
+    expect(server.stream('s').batches.map((batch) => batch.records.length)).toEqual(expected);
+    expect(server.values('s')).toEqual(values.map(String));
   });
 
   test('large batches are compressed, small ones and incompressible ones are not', async () => {

@@ -9,7 +9,7 @@ export const logboom: System = {
   title: 'Logboom',
   acknowledged: 'fdatasync has returned on two of three nodes, and the leader has applied it',
   batching:
-    'the client puts the records of one stream that wait into one append; four appends of at most 1 MiB in flight',
+    'the client puts the records of one stream that wait into one append; four appends of at most 1 MiB in flight, 4 MiB before compression',
   codecs: ['none', 'zstd'],
   recommendedCodec: 'zstd',
   needs: [],
