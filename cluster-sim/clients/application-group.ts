@@ -34,7 +34,7 @@ export class ApplicationGroup {
     // Two that write to one stream get in each other's way. Through one client they share its sessions.
     const shareClients = cluster.random('clients of applications').chance(0.5);
     const others = each((parts) => {
-      const partner = shareClients ? writers.find(({ stream }) => stream === parts.stream) : undefined;
+      const partner = shareClients ? writers.find(({ stream }) => stream.name === parts.stream.name) : undefined;
       return new WritingApplication({ ...parts, partner });
     }).slice(1);
     this.#following = each((parts) => new FollowingApplication(parts));

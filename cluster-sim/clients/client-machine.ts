@@ -42,7 +42,7 @@ export function clientOn(cluster: Cluster, id: number, random: RandomStream, nam
     makeGrpcClient: grpcClientsOf({ sockets, clock, endpoint }, (path, message) => {
       if (path !== method.appendSession) return;
       const { appends } = appendSessionRequest.decode(message);
-      if (appends.length > 1) cluster.count('messages with appends to several streams');
+      if (appends.length > 1) cluster.count('messages with several appends');
     }),
     makeCompressor: () => new ClientSideCompressor(clock),
     endTurn: (callback) => void world.after(0, callback),

@@ -172,7 +172,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'drains taken back',
     'leaders cut off after their election',
     'logs that rotted above the last flush',
-    'messages with appends to several streams',
+    'messages with several appends',
     'network cuts',
     'nodes removed',
     'nodes that joined',
