@@ -261,7 +261,12 @@ export class Namespace {
   }
 
   removeTree(path: string): void {
-    const inside = [...this.#seen.keys()].filter((name) => name === path || name.startsWith(`${path}/`));
+    const isInside = (name: string): boolean => name === path || name.startsWith(`${path}/`);
+    const inside = [...this.#seen.keys()].filter(isInside);
+    // Changes are kept by path. Those in it are over when its removal is, or they would reach the next directory of its name.
+    this.#unsynced = this.#unsynced.map((change) =>
+      change.directories.every(isInside) ? { ...change, directories: [...change.directories, parentOf(path)] } : change,
+    );
     // With the directory itself, what was in it is gone for good: another one of its name begins empty.
     for (const name of inside.sort().reverse()) this.#remove(name, parentOf(path));
   }

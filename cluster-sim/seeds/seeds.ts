@@ -157,4 +157,11 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'a node that learned during its start that its replica of a partition was replaced took the old one for that partition, and never served as the leader of it (cluster-member.ts)',
   },
+  {
+    seed: 193,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found:
+      'in the simulator: a rename that was not synced in a directory since removed took place in the next one of its name (simulated-file-system.ts)',
+  },
 ];
