@@ -76,6 +76,8 @@ export class BlobCollector {
         await this.#collect(file, state);
       } catch (error) {
         failed.add(file);
+        // What fails for one file mostly does for all.
+        if (failed.size > 1) continue;
         const fields = { firstLsn: file.firstLsn, error: String(error) };
         this.#parts.logger.warn('the space of deleted records could not be given back yet', fields);
       }
