@@ -32,6 +32,7 @@ const layers = {
     'transport',
     // Nodes forward requests to one another over the same connections as clients.
     'client/channels.ts',
+    'client/pings.ts',
   ],
   cli: ['base', 'server', 'client'],
 };

@@ -3,6 +3,7 @@ import type { EventEmitter } from 'node:events';
 import { Client, connectivityState } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import type { Clock } from '../base/ports/clock.js';
+import { pingAfterGoaway, watchSessions } from './pings.js';
 
 /**
  * A connection attempt of grpc-js has no time limit: when a peer vanishes between accepting it and its first HTTP/2 frame,
@@ -16,7 +17,7 @@ const unconnectedMsMax = 2000;
  * side looked at it (REFUSED_STREAM; RFC 9113, 8.7), as a node does with calls that cross its farewell.
  */
 export const neverSent =
-  /no connection established|name resolution failed|ECONNREFUSED|channel closed before call started|stream refused by server/i;
+  /no connection established|name resolution failed|ECONNREFUSED|channel closed before call started|stream refused by server|REFUSED_STREAM/i;
 
 /**
  * A server takes so many calls at a time on one connection, by default 4,096, and HTTP/2 has the rest wait without a word. Calls that
@@ -34,8 +35,12 @@ interface Channel {
 /** Makes what calls to one address go through; it connects with the first of them. */
 export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
-export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) =>
-  new Client(address, credentials, options);
+export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) => {
+  // Connections belong to this client and are gone when it is closed.
+  const client = new Client(address, credentials, { ...options, 'grpc.use_local_subchannel_pool': 1 });
+  watchSessions(client, pingAfterGoaway);
+  return client;
+};
 
 export interface ChannelPorts {
   readonly clock: Pick<Clock, 'monotonicMs'>;

@@ -81,8 +81,6 @@ const channelOptions = {
   'grpc.enable_retries': 0,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
-  // Connections belong to this client and are gone when it is closed.
-  'grpc.use_local_subchannel_pool': 1,
   'grpc.service_config_disable_resolution': 1,
   // A proxy for the web is of no use on the way to a log server, and breaks the one on this machine.
   'grpc.enable_http_proxy': 0,

@@ -2,6 +2,7 @@
 import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation } from 'grpc-health-check';
+import { pingAfterGoaway } from '../../client/pings.js';
 import { formatAddress, listenError } from '../listen.js';
 import { clusterService, reflectedDefinition, streamService } from './definitions.js';
 import { turnAwayStrangers } from './strangers.js';
@@ -78,8 +79,11 @@ export class GrpcServer implements ServesGrpc {
         if (error) reject(listenError(error, address, 'port'));
         else {
           widenWindows(this.#server);
-          // A connection that cannot be accepted, for lack of descriptors, is its client's loss alone.
-          for (const http2Server of http2ServersOf(this.#server)) http2Server.on('error', () => {});
+          for (const http2Server of http2ServersOf(this.#server)) {
+            http2Server.on('session', pingAfterGoaway);
+            // A connection that cannot be accepted, for lack of descriptors, is its client's loss alone.
+            http2Server.on('error', () => {});
+          }
           resolve(port);
         }
       });

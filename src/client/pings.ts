@@ -1,0 +1,50 @@
+/**
+ * Keepalive pings on a connection that is being closed.
+ *
+ * After a GOAWAY the calls under way go on, and HTTP/2 allows pings as before (RFC 9113, 6.8). Node refuses to send one, and
+ * grpc-js takes that for a peer that is gone: a ping that falls due while a node drains would cut off every call of its
+ * connection, with an unknown outcome. Both its clients and its servers do so.
+ */
+import type { Http2Session } from 'node:http2';
+import type { Client } from '@grpc/grpc-js';
+
+/** Pings of the session are sent until it is destroyed. */
+export function pingAfterGoaway(session: Http2Session): void {
+  const asIfOpen = Object.create(session, { closed: { value: false } }) as Http2Session;
+  session.ping = session.ping.bind(asIfOpen);
+}
+
+interface Connector {
+  connect(...parameters: unknown[]): Promise<{ readonly session: Http2Session }>;
+}
+
+interface ChannelInternals {
+  readonly internalChannel: {
+    readonly subchannelPool: { getOrCreateSubchannel(...parameters: unknown[]): { readonly connector: Connector } };
+  };
+}
+
+/**
+ * Tells of each connection that a client makes; grpc-js has no public way to them.
+ *
+ * @param client a new one, with `grpc.use_local_subchannel_pool`: other channels of the process are left alone
+ */
+export function watchSessions(client: Client, onSession: (session: Http2Session) => void): void {
+  const { subchannelPool: pool } = (client.getChannel() as unknown as ChannelInternals).internalChannel;
+  const getOrCreate = pool.getOrCreateSubchannel.bind(pool);
+  pool.getOrCreateSubchannel = (...parameters) => {
+    const subchannel = getOrCreate(...parameters);
+    const isWatched = Object.hasOwn(subchannel.connector, 'connect');
+    if (!isWatched) watchConnector(subchannel.connector, onSession);
+    return subchannel;
+  };
+}
+
+function watchConnector(connector: Connector, onSession: (session: Http2Session) => void): void {
+  const connect = connector.connect.bind(connector);
+  connector.connect = async (...parameters) => {
+    const transport = await connect(...parameters);
+    onSession(transport.session);
+    return transport;
+  };
+}
