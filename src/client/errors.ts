@@ -85,6 +85,7 @@ export function errorOfStatus(status: number, message: string, cause: unknown): 
         ? new ClientError('UNREACHABLE', reachMessage(message), { cause })
         : new ClientError('CONNECTION_LOST', `the connection was lost: ${message}`, { cause });
     case GrpcStatus.internal:
+      if (neverSent.test(message)) return new ClientError('UNREACHABLE', reachMessage(message), { cause });
       // How grpc-js reports streams that end with the connection (RST_STREAM, closed sessions).
       if (/RST_STREAM|stream (was )?(closed|ended)|session|GOAWAY|ECONNRESET/i.test(message))
         return new ClientError('CONNECTION_LOST', `the connection was lost: ${message}`, { cause });

@@ -1,10 +1,11 @@
 /** What becomes of calls when a server says GOAWAY, over real connections. */
 import { once } from 'node:events';
+import http2 from 'node:http2';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, Metadata, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelOptions, sendUnaryData, ServiceError } from '@grpc/grpc-js';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { makeGrpcClient } from '../../src/client/channels.js';
 import { errorOfCall } from '../../src/client/status.js';
 import { unaryCall } from '../../src/server/forwarding/remote-calls.js';
@@ -95,5 +96,17 @@ test.each([1, 1 << 20])('a call of %i bytes that crosses the GOAWAY is known not
   await expect.poll(() => waiting.length).toBe(1);
   void server.drain();
   expect(await append(bytes)).toMatchObject({ code: 'UNREACHABLE' });
+  expect(waiting).toHaveLength(1);
+});
+
+test('so is one on a connection that is closed before grpc-js knows', async () => {
+  const connects = vi.spyOn(http2, 'connect');
+  onTestFinished(() => connects.mockRestore());
+  const { waiting, port } = await startServer();
+  const append = appendsTo(port, {});
+  void append();
+  await expect.poll(() => waiting.length).toBe(1);
+  (connects.mock.results[0]?.value as http2.ClientHttp2Session).destroy();
+  expect(await append()).toMatchObject({ code: 'UNREACHABLE' });
   expect(waiting).toHaveLength(1);
 });
