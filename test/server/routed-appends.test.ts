@@ -6,8 +6,11 @@ import { asNodeId, asPartitionId } from '../../src/base/ids.js';
 import { ProtobufWriter } from '../../src/base/protobuf.js';
 import { AppendAdmission } from '../../src/server/admission.js';
 import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { lateAnswerMs } from '../../src/server/forwarding/leaders.js';
 import { RoutedAppends } from '../../src/server/forwarding/routed-appends.js';
+import { ManualClock } from './support/manual-clock.js';
 import type { PartitionId } from '../../src/base/ids.js';
+import type { Clock } from '../../src/base/ports/clock.js';
 import type { RemoteCalls } from '../../src/server/forwarding/remote-calls.js';
 import type { Leaders, Route } from '../../src/server/forwarding/leaders.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../../src/server/services/session-appends.js';
@@ -34,7 +37,7 @@ class Setup {
   #watchers: (() => void)[] = [];
   #previous: Promise<void> = Promise.resolve();
 
-  constructor() {
+  constructor(clock: Clock = nodeEnvironmentParts.clock) {
     const leaders = {
       routeOf: (id: PartitionId) => this.routes.get(id),
       await: async (id: PartitionId) => this.routes.get(id) as Route,
@@ -65,7 +68,7 @@ class Setup {
       leaders: leaders as unknown as Leaders,
       remote: remote as unknown as RemoteCalls,
       admission: this.admission,
-      clock: nodeEnvironmentParts.clock,
+      clock,
       partitionOf: (stream) => asPartitionId(Number(stream)),
       publicError: (error) => error as LogboomError,
       authorization: undefined,
@@ -128,6 +131,20 @@ test('a leader that is silent while another one leads: its appends are of unknow
   setup.calls.get(2)?.emit('data', Buffer.from('stored a'));
   setup.calls.get(2)?.emit('data', Buffer.from('stored b'));
   expect(await kept).toBe('stored b');
+});
+
+test("a leader that has handed over had no time to answer when another partition's had changed just before", async () => {
+  const clock = new ManualClock();
+  const setup = new Setup(clock);
+  setup.lead(1, 2);
+  const answer = setup.append(1, 'a');
+  await settle();
+  setup.lead(3, 3);
+  await clock.advance(lateAnswerMs - 1);
+  setup.lead(1, 3);
+  await clock.advance(lateAnswerMs - 1);
+  setup.calls.get(2)?.emit('data', Buffer.from('stored a'));
+  expect(await answer).toBe('stored a');
 });
 
 test('the end of a session, and of the one behind it, leaves nothing reserved', async () => {

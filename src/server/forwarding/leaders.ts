@@ -10,6 +10,8 @@ const lookAgainMs = 50;
 const refusedRetryAfterMs = 100;
 /** How long a request that another node has sent here waits for a replica that was elected to serve. */
 export const becomingWaitMs = 1000;
+/** After a change of leaders, the answers of the old one may still be on their way. */
+export const lateAnswerMs = 250;
 
 /** What is looked at of a replica here. */
 export interface LeadingReplica {
@@ -57,7 +59,7 @@ export interface Carriers<Answer> {
   readonly remote: (node: RemoteNode) => Promise<Answer>;
 }
 
-const isSameRoute = (one: Route, other: Route | undefined): boolean =>
+export const isSameRoute = (one: Route, other: Route | undefined): boolean =>
   other?.type === 'remote' && one.type === 'remote' ? one.nodeId === other.nodeId : one.type === other?.type;
 
 export class Leaders {

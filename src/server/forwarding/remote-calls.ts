@@ -8,6 +8,7 @@ import { LogboomError } from '../../base/errors.js';
 import { neverSent } from '../../client/channels.js';
 import { decodeErrorInfo } from '../wire/status.js';
 import { ForwardedError } from '../rpc/forwarded-error.js';
+import { lateAnswerMs } from './leaders.js';
 import type { CallOptions, Client, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
@@ -17,9 +18,6 @@ import type { Channels } from '../../client/channels.js';
 
 /** Says that another node sent the call, and which one. */
 export const forwardedHeader = 'logboom-forwarded-by';
-
-/** After a change of leaders, the answers of the old one may still be on their way. */
-const lateAnswerMs = 250;
 
 /** What the caller showed of itself, to be shown to the next node. */
 export const authorizationOf = (context: CallContext): string | undefined => context.header('authorization');

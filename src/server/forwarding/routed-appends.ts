@@ -7,7 +7,7 @@
  * unknown outcome, and later ones go to its successor, where record numbers and conditions tell whether they fit.
  */
 import { encodeAppendSessionError } from '../wire/responses.js';
-import { leaderWaitMs } from './leaders.js';
+import { isSameRoute, lateAnswerMs, leaderWaitMs } from './leaders.js';
 import { streamNameOf } from './stream-name.js';
 import { UpstreamSession } from './upstream-session.js';
 import type { LogboomError } from '../../base/errors.js';
@@ -17,9 +17,6 @@ import type { AppendAdmission } from '../admission.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../services/session-appends.js';
 import type { Leaders, RemoteNode } from './leaders.js';
 import type { RemoteCalls } from './remote-calls.js';
-
-/** After a change of leaders, the answers of the old one may still be on their way. */
-const lateAnswerMs = 250;
 
 export interface RoutedAppendsParts {
   readonly local: SessionAppends;
@@ -95,10 +92,14 @@ export class RoutedAppends implements SessionAppends {
 
   /** The node that led may never answer: it can be cut off, or stand still. */
   #onLeaderChange(partitionId: PartitionId): void {
-    const timer = this.#parts.clock.setTimer(lateAnswerMs, () => {
+    const { clock, leaders } = this.#parts;
+    const before = leaders.routeOf(partitionId);
+    const timer = clock.setTimer(lateAnswerMs, () => {
       this.#timers.delete(timer);
-      const route = this.#parts.leaders.routeOf(partitionId);
+      const route = leaders.routeOf(partitionId);
       if (route === undefined) return;
+      // It has moved since, perhaps this instant: what was told of then was an election, or another partition.
+      if (!isSameRoute(route, before)) return this.#onLeaderChange(partitionId);
       const leader = route.type === 'local' ? undefined : route.nodeId;
       for (const [nodeId, upstream] of this.#upstreams) if (nodeId !== leader) upstream.giveUp(partitionId);
     });
