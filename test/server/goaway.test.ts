@@ -99,14 +99,16 @@ test.each([1, 1 << 20])('a call of %i bytes that crosses the GOAWAY is known not
   expect(waiting).toHaveLength(1);
 });
 
-test('so is one on a connection that is closed before grpc-js knows', async () => {
+test.each(['close', 'destroy'] as const)('so is one whose connection ends before grpc-js knows: %s', async (end) => {
   const connects = vi.spyOn(http2, 'connect');
   onTestFinished(() => connects.mockRestore());
   const { waiting, port } = await startServer();
   const append = appendsTo(port, {});
-  void append();
+  const begun = append();
   await expect.poll(() => waiting.length).toBe(1);
-  (connects.mock.results[0]?.value as http2.ClientHttp2Session).destroy();
+  (connects.mock.results[0]?.value as http2.ClientHttp2Session)[end]();
   expect(await append()).toMatchObject({ code: 'UNREACHABLE' });
+  waiting[0]?.(null, answer);
+  expect(await begun).toMatchObject(end === 'close' ? answer : { code: 'CONNECTION_LOST' });
   expect(waiting).toHaveLength(1);
 });
