@@ -11,7 +11,8 @@ export interface Spread {
 
 export function spreadOf(values: readonly number[]): Spread {
   const sorted = [...values].sort((one, other) => one - other);
-  return { min: quantile(sorted, 0), median: quantile(sorted, 0.5), max: quantile(sorted, 1) };
+  const median = (quantile(sorted, 0.5) + quantile(sorted.toReversed(), 0.5)) / 2;
+  return { min: quantile(sorted, 0), median, max: quantile(sorted, 1) };
 }
 
 /** Latencies in milliseconds, summed up. */

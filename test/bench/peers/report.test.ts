@@ -38,6 +38,10 @@ const appends = results([
 ]);
 
 describe('results', () => {
+  test('the median of two rounds lies between them: it was the larger one', () => {
+    expect(best(results(appends.rows.slice(0, 2)), 'logboom', workload('append-4k-text'))?.median).toBe(60);
+  });
+
   test('a system is judged by its best codec, with median, least and most over the rounds', () => {
     expect(best(appends, 'logboom', workload('append-4k-text'))).toEqual({
       codec: 'zstd',
