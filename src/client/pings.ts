@@ -5,8 +5,12 @@
  * grpc-js takes that for a peer that is gone: a ping that falls due while a node drains would cut off every call of its
  * connection, with an unknown outcome. Both its clients and its servers do so.
  */
-import type { Http2Session } from 'node:http2';
 import type { Client } from '@grpc/grpc-js';
+
+/** What is needed of Node's. */
+interface Http2Session {
+  ping(onAnswer: (error: Error | null) => void): boolean;
+}
 
 /** Pings of the session are sent until it is destroyed. */
 export function pingAfterGoaway(session: Http2Session): void {
