@@ -23,7 +23,7 @@ function logsOf(dataDirectory: string): string[] {
   const partitions = path.join(dataDirectory, 'partitions');
   return readdirSync(partitions, { recursive: true })
     .map((name) => path.join(partitions, String(name)))
-    .filter((file) => /\d+\.log$/.test(file) && statSync(file).size > 0);
+    .filter((file) => /\d+\.log$/.test(file) && (statSync(file, { throwIfNoEntry: false })?.size ?? 0) > 0);
 }
 
 type Damage = (file: string, random: SeededRandom) => void;
@@ -57,6 +57,20 @@ function edit(file: string, change: (bytes: Buffer) => void): void {
   writeFileSync(file, bytes);
 }
 
+/** What is applied is written to the databases a moment later, and a flush empties their logs: also between the last look and the kill. */
+async function killWithFilledLogs(host: ServerHost): Promise<void> {
+  const client = host.client();
+  const filled = async (): Promise<number> => {
+    await client.append('one', ['one more']);
+    return logsOf(host.dataDirectory).length;
+  };
+  await expect.poll(filled, { interval: 100 }).toBeGreaterThan(1);
+  await host.process.kill();
+  if (logsOf(host.dataDirectory).length > 1) return;
+  await host.start();
+  await killWithFilledLogs(host);
+}
+
 test("LevelDB's own logs damaged, cut or holed anywhere after kill -9: the state is the same", async () => {
   const random = new SeededRandom(testSeed());
   const host = await ServerHost.make(settings);
@@ -72,13 +86,7 @@ test("LevelDB's own logs damaged, cut or holed anywhere after kill -9: the state
   const flushes = async (): Promise<number> => (await host.metrics()).sum('logboom_state_store_flushes_total');
   await expect.poll(flushes, { interval: 100 }).toBeGreaterThan(4);
   await Promise.all(writers.map((writer) => writer.stop()));
-  // What is applied is written to the databases a moment later, and a flush empties their logs.
-  const filled = async (): Promise<number> => {
-    await client.append('one', ['one more']);
-    return logsOf(host.dataDirectory).length;
-  };
-  await expect.poll(filled, { interval: 100 }).toBeGreaterThan(1);
-  await host.process.kill();
+  await killWithFilledLogs(host);
 
   const stateOf = async (dataDirectory: string): Promise<object> => {
     const node = await startLocalNode(dataDirectory, settings);
