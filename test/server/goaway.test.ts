@@ -1,7 +1,5 @@
 /** What becomes of calls when a server says GOAWAY, over real connections. */
-import { once } from 'node:events';
 import http2 from 'node:http2';
-import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { credentials, Metadata, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelOptions, sendUnaryData, ServiceError } from '@grpc/grpc-js';
@@ -10,6 +8,7 @@ import { makeGrpcClient } from '../../src/client/channels.js';
 import { errorOfCall } from '../../src/client/status.js';
 import { unaryCall } from '../../src/server/forwarding/remote-calls.js';
 import { GrpcServer } from '../../src/server/rpc/grpc-server.js';
+import { startProxy } from '../transport/support/proxy.js';
 import type { CallGate } from '../../src/server/security/gate.js';
 
 const neverMs = 3_600_000;
@@ -48,22 +47,6 @@ function appendsTo(port: number, options: ChannelOptions): (bytes?: number) => P
     );
 }
 
-/** Passes a connection on, until it is silenced. */
-async function startRelay(toPort: number) {
-  const sockets: Socket[] = [];
-  const relay = createServer((near) => {
-    const far = connect(toPort, '127.0.0.1');
-    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
-    near.pipe(far).pipe(near);
-  });
-  onTestFinished(() => {
-    relay.close();
-    for (const socket of sockets) socket.destroy();
-  });
-  await once(relay.listen(0, '127.0.0.1'), 'listening');
-  return { port: (relay.address() as AddressInfo).port, silence: () => sockets.forEach((socket) => socket.unpipe()) };
-}
-
 test.each([
   { who: 'client', clientMs: oftenMs, serverMs: neverMs },
   { who: 'server', clientMs: neverMs, serverMs: oftenMs },
@@ -79,12 +62,15 @@ test.each([
 
 test('a node that vanishes while it drains is still noticed', async () => {
   const { server, waiting, port } = await startServer();
-  const relay = await startRelay(port);
-  const outcome = appendsTo(relay.port, { 'grpc.keepalive_time_ms': oftenMs, 'grpc.keepalive_timeout_ms': 2000 })();
+  const proxy = await startProxy({ host: '127.0.0.1', port });
+  const outcome = appendsTo(proxy.address.port, {
+    'grpc.keepalive_time_ms': oftenMs,
+    'grpc.keepalive_timeout_ms': 2000,
+  })();
   await expect.poll(() => waiting.length).toBe(1);
   void server.drain();
   await pause(30 * oftenMs);
-  relay.silence();
+  proxy.hold(true);
   expect(await outcome).toMatchObject({ code: 'CONNECTION_LOST' });
 });
 
@@ -110,6 +96,7 @@ test.each(['close', 'destroy'] as const)('so is one whose connection ends before
   expect(await append()).toMatchObject({ code: 'UNREACHABLE' });
   waiting[0]?.(null, answer);
   // Answered or cut off, for grpc-js drops a connection on which Node 20 begins no call; but it must not be sent again.
-  expect(await begun).toBeOneOf([answer, expect.objectContaining({ code: 'CONNECTION_LOST' })]);
+  const cutOff: unknown = expect.objectContaining({ code: 'CONNECTION_LOST' });
+  expect(await begun).toBeOneOf(end === 'close' ? [answer, cutOff] : [cutOff]);
   expect(waiting).toHaveLength(1);
 });

@@ -147,6 +147,20 @@ test("a leader that has handed over had no time to answer when another partition
   expect(await answer).toBe('stored a');
 });
 
+test('a silent leader is given up also when only the election was told of, not its end', async () => {
+  const clock = new ManualClock();
+  const setup = new Setup(clock);
+  setup.lead(1, 2);
+  const answer = setup.append(1, 'a');
+  await settle();
+  setup.lead(1, 2);
+  setup.routes.set(1, { type: 'local' });
+  await clock.advance(lateAnswerMs);
+  await clock.advance(lateAnswerMs);
+  setup.calls.get(2)?.emit('data', Buffer.from('stored a'));
+  expect(await answer).toBe('LEADERSHIP_LOST');
+});
+
 test('the end of a session, and of the one behind it, leaves nothing reserved', async () => {
   for (const end of ['error', 'close'] as const) {
     const setup = new Setup();
