@@ -11,6 +11,8 @@ import { pingAfterGoaway, watchSessions } from './pings.js';
  * therefore given up for a new one; to a node that is really gone, that costs one more attempt.
  */
 const unconnectedMsMax = 2000;
+/** The same where no further call comes to find it so, and the one that waits has no deadline. */
+const connectingMsMax = 10_000;
 
 /**
  * grpc-js's words for a call that never got a connection, lost its channel or connection before it began, or was refused before the other
@@ -44,6 +46,8 @@ interface Channel {
   lastingCalls: number;
 }
 
+const stateOf = ({ client }: Channel): connectivityState => client.getChannel().getConnectivityState(false);
+
 /** Makes what calls to one address go through; it connects with the first of them. */
 export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
@@ -55,7 +59,7 @@ export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) =>
 };
 
 export interface ChannelPorts {
-  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'setTimer'>;
   readonly makeGrpcClient: MakeGrpcClient;
 }
 
@@ -81,20 +85,31 @@ export class Channels {
   lasting<Call extends EventEmitter>(address: string, make: (client: Client) => Call): Call {
     const channels = this.#channels.get(address) ?? [];
     const free = channels.findIndex(({ lastingCalls }) => lastingCalls < lastingCallsMax);
-    const channel = this.#channel(address, free < 0 ? channels.length : free);
+    const index = free < 0 ? channels.length : free;
+    const channel = this.#channel(address, index);
     const call = make(channel.client);
     channel.lastingCalls += 1;
+    const timer = this.#ports.clock.setTimer(connectingMsMax, () => {
+      if (stateOf(channel) === connectivityState.CONNECTING) this.#replace(address, index);
+    });
     // Comes once, however the call ends.
-    call.once('status', () => (channel.lastingCalls -= 1));
+    call.once('status', () => {
+      timer.cancel();
+      channel.lastingCalls -= 1;
+    });
     return call;
   }
 
   #channel(address: string, index: number): Channel {
+    const known = this.#channels.get(address)?.[index];
+    return known !== undefined && !this.#isGivenUp(known) ? known : this.#replace(address, index);
+  }
+
+  /** Calls that wait for the old one to connect end as never sent; those that have begun go on. */
+  #replace(address: string, index: number): Channel {
     const channels = this.#channels.get(address) ?? [];
     this.#channels.set(address, channels);
-    const known = channels[index];
-    if (known !== undefined && !this.#isGivenUp(known)) return known;
-    known?.client.close();
+    channels[index]?.client.close();
     const client = this.#ports.makeGrpcClient(address, this.#credentials(), this.#options);
     const channel = { client, unconnectedSinceMs: undefined, lastingCalls: 0 };
     channels[index] = channel;
@@ -113,7 +128,7 @@ export class Channels {
 
   #isGivenUp(channel: Channel): boolean {
     const nowMs = this.#ports.clock.monotonicMs();
-    if (channel.client.getChannel().getConnectivityState(false) === connectivityState.READY) {
+    if (stateOf(channel) === connectivityState.READY) {
       channel.unconnectedSinceMs = undefined;
       return false;
     }

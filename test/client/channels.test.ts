@@ -1,9 +1,9 @@
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { createServer as createTcpServer, type AddressInfo, type Server as TcpServer, type Socket } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { credentials, Metadata, Server, ServerCredentials, type Client } from '@grpc/grpc-js';
-import { Channels } from '../../src/client/channels.js';
+import { Channels, neverSent } from '../../src/client/channels.js';
 import { nodePorts } from '../../src/client/ports.js';
 
 const passThrough = (bytes: Buffer): Buffer => bytes;
@@ -59,7 +59,7 @@ async function serve(address: string): Promise<void> {
 test('calls that last share a connection up to a number, and leave the first one room for others', () => {
   const channels = new Channels({}, () => credentials.createInsecure(), {
     ...nodePorts,
-    clock: { monotonicMs: () => 0 },
+    clock: { ...nodePorts.clock, monotonicMs: () => 0 },
   });
   cleanups.push(() => channels.close());
   const made: { readonly client: Client; readonly call: EventEmitter }[] = [];
@@ -75,6 +75,31 @@ test('calls that last share a connection up to a number, and leave the first one
   made[5]?.call.emit('status', {});
   channels.lasting('127.0.0.1:1', make);
   expect(made.at(-1)?.client).toBe(clients[0]);
+});
+
+test('a call without a deadline does not wait for ever for a peer that accepts its connection and says nothing', async () => {
+  const silent = await listenSilently(0, (socket) => cleanups.push(() => socket.destroy()));
+  const timers: (() => void)[] = [];
+  const setTimer = (_delayMs: number, callback: () => void) => {
+    timers.push(callback);
+    return { cancel: () => {} };
+  };
+  const channels = new Channels({}, () => credentials.createInsecure(), {
+    ...nodePorts,
+    clock: { monotonicMs: () => 0, setTimer },
+  });
+  cleanups.push(
+    () => channels.close(),
+    () => silent.close(),
+  );
+  const call = channels.lasting(`127.0.0.1:${(silent.address() as AddressInfo).port}`, (client) =>
+    client.makeServerStreamRequest(method.path, passThrough, passThrough, Buffer.from('x')),
+  );
+  await once(silent, 'connection');
+
+  for (const fire of timers) fire();
+
+  expect(String(await once(call, 'error'))).toMatch(neverSent);
 });
 
 test('a peer that vanished while it was being connected to is reached again when it is back', async () => {
