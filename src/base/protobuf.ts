@@ -18,6 +18,9 @@ export class ProtobufError extends Error {
 
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const utf8Encoder = new TextEncoder();
+const ascii = /^[ -~]*$/;
+/** Names, ids and tokens are written a character at a time: the encoder allocates a buffer for each text. */
+const copiedBytesMax = 128;
 
 /**
  * Reads one message, field by field:
@@ -295,7 +298,11 @@ export class ProtobufWriter {
   }
 
   string(field: number, value: string): this {
-    return this.bytes(field, utf8Encoder.encode(value));
+    if (value.length > copiedBytesMax || !ascii.test(value)) return this.bytes(field, utf8Encoder.encode(value));
+    this.#tag(field, WireType.lengthDelimited);
+    this.#varint(value.length);
+    for (let at = 0; at < value.length; at++) this.#byte(value.charCodeAt(at));
+    return this;
   }
 
   message(field: number, nested: ProtobufWriter): this {

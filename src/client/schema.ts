@@ -158,9 +158,11 @@ function list<Value>(number: number, scalar: Scalar<Value>): Field<readonly Valu
     initial: () => [],
     read: (reader, previous) => {
       const values = previous as Value[];
-      if (scalar.wireType === WireType.varint && reader.wireType === WireType.lengthDelimited)
-        values.push(...(unpack(reader.bytes()) as Value[]));
-      else values.push(scalar.read(reader));
+      if (scalar.wireType === WireType.varint && reader.wireType === WireType.lengthDelimited) {
+        const packed = unpack(reader.bytes()) as Value[];
+        return values.length === 0 ? packed : values.concat(packed);
+      }
+      values.push(scalar.read(reader));
       return values;
     },
     // Never packed: any parser takes both, and requests hold a handful.
@@ -172,12 +174,15 @@ function list<Value>(number: number, scalar: Scalar<Value>): Field<readonly Valu
 
 /** Packed uint32 or enum values. */
 function unpack(bytes: Uint8Array): number[] {
-  const values: number[] = [];
+  // A cluster has thousands of slots: the list is made once, with room for a value a byte.
+  const values = new Array<number>(bytes.length);
+  let count = 0;
   for (let at = 0; at < bytes.length; at = skipVarint(bytes, at, bytes.length)) {
     const value = readVarint32(bytes, at, bytes.length);
     if (value < 0) throw new ProtobufError(`packed value at byte ${at} is truncated or no 32-bit varint`);
-    values.push(value);
+    values[count++] = value;
   }
+  values.length = count;
   return values;
 }
 

@@ -33,7 +33,7 @@ export { expectApplied, MetadataMachine, tableTopic } from './metadata-machine.j
 export { presentNodes } from './present-nodes.js';
 export { isMissedWithout } from './commands/replica-edits.js';
 export { clusterSettings, settingRules } from './settings.js';
-export { initialSlotPattern } from './slots.js';
+export { initialSlotPattern, partitionsOfSlots } from './slots.js';
 
 export { initialPlacement } from './placement/initial-placement.js';
 export { nextFeatureLevel } from './placement/next-feature-level.js';

@@ -5,7 +5,10 @@ import { slotCount } from './limits.js';
 
 /** Slot s belongs to `pattern[s % pattern.length]`. */
 export function slotsOfPattern(pattern: readonly number[]): Uint16Array {
-  return Uint16Array.from({ length: slotCount }, (_, slot) => pattern[slot % pattern.length] ?? 0);
+  const slots = new Uint16Array(slotCount);
+  slots.set(pattern.slice(0, slotCount));
+  for (let filled = pattern.length; filled > 0 && filled < slotCount; filled *= 2) slots.copyWithin(filled, 0, filled);
+  return slots;
 }
 
 /**
@@ -21,6 +24,13 @@ export function patternOfSlots(slots: Uint16Array): readonly number[] {
     overlap[at] = length;
   }
   return [...slots.subarray(0, slots.length - (overlap[slots.length - 1] ?? 0))];
+}
+
+/** The partition of each slot. By index: an iterator makes an object for each. */
+export function partitionsOfSlots(slots: Uint16Array): readonly PartitionId[] {
+  const partitions = new Array<PartitionId>(slots.length);
+  for (let slot = 0; slot < slots.length; slot++) partitions[slot] = slots[slot] as PartitionId;
+  return partitions;
 }
 
 /** Slots dealt out in turn to stream partitions 1 to `partitionCount`. */

@@ -389,7 +389,7 @@ export class S3ObjectStore implements ObjectStore {
           'TOO_LARGE',
           `${this.description}: ${name} has ${length} or more bytes, more than ${bytesMax}.`,
         );
-      return parts.length === 1 ? Uint8Array.from(parts[0] as Uint8Array) : joined(parts);
+      return parts.length === 1 ? new Uint8Array(parts[0] as Uint8Array) : joined(parts);
     } finally {
       abortSignal.removeEventListener('abort', abort);
       body.destroy();

@@ -32,6 +32,8 @@ const unfitMsMax = 1000;
 /** Appends wait elsewhere for about this long, and not for longer than requests wait for a leader (3 s). */
 const refusingMsMax = 1000;
 const lookAgainMs = 2;
+/** A wait that has been long is prolonged by this share of it at most. */
+const lookAgainShare = 1 / 8;
 
 /**
  * The core's own transfer (dissertation 3.10) tells the successor to campaign as soon as that has the whole log. What is not
@@ -130,15 +132,16 @@ export class LeadershipTransfer {
    */
   async #until(holds: () => boolean, term: number | undefined, timeoutMs: number): Promise<boolean> {
     const { clock, partitionId, leadership, fault } = this.#parts;
-    const untilMs = clock.monotonicMs() + timeoutMs;
+    const startedMs = clock.monotonicMs();
     for (;;) {
       const stopped = fault();
       if (stopped !== undefined) throw partitionStopped(partitionId, stopped);
       const now = leadership();
       if (term !== undefined && (now.role !== 'leader' || now.term !== term)) throw notLeader(partitionId, now.leader);
       if (holds()) return true;
-      if (clock.monotonicMs() >= untilMs) return false;
-      await sleep(clock, lookAgainMs);
+      const waitedMs = clock.monotonicMs() - startedMs;
+      if (waitedMs >= timeoutMs) return false;
+      await sleep(clock, Math.max(lookAgainMs, Math.min(waitedMs * lookAgainShare, timeoutMs - waitedMs)));
     }
   }
 

@@ -114,7 +114,7 @@ export class EntryReader {
         term: head.term,
         lsn,
         kind: head.kind,
-        data: dataBytes <= copiedBytesMax ? Uint8Array.from(data) : plainView(data),
+        data: dataBytes <= copiedBytesMax ? new Uint8Array(data) : plainView(data),
       };
     });
   }

@@ -252,7 +252,7 @@ class Recovery {
    * may act on it before it is durable. It can only be the last group, so that is written once more, and synced.
    */
   private async secure(last: Segment): Promise<void> {
-    const bytes = Uint8Array.from(this.tailGroup);
+    const bytes = new Uint8Array(this.tailGroup);
     this.tailGroup = Buffer.alloc(0);
     await this.openSegments.with(last, async (file) => {
       await file.write([bytes], last.endOffset - bytes.length);

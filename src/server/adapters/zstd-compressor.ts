@@ -160,7 +160,7 @@ export class ZstdCompressor implements Compressor {
       if (thread.pending++ === 0) thread.worker.ref();
       this.#jobs.set(id, { resolve, reject, thread });
       // A copy of exactly these bytes: a view would take the whole buffer behind it along.
-      const copy = Uint8Array.from(bytes);
+      const copy = new Uint8Array(bytes);
       thread.worker.postMessage({ id, compress, bytes: copy, parameter }, [copy.buffer]);
     });
   }

@@ -1,7 +1,7 @@
 /** A node as a member of a cluster: formation, links, metadata, and the replicas that the metadata gives to it. */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
-import { presentNodes, supportedFeatureLevel, tableTopic } from '../../metadata/index.js';
+import { presentNodes, supportedFeatureLevel, tableTopic, partitionsOfSlots } from '../../metadata/index.js';
 import { advertisedLinkAddress, replicationFactorOf } from '../config/index.js';
 import { Leaders } from '../forwarding/leaders.js';
 import { reachableAddress } from '../listen.js';
@@ -592,8 +592,8 @@ export class ClusterMember {
     if (state.clusterId !== this.#record?.clusterId) return;
     const supported = this.#self.featureLevel;
     if (state.featureLevel > supported) return this.#parts.onFatal(tooOldBuild(state.featureLevel, supported));
+    if (state.slots !== this.#state?.slots) this.#slotPartitions = partitionsOfSlots(state.slots);
     this.#state = state;
-    this.#slotPartitions = Array.from(state.slots, (id) => id as PartitionId);
     this.#settled = settledOn(state, this.#self.id);
     this.#links.follow(state);
     const { id, incarnation } = this.#self;

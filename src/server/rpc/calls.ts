@@ -64,6 +64,10 @@ export interface CallsParts {
 
 type AnyCall = ServerUnaryCall<unknown, unknown> | ServerWritableStream<unknown, unknown>;
 
+// Made once: every call ends with one of them, also one that was answered, and their stacks would tell nothing.
+const deadlinePassed = new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
+const callerGaveUp = new LogboomError('CANCELLED', 'the caller gave up');
+
 /** Makes grpc-js handlers of methods, each of which requires the right that security/rights.ts says. One a node. */
 export class Calls {
   readonly #parts: CallsParts;
@@ -235,9 +239,7 @@ export class Calls {
   }
 
   #whyCancelled(call: AnyCall): LogboomError {
-    return factsOf(call).deadlineUnixMs <= this.#clock.wallMs()
-      ? new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed')
-      : new LogboomError('CANCELLED', 'the caller gave up');
+    return factsOf(call).deadlineUnixMs <= this.#clock.wallMs() ? deadlinePassed : callerGaveUp;
   }
 }
 

@@ -11,6 +11,7 @@ import type { NodeIdentity } from '../data-directory.js';
 import { isForwarded } from '../forwarding/forwarding.js';
 import type { Leaders } from '../forwarding/leaders.js';
 import { metadataPartition } from '../replicas.js';
+import { encodeClusterDescription } from '../wire/cluster-description.js';
 import type { NodeView } from '../../metadata/index.js';
 import type { CallContext, MessageSink } from '../rpc/calls.js';
 import type { ClusterNodes, NodeAnswer } from './cluster-nodes.js';
@@ -72,7 +73,13 @@ export class ClusterMethods {
   }
 
   /** All nodes; asked by one of them, this one alone. */
-  async describeCluster({ ownView }: { readonly ownView: boolean }, context: CallContext): Promise<object> {
+  async describeCluster({ ownView }: { readonly ownView: boolean }, context: CallContext): Promise<Buffer> {
+    // Now, as the version of the table that they are from.
+    const { slotPartitions } = this.#parts.partitions;
+    return encodeClusterDescription(await this.#describe(ownView, context), slotPartitions);
+  }
+
+  async #describe(ownView: boolean, context: CallContext): Promise<object> {
     const { caller } = context;
     // What clients need to find leaders and to cut batches, everybody is told.
     const isForClients = ownView && !caller.mayOnCluster(['read', 'admin']);
@@ -91,7 +98,7 @@ export class ClusterMethods {
   }
 
   #describeSelf(isForClients: boolean): { readonly nodes: readonly object[]; readonly [field: string]: unknown } {
-    const { configuration, partitions, router, nodeFacts, others } = this.#parts;
+    const { configuration, router, nodeFacts, others } = this.#parts;
     const facts = nodeFacts();
     let streamCount = 0;
     for (const replica of router.replicas()) streamCount += streamCountOf(replica);
@@ -121,7 +128,6 @@ export class ClusterMethods {
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],
-      slotPartitions: partitions.slotPartitions,
       tableVersion: others.tableVersion,
       answeredBy: facts.identity.nodeId,
       leaders: this.#partitionIds.flatMap((partitionId) => this.#leaderOf(partitionId)),
