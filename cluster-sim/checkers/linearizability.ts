@@ -2,6 +2,9 @@
  * Linearizability of a history, by the algorithm of Wing and Gong with Lowe's improvements ("Testing for
  * linearizability", 2017): operations are linearized one after another, undone when that leads nowhere, and a pair of
  * (operations linearized, state) that was reached before is not searched again.
+ *
+ * Open operations would make it exponential: each may be tried at any later point. So one is taken only where it changes the state, for
+ * it need never have happened; and of equal ones only the oldest that is left, which can do whatever a younger one can.
  */
 
 export interface SequentialModel<Call, Outcome, State> {
@@ -12,6 +15,7 @@ export interface SequentialModel<Call, Outcome, State> {
   key(state: State): string;
 }
 
+/** Calls and outcomes are plain data: equal where their JSON is. */
 export interface Operation<Call, Outcome> {
   readonly call: Call;
   /** Undefined for an open operation. */
@@ -34,6 +38,9 @@ interface Moment<Call, Outcome> {
   readonly number: number;
   readonly isReturn: boolean;
   readonly at: number;
+  /** Of an open operation: the equal one that was invoked before it. */
+  olderTwin: Moment<Call, Outcome> | undefined;
+  isLifted: boolean;
   match: Moment<Call, Outcome> | undefined;
   previous: Moment<Call, Outcome> | undefined;
   next: Moment<Call, Outcome> | undefined;
@@ -65,7 +72,7 @@ export function checkLinearizable<Call, Outcome, State>(
     steps += 1;
     if (steps > stepsMax) return { type: 'undecided', steps };
     if (at !== undefined && !at.isReturn) {
-      const after = model.step(state, at.operation.call, at.operation.outcome);
+      const after = stateAfter(model, state, at);
       if (after !== undefined) {
         linearized.toggle(at.number);
         const key = `${linearized.digest}|${model.key(after)}`;
@@ -99,6 +106,18 @@ export function checkLinearizable<Call, Outcome, State>(
   return { type: 'linearizable', steps };
 }
 
+/** Undefined where the operation cannot come next, or need not be tried. */
+function stateAfter<Call, Outcome, State>(
+  model: SequentialModel<Call, Outcome, State>,
+  state: State,
+  { operation, olderTwin }: Moment<Call, Outcome>,
+): State | undefined {
+  if (olderTwin?.isLifted === false) return undefined;
+  const after = model.step(state, operation.call, operation.outcome);
+  const isIdle = operation.returnedAt === undefined && after !== undefined && model.key(after) === model.key(state);
+  return isIdle ? undefined : after;
+}
+
 function linkedMoments<Call, Outcome>(operations: readonly Operation<Call, Outcome>[]): Moment<Call, Outcome> {
   const moments: Moment<Call, Outcome>[] = [];
   operations.forEach((operation, number) => {
@@ -112,7 +131,14 @@ function linkedMoments<Call, Outcome>(operations: readonly Operation<Call, Outco
   moments.sort((a, b) => a.at - b.at || Number(a.isReturn) - Number(b.isReturn) || a.number - b.number);
   const head = { isReturn: false, at: Number.NEGATIVE_INFINITY, number: -1 } as Moment<Call, Outcome>;
   let last = head;
+  const youngestOpen = new Map<string, Moment<Call, Outcome>>();
   for (const moment of moments) {
+    const { call, outcome, returnedAt } = moment.operation;
+    if (returnedAt === undefined) {
+      const key = JSON.stringify([call, outcome]);
+      moment.olderTwin = youngestOpen.get(key);
+      youngestOpen.set(key, moment);
+    }
     last.next = moment;
     moment.previous = last;
     last = moment;
@@ -128,10 +154,21 @@ function momentOf<Call, Outcome>(
   invocation: Moment<Call, Outcome> | undefined,
 ): Moment<Call, Outcome> {
   const isReturn = invocation !== undefined;
-  return { operation, number, isReturn, at, match: invocation, previous: undefined, next: undefined };
+  return {
+    operation,
+    number,
+    isReturn,
+    at,
+    olderTwin: undefined,
+    isLifted: false,
+    match: invocation,
+    previous: undefined,
+    next: undefined,
+  };
 }
 
 function lift<Call, Outcome>(invocation: Moment<Call, Outcome>): void {
+  invocation.isLifted = true;
   unlink(invocation);
   if (invocation.match !== undefined) unlink(invocation.match);
 }
@@ -139,6 +176,7 @@ function lift<Call, Outcome>(invocation: Moment<Call, Outcome>): void {
 function unlift<Call, Outcome>(invocation: Moment<Call, Outcome>): void {
   if (invocation.match !== undefined) relink(invocation.match);
   relink(invocation);
+  invocation.isLifted = false;
 }
 
 function unlink<Call, Outcome>(moment: Moment<Call, Outcome>): void {

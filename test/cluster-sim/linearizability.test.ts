@@ -87,6 +87,14 @@ describe('histories of a register', () => {
     );
   });
 
+  test('many equal open operations are decided, and each takes effect once at most', () => {
+    const open = Array.from({ length: 60 }, (_, index) => op({ write: 1 + (index % 2) }, undefined, index));
+    const reads = (length: number) =>
+      Array.from({ length }, (_, at) => op('read', 1 + (at % 2), 100 + 2 * at, 101 + 2 * at));
+    expect(checkLinearizable(register, [...open, ...reads(60)]).type).toBe('linearizable');
+    expect(checkLinearizable(register, [...open, ...reads(61)]).type).toBe('violated');
+  });
+
   test('a limit of steps is answered as undecided, never as passed', () => {
     const operations = Array.from({ length: 12 }, (_, index) => op({ write: index }, 0, 1, 100));
     operations.push(op('read', 99, 101, 102));
