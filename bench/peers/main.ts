@@ -15,6 +15,7 @@ import { parseOptions, usage, UsageError } from './options.js';
 import type { Options } from './options.js';
 import { expectedSeconds, plan, secondsLeft, secondsWithin } from './plan.js';
 import type { Step, Turn } from './plan.js';
+import { profiled, requirePerf } from './profile.js';
 import { chart } from './report/chart.js';
 import { digits, report } from './report/markdown.js';
 import { merge } from './report/results.js';
@@ -36,6 +37,7 @@ async function main(): Promise<void> {
     finish(merge(options.report.map((file) => JSON.parse(readFileSync(file, 'utf8')) as Results)), options);
     return;
   }
+  if (options.profile) requirePerf();
   const missing = await install(options.systems);
   if (options.installOnly) return;
   // Inherited by all that is started from here on.
@@ -101,7 +103,7 @@ async function measureAll(options: Options, parent: string, missing: Results['mi
     };
     await runTurn(
       turn,
-      { parent, sizes },
+      { parent, sizes, profile: options.profile },
       {
         measured: (step, row) => {
           rows.push(row);
@@ -154,7 +156,7 @@ interface TurnListener {
 /** Servers for these steps alone: the other systems do not run meanwhile. */
 async function runTurn(
   turn: Turn,
-  { parent, sizes }: { readonly parent: string; readonly sizes: Options['sizes'] },
+  { parent, sizes, profile }: { readonly parent: string } & Pick<Options, 'sizes' | 'profile'>,
   { measured, failed }: TurnListener,
 ): Promise<void> {
   const identity = ({ round, system, workload, codec }: Step) => ({
@@ -172,7 +174,9 @@ async function runTurn(
     servers = await Servers.start(system, parent, workload.partitions);
     for (const step of turn) {
       try {
-        measured(step, { ...identity(step), figures: await measure(servers, { ...step, sizes }) });
+        const take = measure.bind(undefined, servers, { ...step, sizes });
+        const figures = await (profile && system.name === 'logboom' ? profiled(servers.directory, take) : take());
+        measured(step, { ...identity(step), figures });
       } catch (error) {
         failed(step, { ...identity(step), failed: `${messageOf(error)}\n${servers.logs()}`.trim() });
       }

@@ -15,6 +15,8 @@ export interface Options {
   readonly sizes: Sizes;
   readonly together: boolean;
   readonly everyCodec: boolean;
+  /** Whether Logboom's measurements are sampled by `perf`. */
+  readonly profile: boolean;
   /** Where the data of the servers goes while they run. */
   readonly directory: string | undefined;
   /** Of everything that is started, all systems alike; undefined: as it is. */
@@ -77,6 +79,7 @@ export const usage = `npm run bench:peers -- [OPTION...]
   --fill-seconds S      that a system gets for storing either (${usual.fillSecondsMax})
   --tail-rate N         records a second of the tail (20000)
   --best-codec          only the codec to recommend of each system, not every one
+  --profile             says what the cores were at in Logboom's measurements; needs perf
   --together            servers are started once a round, not for every measurement
   --directory DIR       for the data of the servers; it decides which disk is measured
   --nice N              priority of everything that is started, -20 to 19, where other
@@ -124,6 +127,7 @@ export function parseOptions(args: readonly string[]): Options {
     },
     together: values.together || isSmoke,
     everyCodec: !values['best-codec'] && !isSmoke,
+    profile: values.profile,
     directory: values.directory,
     niceness: values.nice === undefined ? undefined : nicenessOf(values.nice),
     out: values.out,
@@ -150,6 +154,7 @@ function parse(args: readonly string[]) {
         'fill-seconds': { type: 'string' },
         'tail-rate': { type: 'string' },
         'best-codec': { type: 'boolean', default: false },
+        profile: { type: 'boolean', default: false },
         together: { type: 'boolean', default: false },
         directory: { type: 'string' },
         nice: { type: 'string' },

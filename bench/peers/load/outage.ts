@@ -52,7 +52,7 @@ export async function runFailover(context: LoadContext): Promise<Figures> {
   isDone = true;
   await sending;
   await checkStored(context, acknowledged);
-  return { gapMs: recoveredAtMs - killedAtMs };
+  return { gapMs: recoveredAtMs - killedAtMs, fromUnixMs: killedAtMs, untilUnixMs: recoveredAtMs };
 }
 
 /** Fills a stream, has all servers killed and started, and appends with a new client until it is acknowledged. */
@@ -69,10 +69,15 @@ export async function runRestart(context: LoadContext): Promise<Figures> {
       const client = await context.connect();
       const [again] = (await client.openStreams({ ...job.workload, existing: true })) as readonly [PeerStream];
       await again.append(payloads.next(payload, recordBytes));
-      const restartSeconds = (nowMs() - atMs) / 1000;
+      const untilUnixMs = nowMs();
       await checkStored({ ...context, client }, filled + 1);
       await client.close();
-      return { restartSeconds, filledMb: (filled * recordBytes) / 1e6 };
+      return {
+        restartSeconds: (untilUnixMs - atMs) / 1000,
+        filledMb: (filled * recordBytes) / 1e6,
+        fromUnixMs: atMs,
+        untilUnixMs,
+      };
     } catch (error) {
       lastError = error;
       await delay(20);

@@ -1,4 +1,5 @@
 import { anonymousBytesOf, cpuSecondsOf } from '../../support/proc.js';
+import { nowMs } from './job.js';
 
 const sampleMs = 250;
 
@@ -8,6 +9,7 @@ export class Consumption {
   #serverCpuSeconds = 0;
   #clientCpu = process.cpuUsage();
   #memoryBytesMax = 0;
+  #fromUnixMs = 0;
   #sampler: NodeJS.Timeout | undefined;
 
   constructor(pids: readonly number[]) {
@@ -15,6 +17,7 @@ export class Consumption {
   }
 
   begin(): void {
+    this.#fromUnixMs = nowMs();
     this.#serverCpuSeconds = this.#sum(cpuSecondsOf);
     this.#clientCpu = process.cpuUsage();
     this.#sampler = setInterval(() => this.#sample(), sampleMs);
@@ -30,6 +33,8 @@ export class Consumption {
       serverCpuMsPerMb: ((this.#sum(cpuSecondsOf) - this.#serverCpuSeconds) * 1000) / mb,
       clientCpuMsPerMb: (user + system) / 1000 / mb,
       serverMemoryMb: this.#memoryBytesMax / 1e6,
+      fromUnixMs: this.#fromUnixMs,
+      untilUnixMs: nowMs(),
     };
   }
 

@@ -8,8 +8,8 @@ import { DiskWrites } from './disk.js';
 import { Consumption } from './servers.js';
 
 const sendEveryMs = 1;
-/** A system that is slower than the rate is held back here; its latency counts from when each record was due. */
-const pendingRecordsMax = 20_000;
+/** A system that is slower than the rate is held back here; its latency counts from when each record was due. etcd refuses from 5,000 on. */
+const pendingRecordsMax = 4096;
 const indexBytes = 6;
 const settleMs = 30_000;
 

@@ -3,6 +3,7 @@ import type { System, SystemName } from '../systems/system.js';
 import type { Workload } from '../workloads.js';
 import { best, spread, timesAsGood } from './results.js';
 import type { Best, Results } from './results.js';
+import { activityNames } from './shares.js';
 import { judge } from './targets.js';
 
 export function digits(value: number): string {
@@ -81,6 +82,18 @@ export function details(results: Results, systems: readonly System[], workloads:
   return table(head, lines);
 }
 
+/** A line for each measurement that was profiled; no table where none was. */
+function profiles({ rows }: Results): readonly string[] {
+  const lines = rows
+    .filter(({ figures }) => figures['idle'] !== undefined)
+    .map(({ workload, codec, figures }) => [
+      workload,
+      codec,
+      ...activityNames.map((name) => (figures[name] ?? 0).toFixed(0)),
+    ]);
+  return lines.length === 0 ? [] : [table(['% of all cores', 'codec', ...activityNames], lines)];
+}
+
 export function verdicts(results: Results): string {
   const lines = judge(results).map(({ target, measured, verdict }) => {
     const value = measured === undefined ? '' : `${digits(measured)}${target.unit === 'ms' ? ' ms' : ''}`;
@@ -117,6 +130,7 @@ export function report(results: Results, { systems, workloads, chart }: ReportOp
     comparison(results, systems, measured),
     fairness(systems),
     details(results, systems, measured),
+    ...profiles(results),
     verdicts(results),
     ...(missing.length + failed.length === 0 ? [] : [[...missing, ...failed].join('\n')]),
   ].join('\n\n');
