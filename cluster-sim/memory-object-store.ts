@@ -50,7 +50,7 @@ export class MemoryObjectStore implements ObjectStore {
       const { length } = object.bytes;
       if (length > bytesMax)
         throw new ObjectStoreError('TOO_LARGE', `${name} has ${length} bytes, more than ${bytesMax}.`);
-      return Uint8Array.from(object.bytes);
+      return new Uint8Array(object.bytes);
     });
   }
 
@@ -63,8 +63,11 @@ export class MemoryObjectStore implements ObjectStore {
       checkNameBeginning('after', after);
       checkListLimit(limit);
       const found: ObjectEntry[] = [];
-      for (const [name, { bytes, modifiedUnixMs }] of this.objects) {
-        if (name > after && name.startsWith(prefix)) found.push({ name, bytes: bytes.length, modifiedUnixMs });
+      for (const name of this.objects.keys()) {
+        // Names differ late: most are told apart without a look at what they share.
+        if (name[prefix.length - 1] !== prefix.at(-1) || !name.startsWith(prefix) || name <= after) continue;
+        const { bytes, modifiedUnixMs } = this.objects.get(name) as StoredObject;
+        found.push({ name, bytes: bytes.length, modifiedUnixMs });
       }
       return found.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, limit);
     });
@@ -83,9 +86,9 @@ export class MemoryObjectStore implements ObjectStore {
 
   /** Stores a copy, whatever is there. */
   put(name: string, parts: readonly Uint8Array[]): void {
-    if (this.usedBytes + totalBytes(parts) > this.capacityBytes)
+    if (this.capacityBytes < Infinity && this.usedBytes + totalBytes(parts) > this.capacityBytes)
       throw new ObjectStoreError('FULL', `No space for the ${totalBytes(parts)} bytes of ${name}.`);
-    this.objects.set(name, { bytes: Uint8Array.from(joined(parts)), modifiedUnixMs: this.#nowUnixMs() });
+    this.objects.set(name, { bytes: new Uint8Array(joined(parts)), modifiedUnixMs: this.#nowUnixMs() });
   }
 
   /** As strict as a file system, so that what runs here runs there. */

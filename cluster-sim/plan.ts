@@ -7,12 +7,13 @@ import type { Topology } from './network/topologies.js';
 import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
 
 /**
- * `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added; `churn`: spare nodes,
- * configurations that change, nodes that are replaced; `single`: one node alone, which may trim; `lease`: reads by lease,
- * clocks that drift as far as is allowed, leaders that are cut off; `cluster`: the server's own links, metadata and placement,
- * nodes that join, are emptied, removed and replaced.
+ * The whole server runs in `swarm`, with every kind of fault, in `calm`, with none, and in `cluster`, with more nodes and partitions and operators who
+ * never rest. In the others the simulator wires replicas together, and so reaches configurations that placement never asks for. `wired`:
+ * every kind of fault; `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added;
+ * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
+ * far as is allowed, leaders that are cut off.
  */
-export const profiles = ['swarm', 'calm', 'bootstrap', 'churn', 'single', 'lease', 'cluster'] as const;
+export const profiles = ['swarm', 'cluster', 'wired', 'calm', 'bootstrap', 'churn', 'single', 'lease'] as const;
 export type Profile = (typeof profiles)[number];
 
 /** Odds a million operations. */
@@ -235,6 +236,8 @@ export type Disturbance = (typeof disturbances)[number];
 export interface MembershipPlan {
   readonly disturbances?: readonly Disturbance[];
   readonly replicationFactor: number;
+  /** Streams that applications use through the product's client. They know no lulls: only without them all groups fall quiet. */
+  readonly applicationStreams: number;
   /** By node. */
   readonly zones: readonly string[];
 }

@@ -385,7 +385,7 @@ export class SimulatedDisk {
 
   #checkSpace(path: string, inode: Inode, sizeBytes: number): void {
     const growth = sizeBytes - inode.size;
-    if (growth > 0 && this.usedBytes + growth > this.capacityBytes) {
+    if (growth > 0 && this.capacityBytes < Infinity && this.usedBytes + growth > this.capacityBytes) {
       throw new DiskError('ENOSPC', path, `no space for ${growth} bytes`);
     }
   }

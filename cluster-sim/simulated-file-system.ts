@@ -77,7 +77,7 @@ export class Inode {
   }
 
   contents(): Uint8Array {
-    return Uint8Array.from(this.#seen.view());
+    return new Uint8Array(this.#seen.view());
   }
 
   read(target: Uint8Array, position: number): number {
@@ -113,7 +113,7 @@ export class Inode {
   powerLoss(random: Random, options: SectorOptions): void {
     this.#persistSome(this.#takeUnsynced(), random, options);
     this.#seen.resize(0);
-    this.#seen.write(Uint8Array.from(this.#durable.view()), 0);
+    this.#seen.write(this.#durable.view(), 0);
   }
 
   flipBit(offset: number, bit: number): void {
@@ -131,6 +131,8 @@ export class Inode {
     if (range === undefined || unsynced.some(({ kind }) => kind === 'truncate')) return unsynced;
     const writes = unsynced.filter((change) => change.kind === 'write');
     const { from, to } = range;
+    if (writes.every(({ position, bytes }) => bytes.length > 0 && position >= from && position + bytes.length <= to))
+      return writes;
     this.#unsynced = [
       ...writes.map((write) => within(write, 0, from)),
       ...writes.map((write) => within(write, to, Number.POSITIVE_INFINITY)),
@@ -312,7 +314,7 @@ export class Namespace {
     for (let directory = parentOf(path); directory !== '/'; directory = parentOf(directory))
       this.putDirectory(directory);
     const inode = new Inode(nowUnixMs);
-    inode.write(Uint8Array.from(content), 0);
+    inode.write(new Uint8Array(content), 0);
     inode.sync();
     for (const names of [this.#seen, this.#durable]) names.set(path, inode);
   }

@@ -104,7 +104,7 @@ export class SimulatedObjectStore {
     return {
       description: contents.description,
       putIfAbsent: (name, parts, { signal } = {}) => {
-        const copies = parts.map((part) => Uint8Array.from(part));
+        const copies = parts.map((part) => new Uint8Array(part));
         const bytes = copies.reduce((sum, { length }) => sum + length, 0);
         return this.#operation({ life, signal, kind: 'put', name, bytes }, () => this.#put(name, copies));
       },
@@ -235,7 +235,7 @@ const noAnswer = (name: string): ObjectStoreError =>
   new ObjectStoreError('UNAVAILABLE', `${name}: no answer (simulated).`);
 
 function withBitFlipped(bytes: Uint8Array, offset: number, bit: number): Uint8Array {
-  const damaged = Uint8Array.from(bytes);
+  const damaged = new Uint8Array(bytes);
   damaged[offset] = (damaged[offset] as number) ^ (1 << bit);
   return damaged;
 }

@@ -158,7 +158,8 @@ class Simulation {
       (client) => !(client instanceof ElectionProbe),
     );
     // Where the whole server runs, so does the client that its users have.
-    if (membership !== undefined) working.push(new ApplicationGroup(cluster, this.#books, () => this.#clientsRun));
+    if ((membership?.applicationStreams ?? 0) > 0)
+      working.push(new ApplicationGroup(cluster, this.#books, () => this.#clientsRun));
     const left = new Set(working);
     const done = Promise.all(working.map((client) => client.run().then(() => left.delete(client))));
     for (const client of clients) if (client instanceof ElectionProbe) void client.run();

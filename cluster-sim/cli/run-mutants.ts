@@ -209,7 +209,7 @@ function triesText({ caughtAfter }: Hunt): string {
   return caughtAfter.map((count) => count ?? 'missed').join(', ');
 }
 
-const profileFor = (mutant: string): Profile => profileOf[mutant] ?? 'swarm';
+const profileFor = (mutant: string): Profile => profileOf[mutant] ?? 'wired';
 
 /** With the command that shows how it came about. */
 function describe(hunt: Hunt): string {

@@ -45,8 +45,24 @@ export function runPlan(plan: Plan, options: Omit<RunOptions, 'plan'> = {}): { r
   };
 }
 
+/** A cluster under faults refuses all the time, and nobody reads the stacks of those errors: a seed that fails is run again for them. */
 export function runSeed(seed: number, { profile, durationMs, mutant }: SeedOptions): SeedReport {
-  return runPlan(makePlan(seed, profile, durationMs), mutantOptions(mutant)).report;
+  const run = (): SeedReport => runPlan(makePlan(seed, profile, durationMs), mutantOptions(mutant)).report;
+  const report = withoutStacks(run);
+  if (report.outcome.type === 'passed' || mutant !== undefined) return report;
+  const again = run();
+  return again.outcome.type === 'passed' ? report : again;
+}
+
+function withoutStacks<Result>(work: () => Result): Result {
+  const { stackTraceLimit } = Error;
+  // Not 0: then `stack` would still be put together, of no frames.
+  Object.assign(Error, { stackTraceLimit: undefined });
+  try {
+    return work();
+  } finally {
+    Error.stackTraceLimit = stackTraceLimit;
+  }
 }
 
 export function statusOf(outcome: Outcome): number {

@@ -146,7 +146,7 @@ function withoutOperationCrashes(plan: Plan): Plan {
 
 function withoutDisturbances(plan: Plan): Plan | undefined {
   if (plan.membership !== undefined) return { ...plan, membership: { ...plan.membership, disturbances: [] } };
-  return ['churn', 'bootstrap', 'lease'].includes(plan.profile) ? { ...plan, profile: 'swarm' } : undefined;
+  return ['churn', 'bootstrap', 'lease'].includes(plan.profile) ? { ...plan, profile: 'wired' } : undefined;
 }
 
 function withoutSettings(plan: Plan): Plan {

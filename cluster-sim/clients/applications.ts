@@ -36,11 +36,13 @@ const sliceMs = 2000;
 const text = new TextDecoder();
 
 export const streamsOf = ({ plan }: Cluster): readonly ApplicationStream[] =>
-  ['application-1', 'application-2'].map((name, at) => ({
-    name,
-    partition: partitionOfStream(name, plan.partitions),
-    index: plan.streams.length + at,
-  }));
+  Array.from({ length: plan.membership?.applicationStreams ?? 0 }, (_, at) => `application-${at + 1}`).map(
+    (name, at) => ({
+      name,
+      partition: partitionOfStream(name, plan.partitions),
+      index: plan.streams.length + at,
+    }),
+  );
 
 /** What any call may end with while the cluster has faults: the client has tried for as long as it was to. */
 function isOfFaults(error: unknown): boolean {
@@ -216,8 +218,8 @@ export class WritingApplication extends Application {
   /** Answers may come in another order than that of the records: when the first one is lost, the record is sent again. */
   #checkOrder(seqs: readonly number[], number: number): void {
     const seq = seqs[number] as number;
-    const before = seqs.findLast((_, other) => other < number && seqs[other] !== undefined) ?? -1;
-    const after = seqs.find((other, at) => at > number && other !== undefined) ?? Infinity;
+    const before = seqs.findLast((other, at) => at < number && other !== undefined) ?? -1;
+    const after = seqs.slice(number + 1).find((other) => other !== undefined) ?? Infinity;
     if (before < seq && seq < after) return;
     this.broken(`record ${number} is at ${seq}, the one before it at ${before}, the one behind it at ${after}`);
   }

@@ -18,9 +18,13 @@ export class SimulatedEvent implements Timer {
   }
 }
 
-/** A binary heap in one array; hand-written because it is the hottest structure of the simulator. */
+/**
+ * A binary heap; hand-written because it is the hottest structure of the simulator. The times are in an array of their own, so that
+ * a comparison seldom has to fetch an event from memory.
+ */
 export class EventHeap {
   readonly #events: SimulatedEvent[] = [];
+  readonly #timesMs: number[] = [];
 
   get size(): number {
     return this.#events.length;
@@ -31,46 +35,48 @@ export class EventHeap {
   }
 
   push(event: SimulatedEvent): void {
-    const events = this.#events;
-    let at = events.length;
-    events.push(event);
+    let at = this.#events.length;
+    this.#put(at, event);
     while (at > 0) {
       const parentAt = (at - 1) >> 1;
-      const parent = events[parentAt] as SimulatedEvent;
-      if (!isBefore(event, parent)) break;
-      events[at] = parent;
+      if (this.#isBefore(parentAt, event.atMs, event)) break;
+      this.#move(parentAt, at);
       at = parentAt;
     }
-    events[at] = event;
+    this.#put(at, event);
   }
 
   pop(): SimulatedEvent | undefined {
     const events = this.#events;
     const first = events[0];
     const last = events.pop();
-    if (first === undefined || last === undefined || events.length === 0) return first;
+    this.#timesMs.pop();
     const { length } = events;
+    if (last === undefined || length === 0) return first;
     let at = 0;
-    for (;;) {
-      let childAt = 2 * at + 1;
-      if (childAt >= length) break;
-      let child = events[childAt] as SimulatedEvent;
-      if (childAt + 1 < length) {
-        const right = events[childAt + 1] as SimulatedEvent;
-        if (isBefore(right, child)) {
-          childAt += 1;
-          child = right;
-        }
-      }
-      if (!isBefore(child, last)) break;
-      events[at] = child;
+    for (let childAt = 1; childAt < length; childAt = 2 * at + 1) {
+      const leftMs = this.#timesMs[childAt] as number;
+      if (childAt + 1 < length && this.#isBefore(childAt + 1, leftMs, events[childAt] as SimulatedEvent)) childAt += 1;
+      if (!this.#isBefore(childAt, last.atMs, last)) break;
+      this.#move(childAt, at);
       at = childAt;
     }
-    events[at] = last;
+    this.#put(at, last);
     return first;
   }
-}
 
-function isBefore(a: SimulatedEvent, b: SimulatedEvent): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.sequence < b.sequence);
+  #isBefore(at: number, otherMs: number, other: SimulatedEvent): boolean {
+    const atMs = this.#timesMs[at] as number;
+    return atMs < otherMs || (atMs === otherMs && (this.#events[at] as SimulatedEvent).sequence < other.sequence);
+  }
+
+  #put(at: number, event: SimulatedEvent): void {
+    this.#events[at] = event;
+    this.#timesMs[at] = event.atMs;
+  }
+
+  #move(from: number, to: number): void {
+    this.#events[to] = this.#events[from] as SimulatedEvent;
+    this.#timesMs[to] = this.#timesMs[from] as number;
+  }
 }

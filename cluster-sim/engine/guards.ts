@@ -20,6 +20,7 @@ import timersPromises from 'node:timers/promises';
 import tls from 'node:tls';
 import workerThreads from 'node:worker_threads';
 import zlib from 'node:zlib';
+import { anySignal, PlainAbortController } from './abort-signals.js';
 
 /** Something real was used inside a simulation. */
 export class RealityError extends Error {
@@ -138,6 +139,8 @@ export function withoutReality<Result>(simulation: () => Result): Result {
     replace(globalThis, 'Date', guardedDate(Date));
     // As good as the real one, which makes an asynchronous resource of each callback: a twelfth of a run's time.
     replace(globalThis, 'queueMicrotask', (callback: () => void) => void resolved.then(callback));
+    replace(globalThis, 'AbortController', PlainAbortController);
+    replace(AbortSignal as unknown as Members, 'any', anySignal);
     syncBuiltinESMExports();
     return simulation();
   } finally {

@@ -1,6 +1,6 @@
-/** Plans of the profile `cluster`: the server's own cluster code, formed of some nodes, with others that join later. */
+/** Plans in which the whole server runs: a cluster that is formed of some nodes, with others that join later. */
 import { RandomStream } from '../engine/random.js';
-import { disturbances, type Action, type Plan } from '../plan.js';
+import { disturbances, type Disturbance, type Plan } from '../plan.js';
 import { placedByName } from '../stream-places.js';
 import { noStoreFaults } from '../simulated-ordered-store.js';
 import { drawActions } from './draw-actions.js';
@@ -17,8 +17,24 @@ import {
 
 const kibibyte = 1024;
 
-/** Configurations change by placement alone. */
-const isOfProfile = ({ kind }: Action): boolean => kind !== 'change-voters';
+const drawDisturbances = (seed: number): readonly Disturbance[] =>
+  disturbances.filter((what) => new RandomStream(seed, `has ${what}`).chance(0.4));
+
+/** The same machines, weather and clients; the founders have a replica of every partition, and the server places them from there on. */
+export function ofWholeServer(plan: Omit<Plan, 'actions'>): Omit<Plan, 'actions'> {
+  const random = new RandomStream(plan.seed, 'zones');
+  const zones = random.pick([1, 2, 3]);
+  return {
+    ...plan,
+    membership: {
+      replicationFactor: plan.initialVoters.length,
+      applicationStreams: new RandomStream(plan.seed, 'applications').pick([0, 0, 1, 2]),
+      zones: Array.from({ length: plan.nodes }, () => `zone-${random.integer(1, zones)}`),
+      disturbances: drawDisturbances(plan.seed),
+    },
+    streams: plan.streams.map((stream) => placedByName(stream, plan.partitions)),
+  };
+}
 
 export function clusterPlan(seed: number, durationMs: number): Plan {
   const random = new RandomStream(seed, 'cluster plan');
@@ -38,8 +54,9 @@ export function clusterPlan(seed: number, durationMs: number): Plan {
       .sort((a, b) => a - b),
     membership: {
       replicationFactor: 3,
+      applicationStreams: 2,
       zones: all.map(() => `zone-${random.integer(1, zones)}`),
-      disturbances: disturbances.filter((what) => new RandomStream(seed, `has ${what}`).chance(0.4)),
+      disturbances: drawDisturbances(seed),
     },
     partitions,
     tickMs: 100,
@@ -60,6 +77,6 @@ export function clusterPlan(seed: number, durationMs: number): Plan {
   const isAlone = new RandomStream(seed, 'begins alone').chance(0.2);
   const founded = isAlone ? { ...drawn, initialVoters: drawn.initialVoters.slice(0, 1) } : drawn;
   const base = snapshots === undefined ? founded : { ...founded, snapshots };
-  const actions = drawActions(new RandomStream(seed, 'cluster actions'), base).filter(isOfProfile);
+  const actions = drawActions(new RandomStream(seed, 'cluster actions'), base);
   return { ...base, actions };
 }

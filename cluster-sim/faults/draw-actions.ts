@@ -252,6 +252,7 @@ const ofSnapshots: ReadonlySet<ActionKind> = new Set<ActionKind>([
 const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   calm: [],
   swarm: ['flush'],
+  wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],
   bootstrap: [
     'flush',
@@ -310,7 +311,9 @@ export function drawActions(shared: RandomStream, plan: Omit<Plan, 'actions'>): 
       if (action !== undefined) actions.push(action);
     }
   }
-  return actions.sort((a, b) => a.atMs - b.atMs);
+  // Where the server places replicas, configurations change by that alone.
+  const isPossible = ({ kind }: Action): boolean => kind !== 'change-voters' || plan.membership === undefined;
+  return actions.filter(isPossible).sort((a, b) => a.atMs - b.atMs);
 }
 
 const outages = ['unreachable', 'full', 'denied', 'unreachable', 'full', 'hanging'] as const;

@@ -45,6 +45,7 @@ const requestsInGraceMin = 400;
 const oddsOf: Readonly<Record<Profile, number>> = {
   calm: 0,
   swarm: 0.5,
+  wired: 0.5,
   churn: 0.6,
   bootstrap: 1,
   single: 0,

@@ -237,6 +237,8 @@ export class Ending {
       node.keptDown = 'its data is damaged';
     }
     const able = cluster.nodes.filter((node) => node.keptDown === undefined);
+    // A cluster begins only with all of its founders.
+    if (cluster.plan.membership !== undefined && cluster.tables.newest === undefined) return able;
     // What is a quorum now may be none in a moment.
     if (nemesis.budget.isConfigurationChanging() || this.#isPlacing) return able;
     for (let count = 1; count <= able.length; count += 1) {

@@ -50,8 +50,10 @@ export class FaultBudget {
    * voters none can be spared: so all groups must have two others by now.
    */
   maySpareLater(node: SimulatedNode): boolean {
-    const { plan, checker } = this.#cluster;
+    const { plan, checker, tables } = this.#cluster;
     if (plan.membership === undefined) return true;
+    // A cluster that has not begun can replace nobody.
+    if (tables.newest === undefined) return false;
     return [...checker.truths].every(([partitionId, { newestConfiguration }]) => {
       const own = node.replicaIdIn(partitionId);
       return newestConfiguration.voters.filter((voter) => voter !== own).length >= 2;

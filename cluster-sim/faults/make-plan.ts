@@ -3,7 +3,8 @@ import { RandomStream } from '../engine/random.js';
 import { fairWeather } from '../network/network.js';
 import type { ClientPlan, DiskWeather, Plan, Profile } from '../plan.js';
 import { noStoreFaults } from '../simulated-ordered-store.js';
-import { clusterPlan } from './cluster-plan.js';
+import { placedByName } from '../stream-places.js';
+import { clusterPlan, ofWholeServer } from './cluster-plan.js';
 import { drawActions } from './draw-actions.js';
 import { calmSnapshots, drawSnapshots } from './draw-snapshots.js';
 import {
@@ -34,7 +35,7 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
     case 'calm':
       return calmPlan(seed, durationMs);
     case 'swarm':
-      return swarmPlan(seed, durationMs, 'swarm');
+    case 'wired':
     case 'bootstrap':
     case 'churn':
     case 'lease':
@@ -51,6 +52,7 @@ function calmPlan(seed: number, durationMs: number): Plan {
     durationMs,
     nodes: 3,
     initialVoters: [1, 2, 3],
+    membership: { replicationFactor: 3, applicationStreams: 0, zones: [] },
     partitions: 3,
     tickMs: 1000,
     electionTicks: 5,
@@ -64,7 +66,7 @@ function calmPlan(seed: number, durationMs: number): Plan {
     disk: { ...calmDisk, operationMsMax: 0 },
     stores: { ...noStoreFaults, writeMsMax: 0, readMsMax: 0 },
     clocks: [],
-    streams: [1, 2, 3].map((partition) => streamPlan(`calm-${partition}`, partition)),
+    streams: [1, 2, 3].map((partition) => placedByName(streamPlan(`calm-${partition}`, partition), 3)),
     clients: {
       appendsPerSecond: 10,
       producers: 6,
@@ -125,7 +127,8 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
     clients: busierFor(profile, { ...drawClients(random), ...lulls }),
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
-  const base = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
+  const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
+  const base = profile === 'swarm' ? ofWholeServer(wired) : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 

@@ -46,7 +46,7 @@ export class Nemesis {
     const { world, plan } = this.#cluster;
     this.#cluster.faultsOn = plan.profile !== 'calm';
     const isOver = (): boolean => this.#ended;
-    if (this.#has('elections', 'churn')) void this.#disturbElections();
+    if (plan.nodes > 1 && this.#has('elections', 'churn')) void this.#disturbElections();
     if (this.#has('unflushed-rot', 'churn')) {
       const mayDamage = (node: SimulatedNode): boolean => this.#mayDamage(node);
       const onDamaged = (node: SimulatedNode): void => this.#damaged(node);

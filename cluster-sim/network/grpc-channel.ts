@@ -33,6 +33,7 @@ export class SimulatedChannel implements ChannelInterface {
   #connection: ClientConnection | undefined;
   #state: connectivityState = connectivityState.IDLE;
   #isConnecting = false;
+  #calls = 0;
   #failures = 0;
   #failure = '';
   #waiting: ClientCall[] = [];
@@ -76,6 +77,7 @@ export class SimulatedChannel implements ChannelInterface {
 
   createCall(path: string, deadline: Date | number): Call {
     if (this.#state === connectivityState.SHUTDOWN) throw new Error('Channel has been shut down');
+    this.#calls += 1;
     return new ClientCall(this, path, deadline instanceof Date ? deadline.getTime() : deadline);
   }
 
@@ -137,9 +139,12 @@ export class SimulatedChannel implements ChannelInterface {
       this.#parts.options;
     const backoffMs = Math.min(most, first * 2 ** this.#failures);
     this.#failures += 1;
+    const callsBefore = this.#calls;
     this.clock.setTimer(backoffMs, () => {
       this.#isConnecting = false;
-      this.#connect();
+      // grpc-js falls idle after half an hour without calls; here at once, or a tenth of all events were knocks at nodes that are gone.
+      if (this.#calls > callsBefore) this.#connect();
+      else if (this.#state !== connectivityState.SHUTDOWN) this.#state = connectivityState.IDLE;
     });
   }
 }

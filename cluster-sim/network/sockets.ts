@@ -52,6 +52,8 @@ class Flow {
       // Nobody answers for a machine that is off.
       if (!sockets.hasPower(peer.machine)) return again();
       if (peer.isOver) return this.#connection.tellOver(peer);
+      // It has overtaken the answer to the one who connects, whose kernel does not take it yet.
+      if (!this.#connection.isEstablished) return again();
       this.#take(number, packet.arrive);
     };
     sockets.network.send(this.#from.machine, peer.machine, packet.bytes + headerBytes, deliver, again);
@@ -124,6 +126,7 @@ class Connection {
   readonly sockets: Sockets;
   readonly client: SocketEnd;
   readonly server: SocketEnd;
+  isEstablished = false;
 
   constructor(sockets: Sockets, from: Endpoint, to: Endpoint) {
     this.sockets = sockets;
@@ -185,6 +188,7 @@ export class Sockets {
     const answer = (end: SocketEnd | undefined): void => {
       if (isAnswered) return;
       isAnswered = true;
+      if (connection !== undefined) connection.isEstablished = true;
       from.inProcess(() => onAnswer(end));
     };
     const attempt = (againMs: number): void => {
@@ -193,7 +197,8 @@ export class Sockets {
       const arrive = (): void => {
         if (!this.hasPower(to)) return again();
         const listener = this.#listeners.get(to);
-        if (listener !== undefined && connection === undefined) connection = this.#accept(from, listener);
+        if (listener !== undefined && connection === undefined && !isAnswered)
+          connection = this.#accept(from, listener);
         const client = connection?.client;
         this.network.send(to, from.machine, headerBytes, () => answer(client), again);
       };

@@ -1,4 +1,5 @@
 /** Groups of a node that fall quiet and wake, as they do: counted, and checked. */
+import { asPartitionId } from '../../src/base/ids.js';
 import { noMetrics, type Metrics } from '../../src/base/ports/metrics.js';
 import type { Manager, Surroundings } from './surroundings.js';
 
@@ -8,7 +9,7 @@ export function watchQuiet(
   { nodeId, manager, partitionId }: { nodeId: number; manager: Manager; partitionId: number },
   deliver: () => void,
 ): void {
-  const replica = manager.replicas.find((one) => one.partitionId === partitionId);
+  const replica = manager.findReplica(asPartitionId(partitionId));
   const wasQuiet = replica?.isQuiet === true;
   deliver();
   if (replica === undefined || replica.isQuiet === wasQuiet) return;

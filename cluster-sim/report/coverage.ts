@@ -87,7 +87,7 @@ const everyRepository = [
   'trims by archived LSN',
 ];
 
-/** What a range where the simulator places the replicas must have met. */
+/** What a range of ten-minute seeds must have met. */
 const everySwarm = [
   ...everyFault,
   'blob files compacted',
@@ -102,10 +102,8 @@ const everySwarm = [
   'leaders that stepped down for applies that stalled',
   'lost majorities told',
   ...topologies.map((topology) => `network cuts: ${topology}`),
-  'physical deletions',
   'reads of databases that failed',
   'replicas with as many waiting reads as they take',
-  'retention steps',
   'torn sectors',
   'trims',
 ];
@@ -113,12 +111,37 @@ const everySwarm = [
 /** What a range with snapshots must have met. */
 const everySnapshots = [
   ...everyRepository,
-  'new nodes that joined at the end',
   'object store operations that arrived late',
   'object store slow',
   ...Object.values(outageCounts),
   'operators told how far a log can be trimmed',
   'races for the identity of a repository lost',
+];
+
+/** What a range of the whole server must have met. */
+const everyMembership = [
+  'batches deleted physically',
+  'clusters whose feature level rose',
+  'drains taken back',
+  'leaders cut off after their election',
+  'logs that rotted above the last flush',
+  'messages with several appends',
+  'network cuts',
+  'nodes removed',
+  'nodes that joined',
+  'operators refused',
+  'records let go by retention',
+  'removed nodes that ended',
+  'removed nodes that joined again',
+  'replicas moved by operators',
+  'rolling upgrades of some nodes',
+  'runs ended with placement at rest',
+  'settings changed',
+  'stalled stores',
+  'values that rotted before a snapshot read them',
+  'zones changed',
+  'pages of tails',
+  'records of applications stored',
 ];
 
 const required: Readonly<Record<Profile, readonly string[]>> = {
@@ -131,6 +154,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'elections',
     'crashes while a snapshot is put in place',
     'nodes replaced',
+    'new nodes that joined at the end',
     'nodes that came back behind their trimmed logs',
     'old appends that arrived behind a snapshot',
     'snapshots that could not be read when they were put in place',
@@ -146,7 +170,14 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'trims by archived LSN',
     'walks',
   ],
-  swarm: [...everySwarm, ...everySnapshots],
+  swarm: [...everySwarm, ...everySnapshots, ...everyMembership],
+  wired: [
+    ...everySwarm,
+    ...everySnapshots,
+    'new nodes that joined at the end',
+    'physical deletions',
+    'retention steps',
+  ],
   lease: [
     'appends acknowledged',
     'elections',
@@ -164,31 +195,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'stores reopened',
     'trims',
   ],
-  cluster: [
-    ...everyFault,
-    ...everyRepository,
-    'batches deleted physically',
-    'clusters whose feature level rose',
-    'drains taken back',
-    'leaders cut off after their election',
-    'logs that rotted above the last flush',
-    'messages with several appends',
-    'network cuts',
-    'nodes removed',
-    'nodes that joined',
-    'nodes that joined one that was alone',
-    'operators refused',
-    'records let go by retention',
-    'removed nodes that ended',
-    'removed nodes that joined again',
-    'replicas moved by operators',
-    'rolling upgrades of some nodes',
-    'runs ended with placement at rest',
-    'settings changed',
-    'stalled stores',
-    'values that rotted before a snapshot read them',
-    'zones changed',
-  ],
+  cluster: [...everyFault, ...everyRepository, ...everyMembership, 'nodes that joined one that was alone'],
   churn: [
     'configuration changes',
     'leadership transfers',

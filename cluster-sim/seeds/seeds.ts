@@ -14,47 +14,47 @@ export interface StoredSeed {
 export const storedSeeds: readonly StoredSeed[] = [
   {
     seed: 10,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 60_000,
     found:
       'a follower behind the memory of the log was never sent entries: nobody loaded what the core asked for (loading-log.ts)',
   },
   {
     seed: 7,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 60_000,
     found: 'a follower, or a leader just elected, answered STREAM_NOT_FOUND for a stream that it had not applied yet',
   },
   {
     seed: 33,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 60_000,
     found: 'a group of applied entries was larger than what the index takes in one write, and stopped the partition',
   },
   {
     seed: 1046,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 120_000,
     found:
       'in the simulator: a cut that was healed at the end of a run took back a later one when its time was over (network.ts)',
   },
   {
     seed: 130,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'in the simulator: a node with a misdirected write was replaced twice at once, and its first replica stayed a voter (replacement.ts)',
   },
   {
     seed: 58,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'a process died between making the directory of a store and syncing its name; later ones never synced it, and a power loss took the store (leveldb-store.ts)',
   },
   {
     seed: 79,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'a replica forgot a configuration in a power loss, and counted votes of the one before, of which there was no majority any more (core-driver.ts)',
@@ -68,7 +68,7 @@ export const storedSeeds: readonly StoredSeed[] = [
   },
   {
     seed: 187,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'one write that failed, after the core had agreed to a snapshot, stopped the replica: it is written before that (installation.ts)',
@@ -96,7 +96,7 @@ export const storedSeeds: readonly StoredSeed[] = [
   },
   {
     seed: 3,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'in the simulator: a process that died in the middle of a turn set a timer in it, which ran in the next process (node-clock.ts)',
@@ -110,14 +110,14 @@ export const storedSeeds: readonly StoredSeed[] = [
   },
   {
     seed: 165,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 60_000,
     found:
       'in the simulator: two leaders in turn confirmed a snapshot in copies of the repository, and the checker missed that in the original (archive-checker.ts)',
   },
   {
     seed: 171,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'a damaged value ended the start of a replica half-way, and a part of its log that was being read told what was there of it (replica.ts)',
@@ -159,9 +159,29 @@ export const storedSeeds: readonly StoredSeed[] = [
   },
   {
     seed: 193,
-    profile: 'swarm',
+    profile: 'wired',
     durationMs: 600_000,
     found:
       'in the simulator: a rename that was not synced in a directory since removed took place in the next one of its name (simulated-file-system.ts)',
+  },
+  {
+    seed: 47,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found:
+      'a tail of a single node waited for ever on a connection that was accepted and never spoken on (channels.ts)',
+  },
+  {
+    seed: 16,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found: 'in the simulator: creations and deletions of open outcome left a history undecided (linearizability.ts)',
+  },
+  {
+    seed: 71,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found:
+      'in the simulator: a disk that was damaged before its cluster began was forgotten, and a second one damaged (fault-budget.ts)',
   },
 ];

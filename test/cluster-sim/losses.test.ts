@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { inMacrotask } from '../../cluster-sim/cli/run-range.js';
 import { describeOutcome, kindOf, mutantOptions, runPlan, type SeedReport } from '../../cluster-sim/cli/run-seed.js';
-import { makePlan } from '../../cluster-sim/faults/make-plan.js';
+import { wiredCalmPlan } from './wired-calm.js';
 
 /** Nothing goes wrong before the end; the seed decides what is lost then. */
 function run(seed: number, mutant?: string): Promise<SeedReport> {
-  const plan = { ...makePlan(seed, 'calm', 3000), profile: 'swarm' } as const;
+  const plan = { ...wiredCalmPlan(seed, 3000), profile: 'wired' } as const;
   return inMacrotask(() => runPlan(plan, mutantOptions(mutant)).report);
 }
 

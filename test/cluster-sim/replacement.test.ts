@@ -2,12 +2,12 @@
 import { expect, test } from 'vitest';
 import { inMacrotask } from '../../cluster-sim/cli/run-range.js';
 import { describeOutcome, runPlan } from '../../cluster-sim/cli/run-seed.js';
-import { makePlan } from '../../cluster-sim/faults/make-plan.js';
+import { wiredCalmPlan } from './wired-calm.js';
 import type { Action, Plan } from '../../cluster-sim/plan.js';
 
 /** One group of three, with a write to the log every 100 ms. */
 function steadyPlan(durationMs: number, actions: readonly Action[]): Plan {
-  const plan = makePlan(1, 'calm', durationMs);
+  const plan = wiredCalmPlan(1, durationMs);
   return {
     ...plan,
     partitions: 1,

@@ -23,7 +23,7 @@ test('exit statuses tell a crash, a lack of liveness and a broken invariant apar
 });
 
 test('a range that never met a kind of fault is told so, by name', () => {
-  const missing = missingCoverage('swarm', { elections: 3, 'torn sectors': 0 });
+  const missing = missingCoverage('wired', { elections: 3, 'torn sectors': 0 });
   expect(missing).not.toContain('elections');
   for (const name of [
     'log truncations',
@@ -87,7 +87,7 @@ test('seeds and durations are read as they are written', () => {
 
 test('the page of a failed run says what the invariant means, and lists the last moments', async () => {
   const mutant = 'leader-counts-itself-at-send';
-  const plan = makePlan(1, 'swarm', 30_000);
+  const plan = makePlan(1, 'wired', 30_000);
   const { result } = await inMacrotask(() => runPlan(plan, { ...mutantOptions(mutant), keepTimeLine: true }));
   const page = timeLinePage(result, { commit: 'test', mutant });
   expect(page).toContain(invariants['committed-is-on-a-durable-quorum']);

@@ -18,7 +18,7 @@ const shrink = (plan: Plan, fails: (plan: Plan) => boolean, operationCrashes: re
   shrinkPlan(plan, { fails, operationCrashes, print: () => {}, runsMax: 400 });
 
 test('crashes that chance had drawn come about again where a plan names them', async () => {
-  const plan = makePlan(28, 'swarm', 15_000);
+  const plan = makePlan(28, 'wired', 15_000);
   const { result } = await inMacrotask(() => runPlan(plan));
   expect(result.operationCrashes.length).toBeGreaterThan(0);
   const { operationCrashes } = result;
@@ -29,11 +29,11 @@ test('crashes that chance had drawn come about again where a plan names them', a
 test('of the crashes that chance has drawn, only the one that a failure needs is left', () => {
   const crashes = [1, 2, 3, 4, 5].map((node) => crashOf(node, 1000 * node));
   const needed = (plan: Plan): boolean => plan.operationCrashes?.some(({ atMs }) => atMs === 4000) ?? true;
-  expect(shrink(makePlan(2, 'swarm', 10_000), needed, crashes).operationCrashes).toHaveLength(1);
+  expect(shrink(makePlan(2, 'wired', 10_000), needed, crashes).operationCrashes).toHaveLength(1);
 });
 
 test('faults of one kind are left out one by one, when a failure needs some of them', () => {
-  const drawn = makePlan(2, 'swarm', 10_000);
+  const drawn = makePlan(2, 'wired', 10_000);
   const disk = { ...drawn.disk, tornSectorsPerMille: 500, crashPerMillion: 60 };
   const network = { ...drawn.network, loss: 0.1, duplicate: 0.1, replayOld: 0.02 };
   const needed = (plan: Plan): boolean => plan.disk.tornSectorsPerMille === 500 && plan.network.replayOld > 0;

@@ -14,8 +14,9 @@ const run = (plan: Plan, mutant?: string): Promise<SeedReport> =>
 describe('a seed takes the same course each time', () => {
   test.each<[Profile, number]>([
     ['calm', 1],
-    ['swarm', 3],
-    ['swarm', 4],
+    ['swarm', 2],
+    ['wired', 3],
+    ['wired', 4],
     ['bootstrap', 1],
     ['churn', 5],
     ['single', 6],
@@ -31,12 +32,13 @@ describe('a seed takes the same course each time', () => {
 });
 
 test('seeds differ', async () => {
-  const hashes = await Promise.all([1, 2, 3].map(async (seed) => (await run(makePlan(seed, 'swarm', 5000))).traceHash));
+  const hashes = await Promise.all([1, 2, 3].map(async (seed) => (await run(makePlan(seed, 'wired', 5000))).traceHash));
   expect(new Set(hashes).size).toBe(3);
 });
 
-test.each([11, 12, 13, 14, 15, 16])('swarm %i', async (seed) => {
-  expect(describeOutcome((await run(makePlan(seed, 'swarm', 30_000))).outcome)).toBe('passed');
+test.each([11, 12, 13, 14, 15, 16])('all faults, on replicas and on the whole server: %i', async (seed) => {
+  for (const profile of ['wired', 'swarm'] as const)
+    expect(describeOutcome((await run(makePlan(seed, profile, 30_000))).outcome)).toBe('passed');
 });
 
 /** Longer ones are among the two hundred seeds of ten minutes that CI runs. */
@@ -53,7 +55,7 @@ test.each([
   ['vote-before-durable', 'promises-are-durable'],
   ['leader-counts-itself-at-send', 'committed-is-on-a-durable-quorum'],
 ])('the mutant %s is caught as %s', async (mutant, invariant) => {
-  expect(kindOf((await run(makePlan(1, 'swarm', 30_000), mutant)).outcome)).toBe(invariant);
+  expect(kindOf((await run(makePlan(1, 'wired', 30_000), mutant)).outcome)).toBe(invariant);
 });
 
 test('a replica that is deleted before its group has let it go is caught', async () => {
@@ -63,7 +65,7 @@ test('a replica that is deleted before its group has let it go is caught', async
 
 test('a failing run shrinks, and its time line names what is broken', async () => {
   const mutant = 'leader-counts-itself-at-send';
-  const plan = makePlan(2, 'swarm', 20_000);
+  const plan = makePlan(2, 'wired', 20_000);
   const kind = kindOf((await run(plan, mutant)).outcome);
   const fails = (candidate: Plan): boolean => kindOf(runPlan(candidate, mutantOptions(mutant)).report.outcome) === kind;
   const smallest = await inMacrotask(() => shrinkPlan(plan, { fails, print: () => {}, runsMax: 40 }));

@@ -75,7 +75,7 @@ test('a partition is known by all the ways in which texts name it', () => {
 });
 
 test('a failure is about the partition that it names, or whose stream it names', () => {
-  const { streams, ...plan } = makePlan(12, 'swarm', 1000);
+  const { streams, ...plan } = makePlan(12, 'wired', 1000);
   const named = [
     { ...(streams[0] as StreamPlan), name: 'main-1', partition: 4 },
     { ...(streams[0] as StreamPlan), name: 'main-12', partition: 5 },
@@ -156,7 +156,7 @@ test('what a disk did long before a failure stands in the list, with what the re
     timeLine.step(at, 1, 1, `has synced up to ${at}`);
   }
   const violation = { invariant: 'sound-data-is-accepted', message: 'node 1 does not start', atMs: 3000 } as const;
-  const plan = makePlan(1, 'swarm', 1000);
+  const plan = makePlan(1, 'wired', 1000);
   const result = { timeLine, plan, operations: [], outcome: { type: 'violated', violation } } as unknown as RunResult;
   expect(lastMoments(result).moments.map(({ text }) => text)).toEqual(
     expect.arrayContaining(['disk: datasync fails', 'p1 has synced up to 50', 'p1 has synced up to 2199']),
@@ -168,7 +168,7 @@ const mutant = 'read-before-term-commit';
 /** A seed is good for one commit: the first one in whose run a read goes wrong after a node went down. */
 function runWithStaleRead(): RunResult {
   for (let seed = 12; seed < 60; seed += 1) {
-    const plan = makePlan(seed, 'swarm', 120_000);
+    const plan = makePlan(seed, 'wired', 120_000);
     const { result } = runPlan(plan, { ...mutantOptions(mutant), keepTimeLine: true });
     if (conflictOf(result) !== undefined && lossOfPower(result) !== undefined) return result;
   }

@@ -15,7 +15,7 @@ function clusterIn(world: World): Cluster {
   const calm = makePlan(1, 'calm', 0);
   return new Cluster({
     world,
-    plan: { ...calm, tickMs: 100, electionTicks: 10, membership: { replicationFactor: 3, zones: [] } },
+    plan: { ...calm, tickMs: 100, electionTicks: 10 },
     counts: new Counts(),
     timeLine: new TimeLine(false),
     raftMutant: undefined,
