@@ -45,13 +45,15 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #lastLsnAtStart: Lsn;
   readonly #endWatch: () => void;
   #isInstalling = false;
+  /** Sent to readers so far. */
+  servedBytes = 0;
 
   constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshottedReplica, reader: StateReader) {
     this.#parts = parts;
     this.#replica = replica;
     const { environment, options, repository, log, machine } = parts;
     this.#lastLsnAtStart = log.lastLsn;
-    this.#endWatch = parts.pace.watch(() => replica.appliedBytes);
+    this.#endWatch = parts.pace.watch(() => replica.appliedBytes + this.servedBytes);
     const metrics = archivingMetrics(environment.metrics, log.partitionId);
     this.#agreement = new StateAgreement({
       partitionId: log.partitionId,

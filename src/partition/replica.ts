@@ -206,6 +206,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#processor.store;
   }
 
+  served(bytes: number): void {
+    this.#snapshots.servedBytes += bytes;
+  }
+
   /** The store itself, for those that flush it. */
   get store(): StateStore {
     return this.#processor.store;

@@ -19,7 +19,7 @@ export interface ArchivingOptions {
   readonly proofMs: number;
   /** Of each snapshot that is taken, of each that is fetched, and of each state that is read to be streamed. */
   readonly bytesPerSecondMax: number;
-  /** A node that applies so many bytes of entries a second is busy: its snapshots give way to appends ... */
+  /** A node that applies, and sends to readers, so many bytes a second is busy: its snapshots give way ... */
   readonly busyBytesPerSecond: number;
   /** ... and work for this part of the time, see snapshot-pace.ts. */
   readonly busyShare: number;

@@ -1,5 +1,5 @@
 /**
- * How much of the time the snapshots of a node may work, beside the appends that it takes in.
+ * How much of the time the snapshots of a node may work, beside appends and reads.
  *
  * Reading, hashing, compressing and writing a state again costs about what taking it in has cost, so a snapshot at full
  * speed halves what a node with few cores appends. Nobody waits for it: until it is there the log is longer, and nothing
@@ -33,7 +33,7 @@ export function snapshotShare(owedBytes: number, bytesPerSecond: number, options
 export class SnapshotPace {
   readonly #clock: Clock;
   readonly #options: PaceOptions;
-  readonly #applied = new Set<() => number>();
+  readonly #moved = new Set<() => number>();
   readonly #owed = new Set<() => number>();
   #measured: { readonly atMs: number; readonly bytes: number } | undefined;
   #bytesPerSecond = Number.POSITIVE_INFINITY;
@@ -43,9 +43,9 @@ export class SnapshotPace {
     this.#options = options;
   }
 
-  /** A replica has applied so many bytes of entries so far. Answers what ends that it counts. */
-  watch(appliedBytes: () => number): () => void {
-    return added(this.#applied, appliedBytes);
+  /** A replica has applied, and sent to readers, so many bytes so far. Answers what ends that it counts. */
+  watch(movedBytes: () => number): () => void {
+    return added(this.#moved, movedBytes);
   }
 
   /** A snapshot is due of a partition that has so many bytes of log since the last one. Answers what ends it. */
@@ -61,7 +61,7 @@ export class SnapshotPace {
   }
 
   #measure(): void {
-    const [atMs, bytes] = [this.#clock.monotonicMs(), sumOf(this.#applied)];
+    const [atMs, bytes] = [this.#clock.monotonicMs(), sumOf(this.#moved)];
     this.#measured ??= { atMs, bytes };
     const sinceMs = atMs - this.#measured.atMs;
     if (sinceMs < measureMs) return;

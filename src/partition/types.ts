@@ -114,6 +114,8 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
   readonly machine: Machine;
   /** Reads of the applied state. The object changes when the store is reopened: take it anew for each request. */
   readonly reader: StateReader;
+  /** Clients were sent so many bytes of it: snapshots give way to them. */
+  served(bytes: number): void;
   readonly status: ReplicaStatus;
   readonly isLeader: boolean;
   /** Whether it is told of what is appended: a replica that is cut off is not. */

@@ -69,8 +69,12 @@ test('what was appended before a snapshot is no measure for it', () => {
 });
 
 describe('the snapshots of a node', () => {
-  /** How long a snapshot of 100 KB takes, with appends every so often. */
-  async function tookMs(over: Partial<ArchivingOptions>, appendEveryMs: number): Promise<number> {
+  /** How long a snapshot of 100 KB takes, with an append or a read every so often. */
+  async function tookMs(
+    over: Partial<ArchivingOptions>,
+    everyMs: number,
+    load: 'append' | 'read' = 'append',
+  ): Promise<number> {
     let foundMs = Number.NaN;
     await singleNode(31, archived(sharedObjects(), over), async (node, group) => {
       const { world } = group;
@@ -80,19 +84,21 @@ describe('the snapshots of a node', () => {
       const startedMs = world.nowMs;
       const taken = node.replica.snapshot().finally(() => (foundMs = world.nowMs - startedMs));
       while (Number.isNaN(foundMs)) {
-        await Promise.race([taken, world.sleep(appendEveryMs)]);
+        await Promise.race([taken, world.sleep(everyMs)]);
         // A measurement of 200 ms may meet only one of them.
-        await node.replica.propose(new Uint8Array(20));
+        if (load === 'read') node.replica.served(20);
+        else await node.replica.propose(new Uint8Array(20));
       }
     });
     return foundMs;
   }
 
-  it('give way to its appends, and hurry when the log has become long', async () => {
+  it('give way to its appends and reads, and hurry when the log has become long', async () => {
     const over = { busyBytesPerSecond: 50, busyShare: 1 / 1000, logBytes: 1 << 20 };
     const [often, never] = [100, 1e6];
     const wholeMs = await tookMs({ ...over, busyShare: 1 }, often);
     expect(await tookMs(over, often)).toBeGreaterThan(100 * wholeMs);
+    expect(await tookMs(over, often, 'read')).toBeGreaterThan(100 * wholeMs);
     // Until it was measured that nothing is appended.
     expect(await tookMs(over, never)).toBeLessThan(300);
     expect(await tookMs({ ...over, logBytes: 6000 }, often)).toBeLessThan(2 * wholeMs);

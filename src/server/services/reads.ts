@@ -48,7 +48,7 @@ export class Pages {
     return reader;
   }
 
-  count(slices: readonly PageSlice[]): void {
+  count(replica: StreamsReplica, slices: readonly PageSlice[]): void {
     let records = 0;
     let bytes = 0;
     for (const slice of slices) {
@@ -57,6 +57,7 @@ export class Pages {
     }
     this.#records.add(records);
     this.#bytes.add(bytes);
+    replica.served(bytes);
   }
 }
 
@@ -97,7 +98,7 @@ export class Reads {
     };
     return this.#answer(replica, request, context, async (appliedLsn) => {
       const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
-      this.#pages.count(page.slices);
+      this.#pages.count(replica, page.slices);
       return encodeReadResponse(page, appliedLsn);
     });
   }
@@ -107,7 +108,7 @@ export class Reads {
     const replica = await this.#replicaFor(request, context);
     return this.#answer(replica, request, context, async (appliedLsn) => {
       const page = await this.#pages.readerOf(replica).getContext(replica.reader, request.stream, request);
-      this.#pages.count(page.slices);
+      this.#pages.count(replica, page.slices);
       return encodeGetContextResponse(page, appliedLsn);
     });
   }

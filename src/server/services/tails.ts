@@ -105,7 +105,7 @@ export class Tails {
         const quietMs = clock.monotonicMs() - writtenMs;
         if (page.recordCount > 0 || quietMs >= this.#parts.keepaliveMs) {
           if (page.recordCount === 0) await bounds.stillFollows(replica, signal);
-          pages.count(page.slices);
+          pages.count(replica, page.slices);
           await orAborted(sink.write(encodeTailResponse(page, appliedLsn)), signal);
           writtenMs = clock.monotonicMs();
         }
