@@ -26,7 +26,9 @@ export async function profiled(directory: string, measure: () => Promise<Figures
     perf.kill('SIGINT');
     return endOf(perf);
   });
-  const time = [figures['fromUnixMs'], figures['untilUnixMs']].map((ms = 0) => (ms / 1000).toFixed(3)).join();
+  const { fromUnixMs, untilUnixMs } = figures;
+  if (fromUnixMs === undefined || untilUnixMs === undefined) return figures;
+  const time = [fromUnixMs, untilUnixMs].map((ms) => (ms / 1000).toFixed(3)).join();
   const script = ['script', '-i', file, '--time', time, '--no-inline', '-F', 'comm,ip,sym,dso'];
   const stacks = execFileSync('perf', script, { encoding: 'utf8', stdio: 'pipe', maxBuffer: 1 << 29 });
   return { ...figures, ...sharesOf(stacks) };

@@ -51,7 +51,9 @@ export function runSeed(seed: number, { profile, durationMs, mutant }: SeedOptio
   const report = withoutStacks(run);
   if (report.outcome.type === 'passed' || mutant !== undefined) return report;
   const again = run();
-  return again.outcome.type === 'passed' ? report : again;
+  if (again.events === report.events && kindOf(again.outcome) === kindOf(report.outcome)) return again;
+  const error = `a second run took another course; the first: ${describeOutcome(report.outcome)}`;
+  return { ...report, outcome: { type: 'crashed', error, atMs: report.simulatedMs } };
 }
 
 function withoutStacks<Result>(work: () => Result): Result {

@@ -1,6 +1,6 @@
 /**
  * What the server uses of `AbortController`. Every call has one or more, and those of Node 20, which can be sent to other threads and
- * dispatch whole events, took a tenth of a run of the whole server.
+ * dispatch whole events, took a twentieth of a run of the whole server.
  */
 class Signal {
   aborted = false;

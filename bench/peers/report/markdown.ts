@@ -91,7 +91,8 @@ function profiles({ rows }: Results): readonly string[] {
       codec,
       ...activityNames.map((name) => (figures[name] ?? 0).toFixed(0)),
     ]);
-  return lines.length === 0 ? [] : [table(['% of all cores', 'codec', ...activityNames], lines)];
+  const caveat = 'Logboom alone was sampled while it was measured, and has paid for it.';
+  return lines.length === 0 ? [] : [caveat, table(['% of all cores', 'codec', ...activityNames], lines)];
 }
 
 export function verdicts(results: Results): string {
