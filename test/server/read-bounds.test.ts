@@ -36,6 +36,7 @@ class Follower {
   isBootstrapping = false;
   /** How often it was asked to be up to date, which takes a leader. */
   confirmations = 0;
+  servedBytes = 0;
   hasLeader = true;
   /** Far behind: it takes longer than anybody waits. */
   isFarBehind = false;
@@ -50,6 +51,10 @@ class Follower {
   constructor(truth: TestPartition, lsn: number) {
     this.#truth = truth;
     this.catchUp(lsn);
+  }
+
+  served(bytes: number): void {
+    this.servedBytes += bytes;
   }
 
   get lsns(): StreamsReplica['lsns'] {
@@ -148,6 +153,12 @@ describe('a replica that is behind', () => {
     const page = await servicesOf(replica).read({ stream: 's', ...stale });
     expect(page).toMatchObject({ recordCount: 4, nextSeq: '4', appliedLsn: '3', end: 'PAGE_END_STREAM' });
     expect(replica.confirmations).toBe(0);
+  });
+
+  test('is told what a page has sent, for its snapshots to give way', async () => {
+    const replica = new Follower(await fiveBatches(), 3);
+    await servicesOf(replica).read({ stream: 's', ...stale });
+    expect(replica.servedBytes).toBeGreaterThan(0);
   });
 
   test('gives as many records a page as it is set to, whoever asks for more', async () => {

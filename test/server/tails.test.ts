@@ -36,6 +36,7 @@ beforeEach(async () => {
     lsns: { applied: partition.store.appliedLsn },
     machine: partition.machine,
     reader: partition.store,
+    served: () => {},
     watch: () => () => {},
     awaitLinearizable: async () => {},
   } as unknown as StreamsReplica;
