@@ -5,7 +5,7 @@
  * them wrongly), groups, unknown wire types, field number 0, a known field in another wire type than its own, and strings
  * that are not UTF-8. Unknown fields that are well-formed can be skipped.
  */
-import { allocateBytes } from './bytes.js';
+import { allocateBytes, encodeUtf8 } from './bytes.js';
 import { joinWords } from './whole-numbers.js';
 
 export const WireType = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;
@@ -17,10 +17,6 @@ export class ProtobufError extends Error {
 }
 
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-const utf8Encoder = new TextEncoder();
-const ascii = /^[ -~]*$/;
-/** Names, ids and tokens are written a character at a time: the encoder allocates a buffer for each text. */
-const copiedBytesMax = 128;
 
 /**
  * Reads one message, field by field:
@@ -298,11 +294,7 @@ export class ProtobufWriter {
   }
 
   string(field: number, value: string): this {
-    if (value.length > copiedBytesMax || !ascii.test(value)) return this.bytes(field, utf8Encoder.encode(value));
-    this.#tag(field, WireType.lengthDelimited);
-    this.#varint(value.length);
-    for (let at = 0; at < value.length; at++) this.#byte(value.charCodeAt(at));
-    return this;
+    return this.bytes(field, encodeUtf8(value));
   }
 
   message(field: number, nested: ProtobufWriter): this {

@@ -1,5 +1,5 @@
 /** Work that is done again and again in the background, one round at a time, from `run` to `stop`. */
-import { untilNextRoundMs, type Clock } from './ports/clock.js';
+import { sleep, untilNextRoundMs, type Clock } from './ports/clock.js';
 
 export class Rounds {
   readonly #clock: Clock;
@@ -7,7 +7,6 @@ export class Rounds {
   readonly #round: (signal: AbortSignal) => Promise<void> | void;
   readonly #stopping = new AbortController();
   #running: Promise<void> | undefined;
-  #endPause: (() => void) | undefined;
 
   /**
    * @param pauseMs a round begins at the next multiple of it, half of it behind the end of the one before at least; a function is
@@ -28,7 +27,6 @@ export class Rounds {
   /** Resolves when no round is under way any more. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    this.#endPause?.();
     await this.#running;
   }
 
@@ -43,15 +41,7 @@ export class Rounds {
     }
   }
 
-  /** Not `sleep` with the signal: to listen to one, and to stop listening, costs more than most rounds. */
   #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      if (this.#stopping.signal.aborted) return resolve();
-      const timer = this.#clock.setTimer(untilNextRoundMs(this.#clock, this.#pauseMs()), resolve);
-      this.#endPause = () => {
-        timer.cancel();
-        resolve();
-      };
-    });
+    return sleep(this.#clock, untilNextRoundMs(this.#clock, this.#pauseMs()), this.#stopping.signal);
   }
 }
