@@ -36,7 +36,7 @@ const readBackMsMax = 180_000;
 const stepMs = 250;
 const shortLog = 20;
 const clearMsMax = 20_000;
-/** Beside a replica's own; src/partition/installation.ts explains them. */
+/** Beside a replica's own; src/partition/install/installation.ts explains them. */
 const importDirectories = ['.staging/', '.ready/'];
 
 export class Ending {

@@ -1,7 +1,7 @@
 /** A deliberate bug of the bootstrap: what an interrupted import has left behind is taken for the whole state. */
 import type { Crc32 } from '../../src/base/ports/environment.js';
 import type { Disk } from '../../src/base/ports/disk.js';
-import { markReady, prepareInstallation, stagingDirectory } from '../../src/partition/installation.js';
+import { markReady, prepareInstallation, stagingDirectory } from '../../src/partition/install/installation.js';
 import { parseManifest } from '../../src/snapshot/manifest.js';
 import { readProgress, removeProgress } from '../../src/snapshot/restore-progress.js';
 import type { OrderedStoreProvider, StateStoreSizes } from '../../src/state-store/index.js';

@@ -6,7 +6,7 @@ import {
   encodeOpenAnswer,
   encodePeerRequest,
   manifestPartBytes,
-} from '../../src/partition/peer-messages.js';
+} from '../../src/partition/install/peer-messages.js';
 import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/manifest.js';
 import type { SimulationMutant } from '../mutants.js';
 import type { Manager } from './surroundings.js';

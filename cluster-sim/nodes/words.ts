@@ -1,5 +1,5 @@
 /** What replicas tell their leader about the repository that their nodes see: it trims the log on their word. */
-import { decodeCheckpointMessage } from '../../src/partition/checkpoint-messages.js';
+import { decodeCheckpointMessage } from '../../src/partition/checkpoint/checkpoint-messages.js';
 import type { WireMessage } from '../../src/raft/types.js';
 import type { Machine, Surroundings } from './surroundings.js';
 

@@ -1,6 +1,6 @@
 /** Around the checkers' observer, when a time line is made: what a replica does, in words, as it does it. */
 import type { ReplicaObserver, ReplicaStart } from '../../src/partition/index.js';
-import { decodePartitionCommand, isPartitionCommand } from '../../src/partition/partition-command.js';
+import { decodePartitionCommand, isPartitionCommand } from '../../src/partition/common/partition-command.js';
 import { EntryKind, type Entry, type RaftOutput } from '../../src/raft/types.js';
 import { describeConfiguration } from '../checkers/quorums.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';

@@ -1,6 +1,6 @@
 /**
  * What holds the trimming of a partition's log, in plain words with what to do. Servers tell reasons as text
- * (src/partition/trim.ts, archiver.ts); test/cli/trim-reasons.test.ts holds these patterns against what they say.
+ * (src/partition/archive/trim.ts, archiver.ts); test/cli/trim-reasons.test.ts holds these patterns against what they say.
  */
 import type { NodeInfo, ReplicaInfo } from '../client/index.js';
 

@@ -3,9 +3,9 @@ import { asLsn, asReplicaId } from '../../src/base/ids.js';
 import { explainTrim } from '../../src/cli/trim-explanation.js';
 import { explainHeld } from '../../src/cli/trim-reasons.js';
 import type { PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
-import { nothingArchived } from '../../src/partition/archive-state.js';
-import { decideTrim, proposeTrim } from '../../src/partition/trim.js';
-import type { TrimFacts, TrimProposalFacts } from '../../src/partition/trim.js';
+import { nothingArchived } from '../../src/partition/common/archive-state.js';
+import { decideTrim, proposeTrim } from '../../src/partition/archive/trim.js';
+import type { TrimFacts, TrimProposalFacts } from '../../src/partition/archive/trim.js';
 
 const archive = { archivedLsn: asLsn(100), manifest: 'm', trimPoint: asLsn(50) };
 const facts: TrimFacts = {

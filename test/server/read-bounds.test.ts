@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { asLsn, asNodeId, asPartitionId } from '../../src/base/ids.js';
 import { noMetrics } from '../../src/base/ports/metrics.js';
-import { AppliedReads } from '../../src/partition/applied-reads.js';
+import { AppliedReads } from '../../src/partition/apply/applied-reads.js';
 import { ReadBudget } from '../../src/server/admission.js';
 import { Forwarding } from '../../src/server/forwarding/forwarding.js';
 import { Pages, Reads } from '../../src/server/services/reads.js';

@@ -8,7 +8,7 @@ import type { LogboomError } from '../../src/base/errors.js';
 import type { Clock, Timer } from '../../src/base/ports/clock.js';
 import type { Disk } from '../../src/base/ports/disk.js';
 import type { LogicalView, StateScan } from '../../src/base/state-machine.js';
-import { confStateKey, encodeConfState } from '../../src/partition/conf-state.js';
+import { confStateKey, encodeConfState } from '../../src/partition/common/conf-state.js';
 import type { ConfState } from '../../src/raft/types.js';
 import {
   CollectionMemory,

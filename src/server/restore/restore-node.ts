@@ -3,7 +3,7 @@
  *
  * ```
  *   restored.json    first of all: the plan, and a mark of this directory. Without node.json nothing else counts
- *   partitions/7     each replica's store, restored (src/partition/restored-replica.ts)
+ *   partitions/7     each replica's store, restored (src/partition/install/restored-replica.ts)
  *   wal/             each replica's log, empty, beginning behind its store
  *   cluster.json     the new cluster
  *   node.json        last: from here on it is a node's directory

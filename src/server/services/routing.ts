@@ -3,7 +3,7 @@ import { LogboomError } from '../../base/errors.js';
 import { slotOf } from '../../streams/index.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
-import type { PartitionReplica } from '../../partition/types.js';
+import type { PartitionReplica } from '../../partition/common/types.js';
 import type { StreamsResult, StreamsStateMachine } from '../../streams/index.js';
 
 export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine>;

@@ -1,0 +1,102 @@
+/** Reads with a bound: each waits until its replica has applied an LSN, whoever leads and whether or not anybody does. */
+import { LogboomError } from '../../base/errors.js';
+import type { Lsn, PartitionId } from '../../base/ids.js';
+import { notReadable } from '../common/errors.js';
+
+interface Waiting {
+  readonly lsn: Lsn;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+export interface AppliedReadsParts {
+  readonly partitionId: PartitionId;
+  /** Readers that may wait. */
+  readonly readersMax: number;
+  readonly appliedLsn: () => Lsn;
+  /** Why nothing more is applied for now. */
+  readonly heldUp: () => LogboomError | undefined;
+  /** The state is to be replaced by a snapshot: it is older than anything that the rest of the group still has in its logs. */
+  readonly isBootstrapping: () => boolean;
+}
+
+/** Every reader ends: the LSN is applied, the caller gives up, the replica cannot get there now, or it stops. */
+export class AppliedReads {
+  readonly #parts: AppliedReadsParts;
+  readonly #waiting = new Set<Waiting>();
+
+  constructor(parts: AppliedReadsParts) {
+    this.#parts = parts;
+  }
+
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  /**
+   * Resolves when the LSN is applied; 0 is at once.
+   *
+   * @throws LogboomError REPLICA_LAGGING while the replica fetches a snapshot; STATE_STORE_FAILED when nothing more is applied
+   * now; QUEUE_FULL; the signal's reason
+   */
+  async wait(lsn: Lsn, signal?: AbortSignal): Promise<void> {
+    const { readersMax, appliedLsn } = this.#parts;
+    if (signal?.aborted) throw signal.reason;
+    const refusal = this.#refusalOf(lsn);
+    if (refusal !== undefined) throw refusal;
+    if (lsn <= appliedLsn()) return;
+    if (this.#waiting.size >= readersMax) {
+      throw new LogboomError('QUEUE_FULL', `the replica has ${this.#waiting.size} reads waiting; send again later`, {
+        facts: { items: this.#waiting.size, itemsMax: readersMax },
+        retryAfterMs: 50,
+      });
+    }
+    await this.#join(lsn, signal);
+  }
+
+  /** The applied LSN moved, or will not for some time. */
+  applied(): void {
+    const appliedLsn = this.#parts.appliedLsn();
+    for (const waiting of [...this.#waiting]) {
+      if (waiting.lsn <= appliedLsn) this.#take(waiting).resolve();
+      else {
+        const refusal = this.#refusalOf(waiting.lsn);
+        if (refusal !== undefined) this.#take(waiting).reject(refusal);
+      }
+    }
+  }
+
+  rejectAll(error: Error): void {
+    for (const waiting of [...this.#waiting]) this.#take(waiting).reject(error);
+  }
+
+  #refusalOf(lsn: Lsn): LogboomError | undefined {
+    const { partitionId, appliedLsn, heldUp, isBootstrapping } = this.#parts;
+    if (isBootstrapping()) {
+      return new LogboomError('REPLICA_LAGGING', `this replica of partition ${partitionId} is fetching a snapshot`, {
+        facts: { partition: partitionId, applied_lsn: appliedLsn() },
+        retryAfterMs: 1000,
+      });
+    }
+    const cause = lsn > appliedLsn() ? heldUp() : undefined;
+    return cause && notReadable(cause);
+  }
+
+  #join(lsn: Lsn, signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const onAbort = (): void => this.#take(waiting).reject(signal?.reason as Error);
+      const end = (settle: () => void): void => {
+        signal?.removeEventListener('abort', onAbort);
+        settle();
+      };
+      const waiting = { lsn, resolve: () => end(resolve), reject: (error: Error) => end(() => reject(error)) };
+      this.#waiting.add(waiting);
+      signal?.addEventListener('abort', onAbort, { once: true });
+    });
+  }
+
+  #take(waiting: Waiting): Waiting {
+    this.#waiting.delete(waiting);
+    return waiting;
+  }
+}

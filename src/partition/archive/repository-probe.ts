@@ -1,0 +1,121 @@
+/**
+ * What a replica can say of the repository that its node sees, to the leader that wants to trim the log: its identity, and
+ * that the snapshot on which the trim relies is in it. The identity alone is not enough: a repository that was copied with it
+ * to another place has the same.
+ */
+import { isLogboomError } from '../../base/errors.js';
+import type { Lsn, PartitionId } from '../../base/ids.js';
+import type { Clock } from '../../base/ports/clock.js';
+import type { RepositoryAccess } from './repository-access.js';
+
+/** What was seen longer ago is looked for again: a leader may ask long after the snapshot was archived, when its trim comes due. */
+const seenMsMax = 120_000;
+/** Where no trim relies on it any more, its manifest stands for the rest of the snapshot for so long. */
+const wholeMsMax = 3_600_000;
+/** Before what is missing is looked for again; doubled each time. A leader that waits for it asks every second. */
+const retryMsMin = 1000;
+const retryMsMax = 30_000;
+
+/**
+ * What the group has made of a snapshot: nothing yet, so that it may still be on its way; it has committed that it is there; and it
+ * has trimmed the log to it, or to the margin below it, so that no other trim will rely on it.
+ */
+export type SnapshotUse = 'none' | 'archived' | 'trimmed';
+
+interface Sighting {
+  readonly repositoryId: string;
+  readonly lsn: Lsn;
+  readonly atMs: number;
+  /** When all of it was seen. */
+  readonly wholeAtMs: number;
+}
+
+export class RepositorySight {
+  readonly #partitionId: PartitionId;
+  readonly #repository: RepositoryAccess | undefined;
+  readonly #clock: Clock;
+  readonly #signal: AbortSignal;
+  readonly #onBug: (error: unknown) => void;
+  #seen: Sighting | undefined;
+  #missed: { readonly lsn: Lsn; readonly retryMs: number; readonly untilMs: number } | undefined;
+  #looking: Promise<void> | undefined;
+
+  /** @param onBug told of what no repository is to blame for */
+  constructor(
+    partitionId: PartitionId,
+    repository: RepositoryAccess | undefined,
+    clock: Clock,
+    signal: AbortSignal,
+    onBug: (error: unknown) => void,
+  ) {
+    this.#partitionId = partitionId;
+    this.#repository = repository;
+    this.#clock = clock;
+    this.#signal = signal;
+    this.#onBug = onBug;
+  }
+
+  /**
+   * The identity, once a snapshot of that LSN was seen; empty until then. It is looked for meanwhile, one at a time.
+   *
+   * @param onSeen it was found now: there is another word on it. While snapshots follow one another quickly, a leader that has to
+   * ask again would ask about the next one
+   */
+  wordOn(lsn: Lsn, use: SnapshotUse, onSeen: () => void): string {
+    const repositoryId = this.#repository?.provenId ?? '';
+    if (this.#repository === undefined || repositoryId === '' || this.#signal.aborted) return '';
+    const seen = this.#seenOf(repositoryId, lsn);
+    const nowMs = this.#clock.monotonicMs();
+    if (seen !== undefined && nowMs - seen.atMs < seenMsMax) return repositoryId;
+    if (this.#missed?.lsn === lsn && nowMs < this.#missed.untilMs) return '';
+    this.#looking ??= this.#look(this.#repository, lsn, use)
+      .finally(() => (this.#looking = undefined))
+      .then((isThere) => {
+        if (isThere && !this.#signal.aborted) onSeen();
+      })
+      .catch(this.#onBug);
+    return '';
+  }
+
+  #seenOf(repositoryId: string, lsn: Lsn): Sighting | undefined {
+    return this.#seen?.repositoryId === repositoryId && this.#seen.lsn === lsn ? this.#seen : undefined;
+  }
+
+  /** Resolves when nothing is under way any more, after the signal was aborted. */
+  async ended(): Promise<void> {
+    await this.#looking;
+    this.#repository?.noteArchived(this.#partitionId, true);
+  }
+
+  async #look(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
+    const isThere = await this.#find(repository, lsn, use);
+    const retryMs = this.#missed?.lsn === lsn ? Math.min(2 * this.#missed.retryMs, retryMsMax) : retryMsMin;
+    // What is only to be archived may come at any moment.
+    const isMissed = !isThere && use !== 'none';
+    this.#missed = isMissed ? { lsn, retryMs, untilMs: this.#clock.monotonicMs() + retryMs } : undefined;
+    return isThere;
+  }
+
+  async #find(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
+    const repositoryId = repository.provenId;
+    const options = { signal: this.#signal };
+    try {
+      const atMs = this.#clock.monotonicMs();
+      const archive = repository.archive(this.#partitionId);
+      const wholeAtMs = this.#seenOf(repositoryId, lsn)?.wholeAtMs ?? Number.NEGATIVE_INFINITY;
+      const isBrief = use === 'trimmed' && atMs - wholeAtMs < wholeMsMax;
+      const isThere = await (isBrief ? archive.hasManifestOf(lsn, options) : archive.hasSnapshotOf(lsn, options));
+      // As of its end: a look at a terabyte of chunks on a file system far away takes minutes, and would be out of date when it is over.
+      const seenAtMs = this.#clock.monotonicMs();
+      this.#seen = isThere
+        ? { repositoryId, lsn, atMs: seenAtMs, wholeAtMs: isBrief ? wholeAtMs : seenAtMs }
+        : undefined;
+      if (isThere || use !== 'none') repository.noteArchived(this.#partitionId, isThere);
+      return isThere;
+    } catch (error) {
+      // A repository that is away is not seen; the node's log has said so.
+      if (!this.#signal.aborted && !isLogboomError(error)) this.#onBug(error);
+      return false;
+    }
+  }
+}

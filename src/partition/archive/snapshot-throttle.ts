@@ -1,0 +1,85 @@
+/**
+ * How much of the time the snapshots of a node may work, beside appends and reads.
+ *
+ * Reading, hashing, compressing and writing a state again costs about what taking it in has cost, so a snapshot at full
+ * speed halves what a node with few cores appends. Nobody waits for it: until it is there the log is longer, and nothing
+ * else. So it gives way while the node is busy, and the less so the longer the log has become; a load that never ends is
+ * slowed down in the end, rather than the disk filled.
+ */
+import type { Clock } from '../../base/ports/clock.js';
+import type { ArchivingOptions } from '../common/snapshot-options.js';
+
+export type PaceOptions = Pick<ArchivingOptions, 'logBytes' | 'busyBytesPerSecond' | 'busyShare'>;
+
+/** Snapshots work all the time when those that wait owe the log so many times the bytes at which one is due ... */
+const fullSpeedDues = 16;
+/** ... and begin to hurry at this part of it. */
+const hurryFrom = 1 / 4;
+const measureMs = 200;
+
+/**
+ * Part of the time, from `busyShare` to 1.
+ *
+ * @param owedBytes of log entries that wait for snapshots which are due
+ */
+export function snapshotShare(owedBytes: number, bytesPerSecond: number, options: PaceOptions): number {
+  const { logBytes, busyBytesPerSecond, busyShare } = options;
+  if (bytesPerSecond < busyBytesPerSecond) return 1;
+  const hurry = (owedBytes / (fullSpeedDues * logBytes) - hurryFrom) / (1 - hurryFrom);
+  return busyShare + (1 - busyShare) * Math.min(1, Math.max(0, hurry));
+}
+
+/** Of all replicas of a node: they share its processors and disks. */
+export class SnapshotPace {
+  readonly #clock: Clock;
+  readonly #options: PaceOptions;
+  readonly #moved = new Set<() => number>();
+  readonly #owed = new Set<() => number>();
+  #measured: { readonly atMs: number; readonly bytes: number } | undefined;
+  #bytesPerSecond = Number.POSITIVE_INFINITY;
+
+  constructor(clock: Clock, options: PaceOptions) {
+    this.#clock = clock;
+    this.#options = options;
+  }
+
+  /** A replica has applied, and sent to readers, so many bytes so far. Answers what ends that it counts. */
+  watch(movedBytes: () => number): () => void {
+    return added(this.#moved, movedBytes);
+  }
+
+  /** A snapshot is due of a partition that has so many bytes of log since the last one. Answers what ends it. */
+  begin(owedBytes: () => number): () => void {
+    // Until it was measured, the node counts as busy: the first steps of a snapshot are not in the way of anybody then.
+    if (this.#owed.size === 0) [this.#measured, this.#bytesPerSecond] = [undefined, Number.POSITIVE_INFINITY];
+    return added(this.#owed, owedBytes);
+  }
+
+  get share(): number {
+    this.#measure();
+    return snapshotShare(sumOf(this.#owed), this.#bytesPerSecond, this.#options);
+  }
+
+  #measure(): void {
+    const [atMs, bytes] = [this.#clock.monotonicMs(), sumOf(this.#moved)];
+    this.#measured ??= { atMs, bytes };
+    const sinceMs = atMs - this.#measured.atMs;
+    if (sinceMs < measureMs) return;
+    // A replica that is removed takes what it has applied out of the sum.
+    this.#bytesPerSecond = (Math.max(0, bytes - this.#measured.bytes) * 1000) / sinceMs;
+    this.#measured = { atMs, bytes };
+  }
+}
+
+function added(all: Set<() => number>, one: () => number): () => void {
+  // Of its own, whatever else is the same function.
+  const entry = (): number => one();
+  all.add(entry);
+  return () => void all.delete(entry);
+}
+
+function sumOf(all: ReadonlySet<() => number>): number {
+  let sum = 0;
+  for (const each of all) sum += each();
+  return sum;
+}

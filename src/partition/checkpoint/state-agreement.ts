@@ -1,0 +1,198 @@
+/** What the replicas of a group say to each other of their states at checkpoints, and what their leader makes of it (rule 5). */
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { StateReader } from '../../base/state-machine.js';
+import { membersOf } from '../../raft/index.js';
+import type { ConfState } from '../../raft/types.js';
+import { equalStateHashes } from '../../state-store/index.js';
+import type { StateHash } from '../../state-store/types.js';
+import { checkpointsKey, decodeCheckpoints } from '../common/archive-state.js';
+import { judgeCheckpoint } from './checkpoint-agreement.js';
+import { encodeCheckpointMessage, type CheckpointMessage, type CheckpointRequest } from './checkpoint-messages.js';
+import { CheckpointReports } from './checkpoint-reports.js';
+import { diverged, noMajority, notConfirmed } from '../common/state-errors.js';
+
+export interface StateAgreementParts {
+  readonly partitionId: PartitionId;
+  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly replica: {
+    readonly replicaId: ReplicaId;
+    readonly confState: ConfState;
+    /** The instance that is, or was last, in use. */
+    readonly store: StateReader;
+    sendToHost(to: ReplicaId, payload: Uint8Array): void;
+    /** Its state is wrong, and it must not serve any more. */
+    fail(error: unknown): void;
+  };
+  /** How long a quorum may take to say what it has. */
+  readonly agreementMs: number;
+}
+
+/** Requests for reports are repeated this often. */
+export const askEveryMs = 250;
+/** So often where no quorum can answer. */
+const quorumlessAsks = 4;
+const looksPerAsk = 5;
+const disputeTold = 3;
+const agreementTold = 10;
+const agreementToldEveryMs = 1000;
+
+export class StateAgreement {
+  readonly reports = new CheckpointReports();
+  readonly #parts: StateAgreementParts;
+  /** Of one checkpoint at a time: a report is about the one that was asked for last. */
+  #agreeing: Promise<void> = Promise.resolve();
+
+  constructor(parts: StateAgreementParts) {
+    this.#parts = parts;
+  }
+
+  /** What this replica had before a checkpoint; undefined when it does not know of it, or not now. */
+  hashBefore(lsn: Lsn): StateHash | undefined {
+    try {
+      const marks = decodeCheckpoints(this.#parts.replica.store.getIndex(checkpointsKey));
+      return marks.find((mark) => mark.lsn === lsn)?.hashBefore;
+    } catch (error) {
+      // The store is being reopened; the leader asks again.
+      if (isLogboomError(error, 'STATE_STORE_FAILED')) return undefined;
+      throw error;
+    }
+  }
+
+  send(to: ReplicaId, message: CheckpointMessage): void {
+    this.#parts.replica.sendToHost(to, encodeCheckpointMessage(message));
+  }
+
+  /**
+   * Resolves when a quorum has what this replica has at the checkpoint.
+   *
+   * @throws LogboomError STATE_DIVERGED, STATE_DISPUTED, SNAPSHOT_NOT_CONFIRMED
+   */
+  confirmState(lsn: Lsn, signal: AbortSignal): Promise<void> {
+    const agreed = this.#agreeing.then(() => this.#agree(lsn, signal));
+    this.#agreeing = agreed.catch(() => {});
+    return agreed;
+  }
+
+  /**
+   * The same for a checkpoint of which there is no snapshot. Whoever applies it late hears of it, too, for as long as a few seconds.
+   *
+   * @throws LogboomError STATE_DIVERGED, STATE_DISPUTED, SNAPSHOT_NOT_CONFIRMED
+   */
+  async compareStates(lsn: Lsn, signal: AbortSignal): Promise<void> {
+    await this.#agree(lsn, signal, 'compare');
+    const { replica, environment } = this.#parts;
+    const others = membersOf(replica.confState).filter((member) => member !== replica.replicaId);
+    for (let told = 1; told < agreementTold; told += 1) {
+      const heard = this.reports.hashesAt(lsn);
+      if (others.every((member) => heard.has(member))) return;
+      await sleep(environment.clock, agreementToldEveryMs, signal);
+      signal.throwIfAborted();
+      this.ask(lsn, this.hashBefore(lsn), 'compare');
+    }
+  }
+
+  /**
+   * For a state that no quorum can stand for, because it would take a replica that has none yet: that of the others
+   * nobody who answers had another one at the newest checkpoint.
+   *
+   * @throws LogboomError SNAPSHOT_NOT_CONFIRMED
+   */
+  requireNoOther(signal: AbortSignal): Promise<void> {
+    const heard = this.#agreeing.then(() => this.#hearOthers(signal));
+    this.#agreeing = heard.catch(() => {});
+    return heard;
+  }
+
+  async #hearOthers(signal: AbortSignal): Promise<void> {
+    const { replica, environment, partitionId } = this.#parts;
+    const mark = decodeCheckpoints(replica.store.getIndex(checkpointsKey)).at(-1);
+    if (mark === undefined) return;
+    // Each time: a later report of another checkpoint takes the place of what was said of this one.
+    const differing = new Set<ReplicaId>();
+    for (let asked = 0; asked < quorumlessAsks; asked += 1) {
+      this.ask(mark.lsn, undefined);
+      for (let looked = 0; looked < looksPerAsk; looked += 1) {
+        await sleep(environment.clock, askEveryMs / looksPerAsk, signal);
+        signal.throwIfAborted();
+        for (const [other, hash] of this.reports.hashesAt(mark.lsn)) {
+          if (!equalStateHashes(hash, mark.hashBefore)) differing.add(other);
+        }
+      }
+    }
+    if (differing.size === 0) return;
+    throw new LogboomError(
+      'SNAPSHOT_NOT_CONFIRMED',
+      `replica ${[...differing].join(', ')} of partition ${partitionId} has another state than this one at LSN ` +
+        `${mark.lsn}, and no quorum says which is right`,
+      { facts: { partition: partitionId, lsn: mark.lsn }, retryAfterMs: 1000 },
+    );
+  }
+
+  async #agree(lsn: Lsn, signal: AbortSignal, type: CheckpointRequest['type'] = 'request'): Promise<void> {
+    const { replica, environment, agreementMs } = this.#parts;
+    const { clock, logger } = environment;
+    const deadlineMs = clock.monotonicMs() + agreementMs;
+    for (;;) {
+      signal.throwIfAborted();
+      const own = this.hashBefore(lsn);
+      const hashes = this.reports.hashesAt(lsn);
+      if (own !== undefined) hashes.set(replica.replicaId, own);
+      const judgement = own === undefined ? undefined : judgeCheckpoint(replica.confState, own, hashes);
+      if (judgement?.type === 'agreed' && own !== undefined) {
+        for (const differing of judgement.differing) {
+          logger.error('a replica has another state than the majority; it is told to stop', {
+            replica: differing,
+            lsn,
+          });
+        }
+        // Also to those that were not heard yet: one of them may differ.
+        this.ask(lsn, own, type);
+        return;
+      }
+      if (judgement?.type === 'differs' && own !== undefined) {
+        throw diverged(this.#parts.partitionId, lsn, own, judgement.agreed);
+      }
+      if (judgement?.type === 'no-majority') {
+        const disputed = noMajority(this.#parts.partitionId, lsn);
+        this.#sendAll({ type: 'disputed', lsn });
+        // Before it is told again: whoever was told is fenced for good, and this one is to be no less so if its process is killed.
+        replica.fail(disputed);
+        await this.#tellDisputeAgain(lsn);
+        throw disputed;
+      }
+      if (clock.monotonicMs() >= deadlineMs) {
+        throw notConfirmed(this.#parts.partitionId, lsn, judgement?.type === 'open' ? judgement.unheard : []);
+      }
+      this.ask(lsn, undefined, type);
+      await sleep(clock, askEveryMs, signal);
+    }
+  }
+
+  /** For a message may be lost, and who does not hear it would go on, under another leader that hears no more of this one. */
+  async #tellDisputeAgain(lsn: Lsn): Promise<void> {
+    for (let told = 1; told < disputeTold; told += 1) {
+      await sleep(this.#parts.environment.clock, askEveryMs);
+      this.#sendAll({ type: 'disputed', lsn });
+    }
+  }
+
+  /** Asks the others how far they have applied: `reports` has what they answer. */
+  askApplied(): void {
+    this.#sendAll({ type: 'compare', lsn: asLsn(0), agreed: undefined });
+  }
+
+  /** Asks the others what they have at a checkpoint; `agreed`: what the majority has. */
+  ask(lsn: Lsn, agreed: StateHash | undefined, type: CheckpointRequest['type'] = 'request'): void {
+    this.#sendAll({ type, lsn, agreed });
+  }
+
+  #sendAll(message: CheckpointMessage): void {
+    const { replica } = this.#parts;
+    for (const member of membersOf(replica.confState)) {
+      if (member !== replica.replicaId) this.send(member, message);
+    }
+  }
+}

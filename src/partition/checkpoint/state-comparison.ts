@@ -1,0 +1,108 @@
+/**
+ * The replicas of a group compare their states from time to time, whether or not snapshots are taken (rule 5): without a repository
+ * nobody else would notice that one has come to another state.
+ *
+ * The leader proposes a checkpoint, when something was applied since the last one that it knows of, and lets the group agree on it
+ * as on that of a snapshot; no state is pinned or read. A group that rests is woken once after its last append, and never again.
+ */
+import { isLogboomError, type LogboomError } from '../../base/errors.js';
+import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import { membersOf } from '../../raft/index.js';
+import type { ConfState } from '../../raft/types.js';
+import type { ArchivingMetrics } from '../common/archiving-metrics.js';
+import type { StateAgreement } from './state-agreement.js';
+import { isFencing } from '../common/state-errors.js';
+
+export interface StateComparisonParts {
+  readonly partitionId: PartitionId;
+  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly replica: {
+    readonly replicaId: ReplicaId;
+    readonly isLeader: boolean;
+    readonly confState: ConfState;
+    readonly appliedBytes: number;
+    fail(error: unknown): void;
+  };
+  readonly agreement: Pick<StateAgreement, 'compareStates'>;
+  readonly metrics: Pick<ArchivingMetrics, 'statesCompared'>;
+  readonly compareMs: number;
+  /**
+   * A snapshot is on its way, which compares states itself. Replicas remember a few checkpoints only: those of comparisons must not take
+   * the place of its own before it is confirmed.
+   */
+  readonly isSnapshotUnderWay: () => boolean;
+  /** @throws LogboomError NOT_LEADER, QUEUE_FULL, ... */
+  readonly proposeCheckpoint: () => Lsn;
+}
+
+export class StateComparison {
+  readonly #parts: StateComparisonParts;
+  /** Applied bytes at the last checkpoint: as many now, and there is nothing new to compare. */
+  #bytesCompared = 0;
+  #lastMs: number;
+  readonly #everyMs: number;
+  #underWay: { readonly done: Promise<void>; readonly abort: AbortController } | undefined;
+  #halted = false;
+
+  constructor(parts: StateComparisonParts) {
+    this.#parts = parts;
+    this.#lastMs = parts.environment.clock.monotonicMs();
+    // Spread, so that the partitions of a node do not come together.
+    this.#everyMs =
+      parts.compareMs * (0.8 + ((parts.partitionId * 7919 + parts.replica.replicaId * 104_729) % 400) / 1000);
+  }
+
+  /** About once a second. */
+  tick(): void {
+    const { environment, replica, isSnapshotUnderWay } = this.#parts;
+    if (this.#halted || this.#underWay !== undefined || !replica.isLeader || isSnapshotUnderWay()) return;
+    const nowMs = environment.clock.monotonicMs();
+    if (nowMs - this.#lastMs < this.#everyMs || replica.appliedBytes === this.#bytesCompared) return;
+    if (membersOf(replica.confState).length < 2) return;
+    this.#lastMs = nowMs;
+    const abort = new AbortController();
+    const done = this.#compare(abort.signal).finally(() => (this.#underWay = undefined));
+    this.#underWay = { done, abort };
+  }
+
+  /** A checkpoint was applied. Of another's, it is for that one to see that the group agrees on it. */
+  onCheckpoint(): void {
+    const { replica, environment } = this.#parts;
+    if (replica.isLeader) return;
+    this.#bytesCompared = replica.appliedBytes;
+    this.#lastMs = environment.clock.monotonicMs();
+  }
+
+  onLeadership(reason: LogboomError): void {
+    this.#underWay?.abort.abort(reason);
+  }
+
+  halt(reason: LogboomError): void {
+    this.#halted = true;
+    this.#underWay?.abort.abort(reason);
+  }
+
+  /** Resolves when nothing is under way any more, after `halt`. */
+  async ended(): Promise<void> {
+    await this.#underWay?.done;
+  }
+
+  /** Does not reject. */
+  async #compare(signal: AbortSignal): Promise<void> {
+    const { environment, replica, agreement, metrics, proposeCheckpoint } = this.#parts;
+    // What is applied between this and the checkpoint is compared twice.
+    const bytes = replica.appliedBytes;
+    try {
+      await agreement.compareStates(proposeCheckpoint(), signal);
+      this.#bytesCompared = bytes;
+      metrics.statesCompared('agreed');
+    } catch (error) {
+      if (signal.aborted) return;
+      if (isFencing(error) || !isLogboomError(error)) return replica.fail(error);
+      // Nobody is accused: too few have said what they have. The next one will tell.
+      metrics.statesCompared('open');
+      environment.logger.info('the replicas could not compare their states', { error: error.message });
+    }
+  }
+}

@@ -1,0 +1,39 @@
+/** What ends the comparison of the states of a group's replicas (rule 5). */
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
+import { formatStateHash } from '../../state-store/index.js';
+import type { StateHash } from '../../state-store/types.js';
+
+export type FencingReason = 'STATE_DIVERGED' | 'STATE_DISPUTED';
+
+/** Whether a replica that ends with this error must stay out of service for good. */
+export function isFencing(error: unknown): error is LogboomError & { readonly reason: FencingReason } {
+  return isLogboomError(error, 'STATE_DIVERGED') || isLogboomError(error, 'STATE_DISPUTED');
+}
+
+export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agreed: StateHash): LogboomError {
+  const [has, majority] = [formatStateHash(own), formatStateHash(agreed)];
+  return new LogboomError(
+    'STATE_DIVERGED',
+    `the state of this replica of partition ${partition} is not that of the majority: at LSN ${lsn} it has ${has}, a majority has ` +
+      `${majority}. It does not serve any more, and is made anew under another replica id`,
+    { facts: { partition, lsn, state_hash: has, agreed: majority } },
+  );
+}
+
+export function noMajority(partition: PartitionId, lsn: Lsn): LogboomError {
+  return new LogboomError(
+    'STATE_DISPUTED',
+    `the replicas of partition ${partition} have different states at LSN ${lsn}, and none of them a majority: nobody knows which is ` +
+      'right, and the partition stops. Restore it from a snapshot',
+    { facts: { partition, lsn } },
+  );
+}
+
+export function notConfirmed(partition: PartitionId, lsn: Lsn, unheard: readonly ReplicaId[]): LogboomError {
+  return new LogboomError(
+    'SNAPSHOT_NOT_CONFIRMED',
+    `no quorum has confirmed the state of the snapshot at LSN ${lsn} in time; nothing was heard of replica ${unheard.join(', ')}`,
+    { facts: { partition, lsn }, retryAfterMs: 1000 },
+  );
+}

@@ -1,0 +1,228 @@
+/** What a replica does about a disk that hangs or is full, and about applies that stall: see the core's `onStorageFault`. */
+import { noReplica, type Lsn, type ReplicaId } from '../../base/ids.js';
+import type { Logger } from '../../base/ports/logger.js';
+import { isQuorum, type RaftCore } from '../../raft/index.js';
+import type { RaftStatus, StorageFault } from '../../raft/types.js';
+import { ApplyWatch } from './apply-watch.js';
+import type { ReplicaHost } from '../replica/replica-options.js';
+import type { StateAgreement } from '../checkpoint/state-agreement.js';
+import type { WatermarkValues } from '../common/watermarks.js';
+
+export interface StorageFaultsParts {
+  readonly core: Pick<
+    RaftCore,
+    'role' | 'leader' | 'status' | 'transferLeader' | 'onStorageFault' | 'onStorageFaultCleared'
+  >;
+  readonly host: Pick<ReplicaHost, 'storageFault' | 'isShortOfSpace'>;
+  readonly watermarks: Pick<WatermarkValues, 'commit' | 'applied'>;
+  /** Of the group, for how far others have applied. */
+  readonly agreement: () => Pick<StateAgreement, 'askApplied' | 'reports'>;
+  readonly electionTicks: number;
+  readonly logger: Logger;
+  readonly onLeadershipGivenUp: (fault: StorageFault) => void;
+}
+
+/** In election timeouts: so long a replica may apply nothing of what it could. */
+const stallTimeouts = 5;
+/** So long a group is without a leader before a replica whose disk is full, or that is stalled, takes part in elections again. */
+const leaderlessTimeouts = 3;
+/** So long a leader waits for the successor that it has named before it names one again. */
+const handOverTimeouts = 4;
+/** So long one that is short of space leads on when it has named all others, or has come to lead again. */
+const shortOfSpaceTimeouts = 120;
+
+/**
+ * Tells the core of a fault, once a tick, in groups that can do without this replica: where the other voters are no
+ * quorum, nothing would be won, and reads, which need no disk, would be lost.
+ *  - A leader steps down only for others that answer and hold what is committed. Those whose disks have the same fault
+ *    take no entries, so they fall behind.
+ *  - A replica whose disk has a fault neither votes nor campaigns. When the disks of all fill up while nothing is appended, nobody
+ *    can tell, and the group is left without leader: then those that are full, which still can store a vote, take part
+ *    again until they are well. Reads go on, and appends are refused, as on a single node.
+ *  - A replica that applies nothing has a sound log: it votes and takes entries, and the group does not lose its quorum by it. But it does
+ *    not campaign, unless nobody leads without it. A leader hands over only to another that has applied more than itself: an entry at
+ *    which all stop moves no leadership, and each that is moved goes to where more is applied.
+ */
+export class StorageFaults {
+  readonly #parts: StorageFaultsParts;
+  readonly #applies: ApplyWatch;
+  #reported: StorageFault | undefined;
+  #leaderlessTicks = 0;
+  /** Nobody leads without it: it takes part although it has this fault. */
+  #partInSpiteOf: StorageFault | undefined;
+  /** Short of space, it has named these one after another, and followed nobody since. */
+  #namedForSpace: ReplicaId[] = [];
+  /** Since it has named the last one. */
+  #namedTicks = Number.POSITIVE_INFINITY;
+  /** Stalled, it has named a successor so many ticks ago. */
+  #handingOverTicks: number | undefined;
+  #asksInTicks = 0;
+
+  constructor(parts: StorageFaultsParts) {
+    this.#parts = parts;
+    const { watermarks, electionTicks, logger } = parts;
+    this.#applies = new ApplyWatch({ watermarks, stallTicks: stallTimeouts * electionTicks, logger });
+  }
+
+  /** Why it neither leads nor stores now; undefined when the disk under its log is well, or the group needs it. */
+  get diskFault(): string | undefined {
+    const fault = this.#reported;
+    return fault === undefined || fault === 'stall' ? undefined : describeStorageFault(fault);
+  }
+
+  /** Whether the disk fault is a lack of space, which passes without a restart. */
+  get isFull(): boolean {
+    return this.#reported === 'full';
+  }
+
+  /** Undefined when it applies what it may. */
+  get stall(): string | undefined {
+    return this.#applies.isStalled ? describeStorageFault('stall') : undefined;
+  }
+
+  tick(): void {
+    const { host } = this.#parts;
+    this.#applies.tick();
+    // What the disk under the log has is the worse of the two.
+    const fault = host.storageFault() ?? (this.#applies.isStalled ? 'stall' : undefined);
+    if (fault !== this.#partInSpiteOf) this.#partInSpiteOf = undefined;
+    if (fault !== undefined || this.#reported !== undefined || this.#handingOverTicks !== undefined) this.#see(fault);
+    this.#tickSpace(host.isShortOfSpace());
+  }
+
+  /**
+   * A node that is short of space is about to run out of it, and takes no appends: entries, votes and what frees space still
+   * have room, so nothing is wrong with the replica. A leader hands over to the next voter, in the order of their ids, that
+   * can go on; when that one does not take over, to the one behind it. But each is asked seldom: of nodes that are all short
+   * of space, the one that is asked last stays. Once it has had space, that is over: when it runs out again, others may well
+   * have some.
+   */
+  #tickSpace(isShort: boolean): void {
+    const { core, logger, onLeadershipGivenUp } = this.#parts;
+    if (!this.#mayNameForSpace(isShort) || this.#reported !== undefined || core.role !== 'leader') return;
+    const status = core.status();
+    if (!othersCanGoOn(status)) return;
+    const able = ableOthers(status)
+      .filter((replica) => !this.#namedForSpace.includes(replica))
+      .sort((a, b) => a - b);
+    const next = able.find((replica) => replica > status.id) ?? able[0];
+    if (next === undefined || !core.transferLeader(next).ok) return;
+    this.#namedForSpace.push(next);
+    this.#namedTicks = 0;
+    onLeadershipGivenUp('full');
+    logger.warn('leadership is given up, because the node is short of disk space', { term: status.term, to: next });
+  }
+
+  #mayNameForSpace(isShort: boolean): boolean {
+    const { core, electionTicks } = this.#parts;
+    this.#namedTicks = isShort ? this.#namedTicks + 1 : Number.POSITIVE_INFINITY;
+    if (!isShort) return false;
+    const isRested = this.#namedTicks >= shortOfSpaceTimeouts * electionTicks;
+    const isHandedOver = core.role !== 'leader' && core.leader !== noReplica;
+    if (isRested || isHandedOver) this.#namedForSpace = [];
+    const isRefused = this.#namedForSpace.length > 0 && this.#namedTicks >= handOverTimeouts * electionTicks;
+    return isRested || isRefused;
+  }
+
+  #see(fault: StorageFault | undefined): void {
+    const status = this.#parts.core.status();
+    if (status.role !== 'leader') this.#settleHandOver(status);
+    if (fault === 'stall' && status.role === 'leader') this.#handOver(status);
+    else if (fault === undefined || !othersAreQuorum(status)) this.#clear();
+    else if (fault !== this.#reported) this.#report(fault, status);
+    else if (fault !== 'hang') this.#awaitLeader(fault, status);
+  }
+
+  #report(fault: StorageFault, status: RaftStatus): void {
+    const { core, logger, onLeadershipGivenUp } = this.#parts;
+    if (this.#partInSpiteOf !== undefined) return;
+    const leads = status.role === 'leader';
+    if (leads && !othersCanGoOn(status)) return;
+    this.#reported = fault;
+    this.#leaderlessTicks = 0;
+    core.onStorageFault(fault);
+    if (!leads) return;
+    onLeadershipGivenUp(fault);
+    logger.warn(`leadership is given up, because ${describeStorageFault(fault)}`, { term: status.term });
+  }
+
+  #clear(): void {
+    this.#handingOverTicks = undefined;
+    if (this.#reported === undefined) return;
+    this.#reported = undefined;
+    this.#parts.core.onStorageFaultCleared();
+  }
+
+  #awaitLeader(fault: StorageFault, { leader }: RaftStatus): void {
+    const { electionTicks, logger } = this.#parts;
+    this.#leaderlessTicks = leader === 0 ? this.#leaderlessTicks + 1 : 0;
+    if (this.#leaderlessTicks <= leaderlessTimeouts * electionTicks) return;
+    this.#partInSpiteOf = fault;
+    this.#clear();
+    const why = describeStorageFault(fault);
+    logger.warn(`nobody leads: the replica takes part in elections again, although ${why}`);
+  }
+
+  /** A stalled leader leads on until another does: what others ask of its log, it can still do. */
+  #handOver(status: RaftStatus): void {
+    const { core, logger, electionTicks } = this.#parts;
+    if (this.#handingOverTicks !== undefined) {
+      this.#handingOverTicks += 1;
+      if (this.#handingOverTicks < handOverTimeouts * electionTicks) return;
+      this.#handingOverTicks = undefined;
+    }
+    const next = othersCanGoOn(status) ? this.#furthestOf(ableOthers(status)) : undefined;
+    if (next === undefined || !core.transferLeader(next).ok) return;
+    this.#handingOverTicks = 0;
+    const why = describeStorageFault('stall');
+    logger.warn(`leadership is given up, because ${why}`, { term: status.term, to: next });
+  }
+
+  /** Undefined when none is known to have applied more than this one. */
+  #furthestOf(others: readonly ReplicaId[]): ReplicaId | undefined {
+    const { agreement, watermarks, electionTicks } = this.#parts;
+    this.#asksInTicks -= 1;
+    if (this.#asksInTicks <= 0) {
+      this.#asksInTicks = electionTicks;
+      agreement().askApplied();
+    }
+    const { reports } = agreement();
+    let best: { readonly replica: ReplicaId; readonly applied: Lsn } | undefined;
+    for (const replica of others) {
+      const applied = reports.appliedBy(replica);
+      if (applied > (best?.applied ?? watermarks.applied)) best = { replica, applied };
+    }
+    return best?.replica;
+  }
+
+  #settleHandOver(status: RaftStatus): void {
+    if (this.#handingOverTicks === undefined || status.leader === 0) return;
+    this.#handingOverTicks = undefined;
+    this.#partInSpiteOf = undefined;
+    this.#parts.onLeadershipGivenUp('stall');
+  }
+}
+
+function describeStorageFault(fault: StorageFault): string {
+  if (fault === 'stall') return 'nothing is applied, though more is committed';
+  return fault === 'hang' ? "the node's disk hangs" : "the node's disk is full";
+}
+
+/** Whether the group can elect, and commit, without this replica. */
+function othersAreQuorum({ id, confState }: RaftStatus): boolean {
+  return isQuorum(confState, (voter) => voter !== id);
+}
+
+/** The same of those that are there now, and whose disks took what was committed. */
+function othersCanGoOn(status: RaftStatus): boolean {
+  const able = new Set(ableOthers(status));
+  return isQuorum(status.confState, (voter) => able.has(voter));
+}
+
+function ableOthers({ id, commit, progress }: RaftStatus): ReplicaId[] {
+  return progress
+    .filter(
+      ({ replica, learner, recentActive, match }) => replica !== id && !learner && recentActive && match >= commit,
+    )
+    .map(({ replica }) => replica);
+}

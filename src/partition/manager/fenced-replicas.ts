@@ -1,0 +1,102 @@
+/**
+ * Which replicas of a node must not serve, because their state is not that of the majority, or nobody knows which is right:
+ * `partitions/fenced.json`. A restart makes no state right: they are stopped again before they answer anything, until
+ * they are made anew under another id.
+ */
+import { LogboomError } from '../../base/errors.js';
+import type { PartitionId, ReplicaId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import { readRows, writeRows, type ReplicaFileParts } from './replica-file.js';
+import type { FencingReason } from '../common/state-errors.js';
+
+interface Fence {
+  readonly replicaId: ReplicaId;
+  readonly reason: FencingReason;
+  readonly message: string;
+}
+
+export class FencedReplicas {
+  readonly #file: ReplicaFileParts;
+  readonly #fences: Map<PartitionId, Fence>;
+  /** One after another: each replaces the whole file. */
+  #writing: Promise<void> = Promise.resolve();
+  /** The file is not what it should be, and nobody is writing it. */
+  #isBehind = false;
+
+  private constructor(file: ReplicaFileParts, fences: Map<PartitionId, Fence>) {
+    this.#file = file;
+    this.#fences = fences;
+  }
+
+  /** @param directory absolute; of all replicas. @throws LogboomError DATA_CORRUPT */
+  static async load({ disk, crc32 }: Pick<Environment, 'disk' | 'crc32'>, directory: string): Promise<FencedReplicas> {
+    const file = { disk, crc32, path: `${directory}/fenced.json` };
+    const rows = await readRows(file, 'fenced');
+    const fences = rows.map(({ partition, replica, reason, message }) => {
+      const fence = {
+        replicaId: replica as ReplicaId,
+        // A diverged one may be made anew by itself. What a later version means by another reason may not.
+        reason: reason === 'STATE_DIVERGED' ? 'STATE_DIVERGED' : 'STATE_DISPUTED',
+        message: String(message),
+      } as const;
+      return [partition as PartitionId, fence] as const;
+    });
+    return new FencedReplicas(file, new Map(fences));
+  }
+
+  /** Why this replica must not serve; undefined when it may. */
+  of(partitionId: PartitionId, replicaId: ReplicaId): LogboomError | undefined {
+    const fence = this.#fences.get(partitionId);
+    if (fence?.replicaId !== replicaId) return undefined;
+    return new LogboomError(fence.reason, fence.message, { facts: { partition: partitionId, replica: replicaId } });
+  }
+
+  /** Whether this replica, or one before it of which something may be left, has another state than the majority. */
+  hasDiverged(partitionId: PartitionId, replicaId: ReplicaId): boolean {
+    const fence = this.#fences.get(partitionId);
+    return fence !== undefined && fence.replicaId <= replicaId && fence.reason === 'STATE_DIVERGED';
+  }
+
+  /** Durable when it resolves. @throws DiskError */
+  async add(partitionId: PartitionId, replicaId: ReplicaId, error: LogboomError): Promise<void> {
+    if (this.#fences.get(partitionId)?.replicaId === replicaId) return;
+    const { message } = error;
+    this.#fences.set(partitionId, { replicaId, reason: error.reason as FencingReason, message });
+    await this.#write();
+  }
+
+  /** The replica, and all before it, are gone, and with them what was wrong. @throws DiskError */
+  async lift(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    const fence = this.#fences.get(partitionId);
+    if (fence === undefined || fence.replicaId > replicaId) return;
+    this.#fences.delete(partitionId);
+    await this.#write();
+  }
+
+  /** Writes once more what could not be written. @throws DiskError */
+  async catchUp(): Promise<void> {
+    if (this.#isBehind) await this.#write();
+  }
+
+  /** Resolves when nothing is being written. */
+  async settled(): Promise<void> {
+    await this.#writing;
+  }
+
+  #write(): Promise<void> {
+    this.#isBehind = false;
+    const written = this.#writing.then(() => {
+      const rows = [...this.#fences].map(([partition, { replicaId: replica, reason, message }]) => ({
+        partition,
+        replica,
+        reason,
+        message,
+      }));
+      return writeRows(this.#file, 'fenced', rows);
+    });
+    this.#writing = written.catch(() => {
+      this.#isBehind = true;
+    });
+    return written;
+  }
+}

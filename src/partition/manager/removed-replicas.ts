@@ -1,0 +1,72 @@
+/**
+ * Which replicas a node has given up: `partitions/removed.json`.
+ *
+ * A replica id stands for a log and votes; once its data is deleted it must never be started again, or it would answer for
+ * what it has forgotten. So the id is written here, durably, before anything of it is deleted: that is the point of no
+ * return. Whatever the deletion leaves behind when the process ends is deleted by the next start, and no list of placements,
+ * however old, brings the id back. Ids of a partition only grow, so the highest one says it of all before it.
+ */
+import type { PartitionId, ReplicaId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import { readRows, writeRows, type ReplicaFileParts } from './replica-file.js';
+
+interface Removal {
+  /** The highest that was removed. */
+  readonly replicaId: ReplicaId;
+  /** Whether nothing is left of it. A log that is missing later is damage, and not the rest of a removal. */
+  readonly isDone: boolean;
+}
+
+export class RemovedReplicas {
+  readonly #file: ReplicaFileParts;
+  readonly #removals: Map<PartitionId, Removal>;
+
+  private constructor(file: ReplicaFileParts, removals: Map<PartitionId, Removal>) {
+    this.#file = file;
+    this.#removals = removals;
+  }
+
+  /** @param directory absolute; of all replicas. @throws LogboomError DATA_CORRUPT */
+  static async load({ disk, crc32 }: Pick<Environment, 'disk' | 'crc32'>, directory: string): Promise<RemovedReplicas> {
+    const file = { disk, crc32, path: `${directory}/removed.json` };
+    const rows = await readRows(file, 'removed');
+    const removals = rows.map(
+      ({ partition, replica, done }) =>
+        [partition as PartitionId, { replicaId: replica as ReplicaId, isDone: done === true }] as const,
+    );
+    return new RemovedReplicas(file, new Map(removals));
+  }
+
+  /** Removed replicas of which something may be left. */
+  get unfinished(): readonly { readonly partitionId: PartitionId; readonly replicaId: ReplicaId }[] {
+    return [...this.#removals]
+      .filter(([, { isDone }]) => !isDone)
+      .map(([partitionId, { replicaId }]) => ({ partitionId, replicaId }));
+  }
+
+  has(partitionId: PartitionId, replicaId: ReplicaId): boolean {
+    return replicaId <= (this.#removals.get(partitionId)?.replicaId ?? 0);
+  }
+
+  /** The point of no return. Durable when it resolves. */
+  async begin(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    if (!this.has(partitionId, replicaId)) await this.#put(partitionId, { replicaId, isDone: false });
+  }
+
+  /** Nothing is left. */
+  async finish(partitionId: PartitionId): Promise<void> {
+    const removal = this.#removals.get(partitionId);
+    if (removal !== undefined) await this.#put(partitionId, { ...removal, isDone: true });
+  }
+
+  async #put(partitionId: PartitionId, removal: Removal): Promise<void> {
+    const removals = new Map(this.#removals).set(partitionId, removal);
+    const rows = [...removals].map(([partition, { replicaId: replica, isDone: done }]) => ({
+      partition,
+      replica,
+      done,
+    }));
+    await writeRows(this.#file, 'removed', rows);
+    this.#removals.set(partitionId, removal);
+  }
+}

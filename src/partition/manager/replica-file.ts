@@ -1,0 +1,52 @@
+/**
+ * A small file about the replicas of a node, replaced in one step: JSON, with a checksum over what it says. What is damaged is
+ * refused, and not taken for an empty one.
+ */
+import { LogboomError } from '../../base/errors.js';
+import { replaceFile, type Disk } from '../../base/ports/disk.js';
+import type { Environment } from '../../base/ports/environment.js';
+
+export interface ReplicaFileParts {
+  readonly disk: Disk;
+  readonly crc32: Environment['crc32'];
+  /** Absolute. */
+  readonly path: string;
+}
+
+export type Rows = readonly Readonly<Record<string, unknown>>[];
+
+const format = 1;
+
+/** @param field the name that the rows have in the file. @throws LogboomError DATA_CORRUPT */
+export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
+  if (!(await disk.exists(path))) return [];
+  const corrupt = (problem: string): LogboomError =>
+    new LogboomError('DATA_CORRUPT', `${path} ${problem}: replace this node by one with an empty data directory`, {
+      facts: { file: path },
+    });
+  let value: Readonly<Record<string, unknown>>;
+  try {
+    value = JSON.parse(new TextDecoder().decode(await disk.readFile(path))) as typeof value;
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    throw corrupt('is not JSON');
+  }
+  const rows = value[field];
+  if (value['format'] !== format || !Array.isArray(rows)) throw corrupt('has a format that this build does not know');
+  // Builds before wrote none.
+  if (value['crc32'] !== undefined && value['crc32'] !== checksum(crc32, rows as Rows))
+    throw corrupt('is damaged: its checksum does not fit');
+  for (const { partition, replica } of rows as Rows) {
+    if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(replica)) throw corrupt('names no replica');
+  }
+  return rows as Rows;
+}
+
+/** Durable when it resolves. */
+export async function writeRows({ disk, crc32, path }: ReplicaFileParts, field: string, rows: Rows): Promise<void> {
+  const value = { format, [field]: rows, crc32: checksum(crc32, rows) };
+  await replaceFile(disk, path, new TextEncoder().encode(`${JSON.stringify(value, undefined, 2)}\n`));
+}
+
+const checksum = (crc32: Environment['crc32'], rows: Rows): number =>
+  crc32(new TextEncoder().encode(JSON.stringify(rows)));

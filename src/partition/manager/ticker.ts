@@ -1,0 +1,55 @@
+/** The clock of all cores of a node: one tick after another, or several at once while none of them waits for one. */
+import type { Clock, Timer } from '../../base/ports/clock.js';
+
+export interface TickerParts {
+  readonly clock: Clock;
+  readonly tickMs: number;
+  /** So many come at once at rest: to wake the process is most of what an idle node costs. */
+  readonly ticksAtRest: number;
+  readonly isAtRest: () => boolean;
+  /** @param ticks that have passed since the last call */
+  readonly onTicks: (ticks: number) => void;
+}
+
+export class Ticker {
+  readonly #parts: TickerParts;
+  #timer: Timer | undefined;
+  #sinceMs = 0;
+  #awaited = 0;
+
+  constructor(parts: TickerParts) {
+    this.#parts = parts;
+  }
+
+  run(): void {
+    this.#sinceMs = this.#parts.clock.monotonicMs();
+    this.#await(this.#parts.isAtRest() ? this.#parts.ticksAtRest : 1);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  /** Somebody waits for a tick: the next one comes at its time, with those that have passed. */
+  wake(): void {
+    if (this.#timer === undefined || this.#awaited <= 1) return;
+    const { clock, tickMs } = this.#parts;
+    const passed = Math.floor((clock.monotonicMs() - this.#sinceMs) / tickMs);
+    if (passed + 1 >= this.#awaited) return;
+    this.#timer.cancel();
+    this.#await(passed + 1);
+  }
+
+  #await(ticks: number): void {
+    const { clock, tickMs, onTicks } = this.#parts;
+    this.#awaited = ticks;
+    const dueMs = this.#sinceMs + ticks * tickMs;
+    this.#timer = clock.setTimer(dueMs - clock.monotonicMs(), () => {
+      // What wakes meanwhile waits for the next one.
+      this.#awaited = 0;
+      onTicks(ticks);
+      if (this.#timer !== undefined) this.run();
+    });
+  }
+}

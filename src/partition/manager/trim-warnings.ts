@@ -1,0 +1,57 @@
+/** Says in the log of a node what keeps the logs of its partitions from being trimmed, where only a person can change it. */
+import type { PartitionId } from '../../base/ids.js';
+import type { Clock } from '../../base/ports/clock.js';
+import type { Logger } from '../../base/ports/logger.js';
+import { standingHold, type StandingHold } from '../archive/trim.js';
+
+export interface TrimmedReplica {
+  readonly partitionId: PartitionId;
+  readonly isLeader: boolean;
+  readonly status: { readonly trimHeldBecause: string };
+}
+
+/** What is not there any more after so long has passed by itself: a node that has just come, a leader that has just been elected. */
+const lookEveryMs = 60_000;
+const repeatMs = 60 * 60_000;
+
+/** One line for all partitions that one thing holds: when it has lasted, and once an hour while it does. */
+export class TrimWarnings {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #nextLookMs = Number.NEGATIVE_INFINITY;
+  #before: ReadonlyMap<StandingHold, readonly PartitionId[]> = new Map();
+  readonly #warnedMs = new Map<StandingHold, number>();
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** To be called at any time, about once a second; what followers say is for their leaders to tell. */
+  look(replicas: Iterable<TrimmedReplica>): void {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs < this.#nextLookMs) return;
+    this.#nextLookMs = nowMs + lookEveryMs;
+    const found = new Map<StandingHold, PartitionId[]>();
+    const reasons = new Map<PartitionId, string>();
+    for (const { partitionId, isLeader, status } of replicas) {
+      const hold = isLeader ? standingHold(status.trimHeldBecause) : undefined;
+      if (hold === undefined) continue;
+      found.set(hold, [...(found.get(hold) ?? []), partitionId]);
+      reasons.set(partitionId, status.trimHeldBecause);
+    }
+    for (const hold of this.#warnedMs.keys()) if (!found.has(hold)) this.#warnedMs.delete(hold);
+    for (const [hold, partitions] of found) {
+      const lasting = partitions.filter((partition) => this.#before.get(hold)?.includes(partition));
+      const [first] = lasting;
+      const sinceMs = nowMs - (this.#warnedMs.get(hold) ?? Number.NEGATIVE_INFINITY);
+      if (first === undefined || sinceMs < repeatMs) continue;
+      this.#warnedMs.set(hold, nowMs);
+      this.#logger.warn('the log is not trimmed, and grows until this is changed', {
+        reason: reasons.get(first),
+        partitions: lasting.join(', '),
+      });
+    }
+    this.#before = found;
+  }
+}

@@ -1,0 +1,410 @@
+/** The part of a replica that has to do with snapshots: its archiver, its bootstrap, and putting an imported state in place. */
+import { assert } from '../../base/assert.js';
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { noReplica, type Lsn, type NodeId, type ReplicaId, type Term } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
+import type { StateMachine, StateReader } from '../../base/state-machine.js';
+import { isQuorum } from '../../raft/index.js';
+import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
+import { readProgress } from '../../snapshot/index.js';
+import { Archiver, type Checkpoint } from '../archive/archiver.js';
+import type { ArchiveState } from '../common/archive-state.js';
+import { archivingMetrics } from '../common/archiving-metrics.js';
+import { Bootstrap } from '../install/bootstrap.js';
+import {
+  finishInstallation,
+  markReady,
+  prepareInstallation,
+  removeStaging,
+  stagingDirectory,
+  type ImportedStart,
+} from '../install/installation.js';
+import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
+import { PeerSnapshot } from '../install/snapshot-receiver.js';
+import { PendingProposals } from '../apply/proposals.js';
+import { leadershipLost } from '../common/errors.js';
+import type { ReplicaParts } from './replica-options.js';
+import { SnapshotSupplier } from '../install/snapshot-sender.js';
+import type { SnapshottedReplica } from './snapshot-host.js';
+import { StateAgreement } from '../checkpoint/state-agreement.js';
+import { StateComparison } from '../checkpoint/state-comparison.js';
+import { isFencing } from '../common/state-errors.js';
+import type { TrimProposal } from '../archive/trim.js';
+import type { ReplicaStatus } from '../common/types.js';
+
+export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
+  readonly #parts: ReplicaParts<Result, Machine>;
+  readonly #replica: SnapshottedReplica;
+  readonly #agreement: StateAgreement;
+  readonly #archiver: Archiver;
+  readonly #bootstrap: Bootstrap;
+  readonly #supplier: SnapshotSupplier;
+  readonly #comparison: StateComparison;
+  readonly #checkpoints = new PendingProposals<Checkpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
+  readonly #archives = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
+  readonly #lastLsnAtStart: Lsn;
+  readonly #endWatch: () => void;
+  #isInstalling = false;
+  /** Sent to readers so far. */
+  servedBytes = 0;
+
+  constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshottedReplica, reader: StateReader) {
+    this.#parts = parts;
+    this.#replica = replica;
+    const { environment, options, repository, log, machine } = parts;
+    this.#lastLsnAtStart = log.lastLsn;
+    this.#endWatch = parts.pace.watch(() => replica.appliedBytes + this.servedBytes);
+    const metrics = archivingMetrics(environment.metrics, log.partitionId);
+    this.#agreement = new StateAgreement({
+      partitionId: log.partitionId,
+      environment,
+      replica,
+      agreementMs: options.archiving.agreementMs,
+    });
+    this.#archiver = new Archiver(
+      {
+        environment,
+        options: options.archiving,
+        repository,
+        pace: parts.pace,
+        recordedRepository: parts.recordedRepository,
+        metrics,
+        facts: { nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
+        trims: options.trimMode === 'archived',
+        partitionId: log.partitionId,
+        replica,
+        agreement: this.#agreement,
+        checkpoint: () => this.#checkpoint(),
+        proposeArchive: (archive) => this.#proposeArchive(archive),
+        logicalView: (state) => machine.logicalView(state),
+      },
+      reader,
+    );
+    this.#comparison = new StateComparison({
+      partitionId: log.partitionId,
+      environment,
+      replica,
+      agreement: this.#agreement,
+      metrics,
+      compareMs: options.archiving.compareMs,
+      isSnapshotUnderWay: () => this.#archiver.underWay !== undefined,
+      proposeCheckpoint: () => replica.propose(encodePartitionCommand({ type: 'checkpoint' })).lsn,
+    });
+    this.#bootstrap = new Bootstrap({
+      partitionId: log.partitionId,
+      environment,
+      repository,
+      metrics,
+      places: parts.importPlaces,
+      retryMsMin: options.archiving.retryMsMin,
+      retryMsMax: options.archiving.retryMsMax,
+      restore: (source, manifest, restoreOptions) =>
+        parts.restoreSnapshot(source, manifest, {
+          ...restoreOptions,
+          bytesPerSecondMax: options.archiving.bytesPerSecondMax,
+          directory: stagingDirectory(parts.directory),
+          logicalView: (state) => machine.logicalView(state),
+        }),
+      removeStaging: () => removeStaging(environment.disk, parts.directory),
+      stagedLsn: async () => {
+        const { disk, crc32 } = environment;
+        return (await readProgress(disk, stagingDirectory(parts.directory), crc32))?.lsn;
+      },
+      leader: () => {
+        const { leader } = replica.raftStatus;
+        return leader === noReplica || leader === replica.replicaId ? undefined : leader;
+      },
+      openPeer: (from, minLsn, openOptions) =>
+        PeerSnapshot.open(
+          {
+            partitionId: log.partitionId,
+            clusterId: parts.clusterId,
+            environment,
+            ask: parts.host.ask,
+            sizes: parts.snapshotSizes,
+          },
+          from,
+          minLsn,
+          openOptions,
+        ),
+      isNeeded: (start) => this.#isNeeded(start),
+      install: (start, from) => this.#install(start, from),
+    });
+    this.#supplier = new SnapshotSupplier({
+      partitionId: log.partitionId,
+      clusterId: parts.clusterId,
+      environment,
+      facts: { replicaId: replica.replicaId, nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
+      isLeader: () => replica.isLeader,
+      pin: (signal) => this.#pin(signal),
+      logicalView: (state) => machine.logicalView(state),
+      slots: parts.offerSlots,
+      sizes: parts.snapshotSizes,
+      bytesPerSecondMax: options.archiving.bytesPerSecondMax,
+      idleMs: options.archiving.offerIdleMs,
+      maxAgeMs: options.archiving.offerMaxAgeMs,
+    });
+  }
+
+  get archive(): ArchiveState {
+    return this.#archiver.archive;
+  }
+
+  /** What the replicas of the group say of their states. */
+  get agreement(): StateAgreement {
+    return this.#agreement;
+  }
+
+  /** What keeps this leader from archiving or trimming; empty on other replicas. */
+  get holds(): string {
+    return this.#archiver.holds;
+  }
+
+  /** State and log are being replaced: what the core wants done goes behind the snapshot. */
+  get isInstalling(): boolean {
+    return this.#isInstalling;
+  }
+
+  get status(): Pick<
+    ReplicaStatus,
+    'archivedLsn' | 'groupTrimPoint' | 'archivedManifest' | 'snapshot' | 'snapshotFailure' | 'bootstrap'
+  > {
+    const { archivedLsn, trimPoint, manifest } = this.archive;
+    return {
+      archivedLsn: archivedLsn === 0 ? undefined : archivedLsn,
+      groupTrimPoint: trimPoint,
+      archivedManifest: manifest,
+      snapshot: this.#archiver.underWay,
+      snapshotFailure: this.#archiver.lastFailure,
+      bootstrap: this.#bootstrap.status,
+    };
+  }
+
+  /** A snapshot is to take the place of the state. */
+  get isBootstrapping(): boolean {
+    return this.#isInstalling || this.#bootstrap.status !== undefined;
+  }
+
+  /** A snapshot is being taken, or is to take the place of the state. */
+  get isBusy(): boolean {
+    return this.isBootstrapping || this.#archiver.underWay !== undefined;
+  }
+
+  get unarchivedBytes(): number {
+    return this.#archiver.unarchivedBytes;
+  }
+
+  takeSoon(): void {
+    this.#archiver.snapshotSoon();
+  }
+
+  take(): Promise<ArchiveState> {
+    return this.#archiver.snapshot();
+  }
+
+  trim(dryRun: boolean): Promise<TrimProposal> {
+    return this.#archiver.trim(dryRun);
+  }
+
+  tick(): void {
+    this.#archiver.tick();
+    // Behind the archiver: a snapshot that is due as well comes first, and will do.
+    this.#comparison.tick();
+    this.#supplier.tick();
+    if (!this.#isInstalling) this.#bootstrap.tick();
+    // The log goes on from where it was: what an earlier process was importing is not needed.
+    if (this.#replica.lastLsn > this.#lastLsnAtStart) this.#bootstrap.discardLeftovers();
+  }
+
+  /** What another replica asks for of this one's state. @throws LogboomError as `SnapshotSupplier.answer` does */
+  answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#supplier.answer(from, request, signal);
+  }
+
+  onMessage(from: ReplicaId, payload: Uint8Array): void {
+    this.#archiver.onMessage(from, payload);
+  }
+
+  onLeadership(): void {
+    this.#archiver.onLeadership();
+    this.#comparison.onLeadership(leadershipLost());
+  }
+
+  /** The leader has trimmed what this replica needs. */
+  onSnapshotNeeded(start: LogStart): void {
+    this.#bootstrap.begin(start);
+  }
+
+  /** Ends proposals that wait, as those of the replica's own end. */
+  rejectAll(error: LogboomError): void {
+    this.#checkpoints.rejectAll(error);
+    this.#archives.rejectAll(error);
+  }
+
+  /** A command of the partition is applied; a checkpoint is the last entry of its group. */
+  onCommand({ lsn, term }: Entry, command: PartitionCommand): void {
+    if (command.type === 'archive') {
+      this.#readArchive();
+      this.#archives.applied(lsn, term, undefined);
+      return;
+    }
+    this.#archiver.onCheckpoint(lsn);
+    this.#comparison.onCheckpoint();
+    if (!this.#checkpoints.awaits(lsn, term)) return;
+    this.#answerCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
+  }
+
+  /** With the view that the store has at the call, whatever is applied until it is there. */
+  async #answerCheckpoint(lsn: Lsn, term: Term): Promise<void> {
+    const confState = this.#replica.confStateAt(lsn);
+    try {
+      const state = await this.#replica.store.snapshot();
+      assert(state.appliedLsn === lsn, () => `a checkpoint of LSN ${lsn} got the state of ${state.appliedLsn}`);
+      // Leadership may have been lost meanwhile.
+      if (!this.#checkpoints.awaits(lsn, term)) return await state.close();
+      this.#checkpoints.applied(lsn, term, { state, lsn, term, confState });
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      this.#checkpoints.rejectAll(error);
+    }
+  }
+
+  /** Ends what is under way, also what waits for entries that may never be applied. The replica proposes nothing any more. */
+  halt(reason: LogboomError): void {
+    this.#endWatch();
+    this.#archiver.halt(reason);
+    this.#comparison.halt(reason);
+    this.#bootstrap.halt(reason);
+    this.#supplier.halt(reason);
+    this.rejectAll(reason);
+  }
+
+  /** Resolves when nothing is under way any more, after `halt`. */
+  async ended(): Promise<void> {
+    const parts = [this.#archiver, this.#comparison, this.#bootstrap, this.#supplier];
+    await Promise.all(parts.map((part) => part.ended()));
+  }
+
+  #readArchive(): void {
+    this.#archiver.onArchive(this.#replica.store);
+    this.#replica.observer?.onArchive(this.archive);
+    this.#replica.trim();
+  }
+
+  async #checkpoint(): Promise<Checkpoint> {
+    return this.#proposeCommand({ type: 'checkpoint' }, this.#checkpoints);
+  }
+
+  /** A state that the group stands for, to be streamed to a replica that needs it. */
+  async #pin(signal: AbortSignal): Promise<Checkpoint> {
+    const replica = this.#replica;
+    const asOfCheckpoint = this.#canCommit(() => true) ? await this.#pinCheckpoint(signal) : undefined;
+    signal.throwIfAborted();
+    // Others may be away for good: then the group waits for the replica that waits for its state.
+    if (asOfCheckpoint === undefined && this.#canCommit(({ recentActive }) => recentActive)) throw this.#notCommitted();
+    const checkpoint = asOfCheckpoint ?? (await this.#pinAsItIs());
+    try {
+      if (asOfCheckpoint === undefined) await this.#agreement.requireNoOther(signal);
+      else await this.#agreement.confirmState(checkpoint.lsn, signal);
+      return checkpoint;
+    } catch (error) {
+      await checkpoint.state.close();
+      if (isFencing(error)) replica.fail(error);
+      throw error;
+    }
+  }
+
+  /** Whether there is a quorum without the replicas that wait for a state, before which they take no entries. */
+  #canCommit(isThere: (progress: RaftStatus['progress'][number]) => boolean): boolean {
+    const { replicaId, confState, raftStatus } = this.#replica;
+    const able = raftStatus.progress.filter((each) => each.state !== 'snapshot' && isThere(each));
+    const ids = new Set([replicaId, ...able.map(({ replica }) => replica)]);
+    return isQuorum(confState, (each) => ids.has(each));
+  }
+
+  async #pinAsItIs(): Promise<Checkpoint> {
+    const state = await this.#replica.store.snapshot();
+    const lsn = state.appliedLsn;
+    const term = this.#parts.log.termAt(lsn);
+    assert(term !== undefined, () => `the log does not know the term of LSN ${lsn}, which is applied`);
+    return { state, lsn, term, confState: this.#replica.confStateAt(lsn) };
+  }
+
+  /** Undefined when it is not committed in time. */
+  async #pinCheckpoint(signal: AbortSignal): Promise<Checkpoint | undefined> {
+    const { environment, options } = this.#parts;
+    const checkpoint = this.#checkpoint();
+    const isThere = new AbortController();
+    const limit = AbortSignal.any([signal, isThere.signal]);
+    const late = sleep(environment.clock, options.archiving.agreementMs, limit).then(() => undefined);
+    const first = await Promise.race([checkpoint, late]).finally(() => isThere.abort());
+    // It may come about yet, and nobody wants it then.
+    if (first === undefined) checkpoint.then(({ state }) => state.close()).catch(() => {});
+    return first;
+  }
+
+  #notCommitted(): LogboomError {
+    const { log, options } = this.#parts;
+    return new LogboomError(
+      'SNAPSHOT_NOT_CONFIRMED',
+      `nothing was committed in partition ${log.partitionId} within ${options.archiving.agreementMs} ms: a state that is ` +
+        'streamed has to be',
+      { facts: { partition: log.partitionId }, retryAfterMs: 1000 },
+    );
+  }
+
+  async #proposeArchive(archive: ArchiveState): Promise<void> {
+    await this.#proposeCommand({ type: 'archive', ...archive }, this.#archives);
+  }
+
+  async #proposeCommand<Answer>(command: PartitionCommand, pending: PendingProposals<Answer>): Promise<Answer> {
+    const bytes = encodePartitionCommand(command);
+    pending.admit(bytes.length);
+    const { lsn, term } = this.#replica.propose(bytes);
+    const { result } = await pending.wait(lsn, term, bytes.length);
+    return result;
+  }
+
+  /** Whether entries are missing that the leader has trimmed; when they are not, the core goes on without a bootstrap. */
+  #isNeeded(start: LogStart): boolean {
+    const replica = this.#replica;
+    if (replica.isStopped) return false;
+    if (replica.raftStatus.commit < start.lsn) return true;
+    return replica.beginSnapshot(start);
+  }
+
+  /**
+   * Puts the staged state in the place of this replica's own. From the core's yes on it hears of messages and time, but nothing
+   * that it says is carried out before state, log and core all begin at the snapshot; and there is no way back: what fails
+   * stops the replica, and what was begun is finished by the next start. Answers false when the core says that the log has
+   * it all by now.
+   */
+  async #install(imported: ImportedStart, from: ReplicaId | undefined): Promise<boolean> {
+    const replica = this.#replica;
+    const { environment, directory, log } = this.#parts;
+    // What fails here is an attempt that failed, and nothing has changed.
+    await prepareInstallation(environment.disk, directory, imported);
+    if (replica.isStopped || !replica.beginSnapshot(imported)) return false;
+    this.#isInstalling = true;
+    try {
+      // What was handed over before speaks of the old log, and must not be reported durable of the new one.
+      await replica.logSettled();
+      replica.observer?.onInstalling(imported, from);
+      const swap = async (): Promise<void> => {
+        await markReady(environment.disk, directory);
+        await finishInstallation(environment.disk, directory, log, replica.raftStatus);
+      };
+      const isInUse = await replica.replaceStore(swap, (store) => this.#archiver.onArchive(store));
+      // The next start does what is left.
+      if (!isInUse || replica.isStopped) return false;
+      log.setPersistedLsn(imported.lsn);
+    } catch (error) {
+      replica.fail(error);
+      return false;
+    }
+    this.#isInstalling = false;
+    replica.installed(imported);
+    environment.logger.info('the replica goes on from a snapshot', { lsn: imported.lsn, term: imported.term });
+    return true;
+  }
+}

@@ -1,0 +1,590 @@
+/** One replica put together: its part in the group, log, processor, state store, snapshots. */
+import { isLogboomError, type LogboomError } from '../../base/errors.js';
+import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { StateMachine, StateReader } from '../../base/state-machine.js';
+import { membersOf } from '../../raft/index.js';
+import type { ConfChange, ConfState, LogStart, RaftStatus, WireMessage } from '../../raft/types.js';
+import type { StateStore, StateStoreStats } from '../../state-store/index.js';
+import type { PartitionLog } from '../../wal/types.js';
+import { AppliedWaiters } from '../apply/applied-waiters.js';
+import type { ArchiveState } from '../common/archive-state.js';
+import { highestReplicaId, highestReplicaKey } from '../common/conf-state.js';
+import type { TransferOptions } from '../consensus/leadership-transfer.js';
+import { LogTrimming } from '../archive/log-trimming.js';
+import { partitionMetrics, type PartitionMetrics } from '../common/metrics.js';
+import type { ReplicaObserver } from '../common/observer.js';
+import { Processor } from '../apply/processor.js';
+import type { PendingProposals } from '../apply/proposals.js';
+import { leadershipLost, notApplied, notLeader, partitionStopped, shuttingDown } from '../common/errors.js';
+import { ReplicaGroup } from '../consensus/replica-group.js';
+import type { ReplicaHost, ReplicaOptions, ReplicaParts } from './replica-options.js';
+import { ReplicaProposals } from './replica-proposals.js';
+import { ReplicaReads } from './replica-reads.js';
+import { ReplicaSnapshots } from './replica-snapshots.js';
+import { checkFit, observeStart, startState, startWatermarks, StoreGenerations } from './replica-start.js';
+import { SnapshottedReplica } from './snapshot-host.js';
+import type { Applied, PartitionReplica, ReplicaStatus, TrimOutcome } from '../common/types.js';
+import { Watchers } from '../common/watchers.js';
+import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
+
+/**
+ * Puts the parts together, and is what the node and its services see of them. What happens to the store and to snapshots
+ * is reported to the group from here.
+ *
+ * Whatever fails here besides a request is a broken invariant or a failed WAL, and ends the replica: it tells the core
+ * nothing more, applies, sends and acknowledges nothing more, and says why to everyone who asks.
+ */
+export class Replica<Result, Machine extends StateMachine<Result>> implements PartitionReplica<Result, Machine> {
+  readonly partitionId: PartitionId;
+  readonly replicaId: ReplicaId;
+  /** What the store was at, and where the log ended, when the replica was opened: what lies between is replayed. */
+  readonly replayed: { readonly from: Lsn; readonly to: Lsn };
+  readonly #machine: Machine;
+  readonly #nodeId: NodeId;
+  readonly #environment: Environment;
+  readonly #options: ReplicaOptions;
+  readonly #host: ReplicaHost;
+  readonly #log: PartitionLog;
+  readonly #group: ReplicaGroup;
+  readonly #metrics: PartitionMetrics;
+  readonly #watermarks: Watermarks;
+  readonly #snapshots: ReplicaSnapshots<Result, Machine>;
+  readonly #trimming: LogTrimming;
+  readonly #processor: Processor<Result>;
+  readonly #proposals: ReplicaProposals<Result>;
+  readonly #reads: ReplicaReads;
+  readonly #watchers = new Watchers();
+  readonly #caughtUpWaiters = new AppliedWaiters();
+  /** Made once: it is called some twenty times a second. */
+  readonly #tickNow = (): void => {
+    this.#group.tick();
+    if (this.#group.leadership.role !== 'leader') this.#reads.tick();
+  };
+  #fault: Error | undefined;
+  readonly #observer: ReplicaObserver | undefined;
+
+  private constructor(parts: ReplicaParts<Result, Machine>, store: StateStore, stores: StoreGenerations) {
+    this.partitionId = parts.log.partitionId;
+    this.#machine = parts.machine;
+    this.#nodeId = parts.nodeId;
+    this.#environment = parts.environment;
+    this.#options = parts.options;
+    this.#host = parts.host;
+    this.#log = parts.log;
+    this.#metrics = partitionMetrics(parts.environment.metrics, this.partitionId);
+    const start = startState(parts.log, store);
+    this.replayed = { from: store.appliedLsn, to: parts.log.lastLsn };
+    this.replicaId = start.replicaId;
+    this.#observer = observeStart(parts, start, store);
+    this.#watermarks = startWatermarks(parts.log, store);
+    this.#group = new ReplicaGroup({
+      surroundings: parts,
+      start,
+      watermarks: this.#watermarks,
+      observer: this.#observer,
+      metrics: this.#metrics,
+      agreement: () => this.#snapshots.agreement,
+      isIdle: () => this.#isIdle,
+      isInstalling: () => this.#snapshots.isInstalling,
+      proposalsUnderWay: () => this.#proposals.pending.items,
+      fault: () => this.#fault,
+      onAppliable: (lsn) => this.#processor.advanceTo(lsn),
+      onReadConfirmed: (read) => this.#reads.confirmed(read),
+      onReadDropped: (context) => this.#reads.dropped(context),
+      onSnapshotNeeded: (from) => this.#snapshots.onSnapshotNeeded(from),
+      onLeadership: (isLost) => this.#onLeadership(isLost),
+      onFault: (error) => this.fail(error),
+    });
+    this.#proposals = new ReplicaProposals({
+      partitionId: this.partitionId,
+      options: parts.options,
+      clock: parts.environment.clock,
+      metrics: this.#metrics,
+      group: this.#group,
+      stopped: () => this.stopped,
+      heldUp: () => this.#processor.heldUp,
+      appendsRefused: () => parts.host.appendsRefused(),
+    });
+    this.#reads = new ReplicaReads({
+      partitionId: this.partitionId,
+      options: parts.options,
+      random: parts.environment.random,
+      log: parts.log,
+      watermarks: this.#watermarks,
+      leadership: () => this.#group.leadership,
+      isOnlyMember: () => this.isAlone && membersOf(this.confState).length === 1,
+      request: (context) => this.#group.readIndex(context),
+      forget: (context) => this.#group.forgetRead(context),
+      heldUp: () => this.#processor.heldUp,
+      isBootstrapping: () => this.#snapshots.isBootstrapping,
+    });
+    this.#processor = new Processor<Result>({
+      environment: parts.environment,
+      options: parts.options.processor,
+      log: parts.log,
+      machine: parts.machine,
+      store,
+      openStore: () => stores.open(),
+      freeBytes: parts.freeBytes,
+      watermarks: this.#watermarks,
+      metrics: this.#metrics,
+      events: {
+        awaitRoom: () => parts.host.awaitRoom(),
+        onConfChange: (entry) => this.#group.applyConfChange(entry),
+        onApplied: (appliedLsn, topics) => this.#onApplied(appliedLsn, topics),
+        onResult: (lsn, term, result) => this.#proposals.pending.applied(lsn, term, result),
+        onPartitionCommand: (entry, command) => this.#snapshots.onCommand(entry, command),
+        onHeldUp: (error) => this.#onHeldUp(error),
+        onStoreReopened: (appliedLsn) => this.#observer?.onStoreReopened(appliedLsn),
+        onFault: (error) => this.fail(error),
+      },
+    });
+    const snapshotted = new SnapshottedReplica({
+      replicaId: this.replicaId,
+      host: parts.host,
+      log: parts.log,
+      observer: this.#observer,
+      watermarks: this.#watermarks,
+      group: this.#group,
+      proposals: this.#proposals,
+      processor: this.#processor,
+      isStopped: () => this.#fault !== undefined,
+      trim: () => this.#trimming.trim(),
+      installed: (from) => this.#installed(from),
+      fail: (error) => this.fail(error),
+    });
+    this.#snapshots = new ReplicaSnapshots(parts, snapshotted, store);
+    this.#trimming = new LogTrimming({
+      mode: parts.options.trimMode,
+      hasRepository: parts.repository !== undefined,
+      log: parts.log,
+      watermarks: this.#watermarks,
+      observer: this.#observer,
+      confHistory: () => this.#group.confHistory,
+      archive: () => this.#snapshots.archive,
+      leaderHolds: () => this.#snapshots.holds,
+      // A configuration with another replica knows of another node, whatever the node's own list says.
+      nodesKnown: () => Math.max(parts.host.nodesKnown(), membersOf(this.confState).length),
+    });
+    parts.log.setPersistedLsn(store.persistedLsn);
+    stores.onPersisted = (persistedLsn) => this.#onPersisted(persistedLsn);
+    stores.onFailed = (error) => this.#onStoreFailed(error);
+  }
+
+  /**
+   * Opens the store, loads the machine, and starts the core. The only voter of its group campaigns at once.
+   *
+   * @throws LogboomError STATE_STORE_CORRUPT when store and log do not fit
+   */
+  static async open<Result, Machine extends StateMachine<Result>>(
+    parts: ReplicaParts<Result, Machine>,
+  ): Promise<Replica<Result, Machine>> {
+    const stores = new StoreGenerations(parts.openStore);
+    const store = await stores.open();
+    try {
+      checkFit(parts.log, store);
+      await parts.machine.load(store);
+      const replica = new Replica<Result, Machine>(parts, store, stores);
+      replica.#begin();
+      return replica;
+    } catch (error) {
+      await store.close({ flush: false });
+      throw error;
+    }
+  }
+
+  /** @throws LogboomError PARTITION_STOPPED; STATE_STORE_FAILED while it shows less than it has shown before */
+  get machine(): Machine {
+    this.#throwIfStopped();
+    this.#processor.throwIfBehind();
+    return this.#machine;
+  }
+
+  get reader(): StateReader {
+    this.#throwIfStopped();
+    return this.#processor.store;
+  }
+
+  served(bytes: number): void {
+    this.#snapshots.servedBytes += bytes;
+  }
+
+  /** The store itself, for those that flush it. */
+  get store(): StateStore {
+    return this.#processor.store;
+  }
+
+  /** Figures for those who decide what to flush; also while the store is being reopened. */
+  get lastStats(): StateStoreStats {
+    return this.#processor.storeStats;
+  }
+
+  /** The consensus core's own view of the group. */
+  get raftStatus(): RaftStatus {
+    return this.#group.raftStatus;
+  }
+
+  /** The configuration that is in force. */
+  get confState(): ConfState {
+    return this.#group.confHistory.latest;
+  }
+
+  /** The highest replica id that the configuration of the group ever had, as applied here. */
+  get highestReplicaId(): ReplicaId {
+    return highestReplicaId(this.reader.getIndex(highestReplicaKey), this.confState);
+  }
+
+  /** Why the replica stopped, as requests are told; undefined when it did not. */
+  get stopped(): LogboomError | undefined {
+    return this.#fault === undefined ? undefined : partitionStopped(this.partitionId, this.#fault);
+  }
+
+  get isLeader(): boolean {
+    return this.#group.leadership.role === 'leader' && this.#fault === undefined;
+  }
+
+  /** It leads and takes nothing more, for another replica is about to lead. */
+  get isHandingOver(): boolean {
+    return this.isLeader && this.#group.isHandingOver;
+  }
+
+  get leader(): ReplicaId {
+    return this.#group.leadership.leader;
+  }
+
+  get hearsLeader(): boolean {
+    return this.#group.hearsLeader;
+  }
+
+  get term(): Term {
+    return this.#group.leadership.term;
+  }
+
+  get readsWaiting(): ReplicaReads['waiting'] {
+    return this.#reads.waiting;
+  }
+
+  /** Those of this leader that are not applied yet. */
+  get proposals(): Pick<PendingProposals<Result>, 'items' | 'bytes'> {
+    return this.#proposals.pending;
+  }
+
+  get lsns(): WatermarkValues {
+    return this.#watermarks;
+  }
+
+  /** Why it stopped, or neither leads nor stores now; undefined when it is well, or waits for space. */
+  get fault(): string | undefined {
+    const { isFull, diskFault } = this.#group.storageFaults;
+    return this.#fault?.message ?? (isFull ? undefined : diskFault);
+  }
+
+  /** Its disk is full: it serves what it has applied, and goes on by itself when there is space. */
+  get waitsForSpace(): boolean {
+    return this.#group.storageFaults.isFull || this.#processor.heldUp?.reason === 'DISK_FULL';
+  }
+
+  get status(): ReplicaStatus {
+    const { leadership, storageFaults } = this.#group;
+    return {
+      partitionId: this.partitionId,
+      replicaId: this.replicaId,
+      nodeId: this.#nodeId,
+      role: this.#fault === undefined ? leadership.role : 'stopped',
+      leader: leadership.leader,
+      term: leadership.term,
+      firstLsn: this.#log.firstLsn,
+      ...statusOf(this.#watermarks),
+      ...this.#snapshots.status,
+      trimPoint: this.#log.durableTrimPoint,
+      trimMode: this.#options.trimMode,
+      trimHeldBecause: this.#trimming.decide().heldBecause,
+      stateHash: this.#processor.lastStore.stateHash,
+      dirtyBytes: this.#processor.storeStats.dirtyBytes,
+      fault: this.fault ?? storageFaults.diskFault ?? storageFaults.stall,
+    };
+  }
+
+  propose(command: Uint8Array): Promise<Applied<Result>> {
+    return this.#proposals.propose(command);
+  }
+
+  /**
+   * Appends a configuration change to the log of the group this replica leads, and answers its LSN; it takes effect when
+   * it is applied, unless the core finds it impossible.
+   *
+   * @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED, SHUTTING_DOWN
+   */
+  proposeConfChange(change: ConfChange): Lsn {
+    return this.#proposals.proposeConfChange(change);
+  }
+
+  /** See {@link PartitionReplica.snapshot}. */
+  async snapshot(): Promise<ArchiveState> {
+    this.#proposals.requireTaking();
+    if (!this.isLeader) throw notLeader(this.partitionId, this.leader);
+    return this.#snapshots.take();
+  }
+
+  /** See {@link PartitionReplica.trim}. */
+  async trim({ dryRun }: { readonly dryRun: boolean }): Promise<TrimOutcome> {
+    this.#proposals.requireTaking();
+    if (!this.isLeader) throw notLeader(this.partitionId, this.leader);
+    const mode = this.#options.trimMode;
+    // What is persisted goes with each flush.
+    if (!dryRun && mode === 'persisted') await this.flush();
+    const proposal = mode === 'archived' ? await this.#snapshots.trim(dryRun) : undefined;
+    const own = this.#trimming.decide(proposal?.heldBecause);
+    const { archivedLsn } = this.#snapshots.archive;
+    return { ...own, trimPoint: proposal?.trimPoint ?? own.trimPoint, archivedLsn, mode };
+  }
+
+  /**
+   * Begins to hand leadership of the group to another replica at once, which may fail without a word: whoever asked looks at
+   * `leader`. Appends under way may end with LEADERSHIP_LOST; with `handOver` they do not.
+   *
+   * @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED
+   */
+  transferLeader(to: ReplicaId): void {
+    this.#group.transferLeader(to);
+  }
+
+  /** See {@link LeadershipTransfer.run}. */
+  handOver(to: ReplicaId, options: TransferOptions): Promise<void> {
+    return this.#group.handOver(to, options);
+  }
+
+  watch(topic: number, onChange: () => void): () => void {
+    return this.#watchers.watch(topic, onChange);
+  }
+
+  watchLeadership(onChange: () => void): () => void {
+    return this.#group.watchLeadership(onChange);
+  }
+
+  async awaitLinearizable(signal?: AbortSignal): Promise<void> {
+    this.#throwIfStopped();
+    await this.#reads.linearizable(signal);
+  }
+
+  async awaitApplied(lsn: Lsn, signal?: AbortSignal): Promise<void> {
+    this.#throwIfStopped();
+    await this.#reads.atLeast(lsn, signal);
+  }
+
+  async verify(
+    onProgress?: (done: { values: number; bytes: number }) => void,
+    signal?: AbortSignal,
+  ): ReturnType<PartitionReplica<Result, Machine>['verify']> {
+    this.#throwIfStopped();
+    return this.#processor.store.verify(onProgress, signal);
+  }
+
+  storeBytes(): Promise<number> {
+    return this.#processor.store.sizeBytes();
+  }
+
+  /** It needs no ticks until something happens to its group. */
+  get isQuiet(): boolean {
+    return this.#group.isQuiet;
+  }
+
+  tick(): void {
+    this.#group.report(this.#tickNow);
+  }
+
+  /** A node has given no sign of life for so many ticks, or gives another than before: also for members it has no more. */
+  nodeSilent(nodeId: NodeId, ticks: number): void {
+    this.#group.nodeSilent(nodeId, ticks);
+  }
+
+  sampleMetrics({ all }: { readonly all: boolean }): void {
+    this.#metrics.sample(() => this.status, this.#watermarks, this.#group.leadership, all);
+  }
+
+  /** Of what it leads: a snapshot soon, so that its part of the log can go. */
+  snapshotSoon(): void {
+    this.#group.report(() => this.#snapshots.takeSoon());
+  }
+
+  /** Bytes applied since the newest snapshot, as far as this process knows. */
+  get unarchivedBytes(): number {
+    return this.#snapshots.unarchivedBytes;
+  }
+
+  /** What another replica of the group asks for of this one's state. @throws LogboomError of `SnapshotSupplier.answer` */
+  answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    return this.#snapshots.answerPeer(from, request, signal);
+  }
+
+  sampleSnapshots(): void {
+    this.#group.report(() => this.#snapshots.tick());
+  }
+
+  /** A message of another replica of the group. */
+  deliver(message: WireMessage): void {
+    if (message.type !== 'host') this.#group.deliver(message);
+    else if (message.to === this.replicaId)
+      this.#group.report(() => this.#snapshots.onMessage(message.from, message.payload));
+  }
+
+  /** What was sent to another replica of the group may be lost. */
+  peerUnreachable(replicaId: ReplicaId): void {
+    this.#group.peerUnreachable(replicaId);
+  }
+
+  /**
+   * Resolves when everything that was in the log at the start is applied, and a leader is known; or when the replica has stopped; or when
+   * its log says that others vote, too: from there on it takes them to go on.
+   */
+  caughtUp(): Promise<void> {
+    // It may have stopped while other partitions were being opened.
+    if (this.#fault !== undefined) return Promise.resolve();
+    const lsn = this.#log.lastLsn;
+    if (this.#watermarks.applied >= lsn && this.leader !== 0) return Promise.resolve();
+    return this.#caughtUpWaiters.wait(lsn);
+  }
+
+  /**
+   * Makes what is applied durable in the state store, then lets the log go up to it as far as the rules allow. A flush
+   * that fails ends the store instance, which is reopened; a broken invariant ends the replica.
+   */
+  async flush(): Promise<Lsn> {
+    this.#throwIfStopped();
+    return this.#processor.lastStore.flush();
+  }
+
+  #onStoreFailed(error: Error): void {
+    const store = this.#processor.lastStore;
+    // Not waited for: it may take as long as the disk is full.
+    if (isLogboomError(error, 'STATE_STORE_FAILED')) void this.#processor.reopenStore(store, error);
+    else this.fail(error);
+  }
+
+  /** Refuses new proposals and waits for those under way, at most `timeoutMs`; whose are left is told that their outcome is open. */
+  async drain(timeoutMs: number): Promise<void> {
+    await this.#proposals.drain(timeoutMs);
+    this.#rejectProposals(shuttingDown());
+  }
+
+  /** Flushes, unless the replica is removed from this node, and closes; what is under way ends with SHUTTING_DOWN. The log stays open. */
+  async stop({ flush }: { readonly flush: boolean } = { flush: true }): Promise<void> {
+    if (!flush) this.#observer?.onDiscarded();
+    this.#proposals.takeNoMore();
+    this.#snapshots.halt(shuttingDown());
+    // An import may wait for a store that cannot be opened.
+    this.#processor.halt();
+    await this.#snapshots.ended();
+    await this.#processor.stop();
+    if (flush && this.#fault === undefined) {
+      await this.flush().catch((error: unknown) => {
+        const facts = { error: String(error) };
+        this.#environment.logger.warn('the last flush failed; a start replays more of the log', facts);
+      });
+    }
+    this.#fault ??= shuttingDown();
+    this.#endWaiting(shuttingDown());
+    await this.#processor.lastStore.close({ flush: false });
+  }
+
+  /** Whether this replica is the only voter of its group. */
+  get isAlone(): boolean {
+    return this.#group.isAlone;
+  }
+
+  /**
+   * Ends the replica after a fault that it does not find by itself. What waits is rejected; what is applied already stays
+   * readable to nobody, for with a broken invariant it may be wrong.
+   */
+  fail(error: unknown): void {
+    if (this.#fault !== undefined) return;
+    const fault = error instanceof Error ? error : new Error(String(error));
+    this.#fault = fault;
+    this.#processor.halt();
+    this.#snapshots.halt(partitionStopped(this.partitionId, fault));
+    this.#observer?.onFault(fault);
+    this.#environment.logger.error('the partition stops', { error: fault.message, stack: fault.stack });
+    this.#endWaiting(partitionStopped(this.partitionId, fault));
+    this.#host.onFault(this.partitionId, fault);
+  }
+
+  #begin(): void {
+    // A trim point is durable only with what was written after it, and so may have been lost.
+    this.#trimming.trim();
+    this.#group.begin();
+  }
+
+  /** Whether nothing is to be done here for which the group has to be awake. */
+  get #isIdle(): boolean {
+    const isBusy = this.#proposals.pending.items > 0 || this.#snapshots.isBusy || this.#processor.heldUp !== undefined;
+    return this.#watermarks.persisted === this.#watermarks.applied && !isBusy && this.#host.isSound();
+  }
+
+  #onPersisted(persistedLsn: Lsn): void {
+    this.#group.report(() => {
+      this.#watermarks.persistedAdvanced(persistedLsn);
+      this.#observer?.onPersisted(persistedLsn);
+      this.#log.setPersistedLsn(persistedLsn);
+      this.#trimming.trim();
+    });
+  }
+
+  #onApplied(appliedLsn: Lsn, topics: Iterable<number>): void {
+    this.#group.report(() => {
+      this.#observer?.onApplied(appliedLsn, this.#processor.lastStore.stateHash);
+      this.#group.applied(appliedLsn);
+      this.#reads.applied();
+      this.#watchers.changed(topics);
+      this.#settleCaughtUp();
+    });
+  }
+
+  #onLeadership(isLost: boolean): void {
+    if (isLost) this.#rejectProposals(leadershipLost());
+    this.#snapshots.onLeadership();
+    this.#settleCaughtUp();
+  }
+
+  /**
+   * Those who wait for what cannot be applied would wait for as long as the disk is full: appends are told that their
+   * outcome is open, and reads get what was acknowledged so far, or have to go to another replica.
+   */
+  #onHeldUp(error: LogboomError): void {
+    this.#rejectProposals(notApplied(error));
+    this.#reads.applied();
+  }
+
+  #settleCaughtUp(): void {
+    if (!this.isAlone) this.#caughtUpWaiters.releaseAll();
+    else if (this.leader !== 0) this.#caughtUpWaiters.applied(this.#watermarks.applied);
+  }
+
+  #rejectProposals(error: LogboomError): void {
+    this.#proposals.pending.rejectAll(error);
+    this.#snapshots.rejectAll(error);
+  }
+
+  /** State and log begin at the snapshot: so does the group, as this replica knows it. */
+  #installed(start: LogStart): void {
+    this.#group.report(() => {
+      this.#observer?.onInstalled(start, this.#processor.lastStore.stateHash);
+      this.#group.installed(start);
+      this.#reads.applied();
+      this.#watchers.wakeAll();
+      this.#settleCaughtUp();
+    });
+  }
+
+  #endWaiting(error: LogboomError): void {
+    this.#rejectProposals(error);
+    this.#reads.rejectAll(error);
+    this.#caughtUpWaiters.releaseAll();
+    this.#watchers.wakeAll();
+    this.#group.end();
+  }
+
+  #throwIfStopped(): void {
+    if (this.stopped !== undefined) throw this.stopped;
+  }
+}

@@ -1,0 +1,119 @@
+/** A replica as the part of it that has to do with snapshots sees it, and what that part may do to the others. */
+import type { Lsn, ReplicaId, Term } from '../../base/ids.js';
+import type { ConfState, LogStart, RaftStatus } from '../../raft/types.js';
+import type { StateStore } from '../../state-store/index.js';
+import type { PartitionLog } from '../../wal/types.js';
+import type { ReplicaObserver } from '../common/observer.js';
+import type { Processor } from '../apply/processor.js';
+import type { ReplicaGroup } from '../consensus/replica-group.js';
+import type { ReplicaHost } from './replica-options.js';
+import type { ReplicaProposals } from './replica-proposals.js';
+import type { WatermarkValues } from '../common/watermarks.js';
+
+export interface SnapshottedReplicaParts {
+  readonly replicaId: ReplicaId;
+  readonly host: Pick<ReplicaHost, 'send'>;
+  readonly log: PartitionLog;
+  readonly observer: ReplicaObserver | undefined;
+  readonly watermarks: WatermarkValues;
+  readonly group: ReplicaGroup;
+  readonly proposals: Pick<ReplicaProposals<unknown>, 'proposeOwn'>;
+  readonly processor: Pick<Processor<unknown>, 'appliedBytes' | 'lastStore' | 'replaceStore'>;
+  readonly isStopped: () => boolean;
+  /** Archived LSN or trim point may have moved. */
+  readonly trim: () => void;
+  /** State and log begin at `start`. */
+  readonly installed: (start: LogStart) => void;
+  readonly fail: (error: unknown) => void;
+}
+
+export class SnapshottedReplica {
+  readonly replicaId: ReplicaId;
+  readonly observer: ReplicaObserver | undefined;
+  readonly #parts: SnapshottedReplicaParts;
+
+  constructor(parts: SnapshottedReplicaParts) {
+    this.#parts = parts;
+    this.replicaId = parts.replicaId;
+    this.observer = parts.observer;
+  }
+
+  get isStopped(): boolean {
+    return this.#parts.isStopped();
+  }
+
+  get isLeader(): boolean {
+    return this.#parts.group.leadership.role === 'leader' && !this.isStopped;
+  }
+
+  get confState(): ConfState {
+    return this.#parts.group.confHistory.latest;
+  }
+
+  get raftStatus(): RaftStatus {
+    return this.#parts.group.raftStatus;
+  }
+
+  get lastLsn(): Lsn {
+    return this.#parts.group.lastLsn;
+  }
+
+  get persistedLsn(): Lsn {
+    return this.#parts.watermarks.persisted;
+  }
+
+  get appliedBytes(): number {
+    return this.#parts.processor.appliedBytes;
+  }
+
+  get trimPoint(): Lsn {
+    return this.#parts.log.trimPoint;
+  }
+
+  /** The instance that is, or was last, in use. */
+  get store(): StateStore {
+    return this.#parts.processor.lastStore;
+  }
+
+  confStateAt(lsn: Lsn): ConfState {
+    return this.#parts.group.confHistory.at(lsn);
+  }
+
+  /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, STATE_STORE_FAILED, PARTITION_STOPPED, SHUTTING_DOWN */
+  propose(command: Uint8Array): { readonly lsn: Lsn; readonly term: Term } {
+    return this.#parts.proposals.proposeOwn(command);
+  }
+
+  sendToHost(to: ReplicaId, payload: Uint8Array): void {
+    const { host, log, group, replicaId: from } = this.#parts;
+    host.send(log.partitionId, [{ type: 'host', from, to, term: group.leadership.term, payload }]);
+  }
+
+  trim(): void {
+    this.#parts.trim();
+  }
+
+  /** Resolves when all that the log was given is durable, or the replica has stopped. */
+  logSettled(): Promise<void> {
+    return this.#parts.group.logSettled();
+  }
+
+  /** Closes the store, and goes on with what `swap` has put in its place. */
+  replaceStore(swap: () => Promise<void>, read: (store: StateStore) => void): Promise<boolean> {
+    return this.#parts.processor.replaceStore(swap, read);
+  }
+
+  /** Asks the core whether state and log may be replaced (RaftCore.beginSnapshot). @throws LogboomError PARTITION_STOPPED */
+  beginSnapshot(start: LogStart): boolean {
+    return this.#parts.group.beginSnapshot(start);
+  }
+
+  /** State and log begin at `start`; the core is to be told. @throws LogboomError PARTITION_STOPPED */
+  installed(start: LogStart): void {
+    this.#parts.installed(start);
+  }
+
+  fail(error: unknown): void {
+    this.#parts.fail(error);
+  }
+}
