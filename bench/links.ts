@@ -10,7 +10,7 @@ import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../src/base
 import { noLogger } from '../src/base/ports/logger.js';
 import { noMetrics } from '../src/base/ports/metrics.js';
 import type { Message } from '../src/raft/index.js';
-import { nodeEnvironmentParts } from '../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../src/platform/node-environment.js';
 import { Links, type LinkHost, type NodeAddress } from '../src/transport/index.js';
 
 const environment = { ...nodeEnvironmentParts, logger: noLogger, metrics: noMetrics };

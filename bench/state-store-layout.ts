@@ -12,8 +12,8 @@ import { crc32 } from 'node:zlib';
 import { asLsn } from '../src/base/ids.js';
 import type { Crc32 } from '../src/base/ports/environment.js';
 import type { IndexWrite } from '../src/base/state-machine.js';
-import { nodeClock } from '../src/server/adapters/node-environment.js';
-import { nodeDisk } from '../src/server/adapters/node-disk.js';
+import { nodeClock } from '../src/platform/node-environment.js';
+import { nodeDisk } from '../src/platform/node-disk.js';
 import {
   ApplyTransaction,
   defaultStateStoreSizes,

@@ -10,7 +10,7 @@ import type { Environment } from '../src/base/ports/environment.js';
 import { noLogger } from '../src/base/ports/logger.js';
 import { noMetrics } from '../src/base/ports/metrics.js';
 import type { ConfState } from '../src/raft/types.js';
-import { nodeEnvironmentParts } from '../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../src/platform/node-environment.js';
 import { Wal, type PartitionLog } from '../src/wal/index.js';
 
 const unused = (): Promise<never> => Promise.reject(new Error('not used here'));

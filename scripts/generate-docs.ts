@@ -1,11 +1,11 @@
-// `npx tsx scripts/generate-docs.ts`: writes the pages of docs/ that are made from the code. test/server/docs.test.ts
+// `npx tsx scripts/generate-docs.ts`: writes the pages of docs/ that are made from the code. test/tooling/docs.test.ts
 // fails while they are out of date.
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { format, resolveConfig } from 'prettier';
-import { configurationPage } from '../src/server/config/documentation.js';
-import { errorsPage } from '../src/server/errors-page.js';
+import { configurationPage } from '../src/config/documentation.js';
+import { errorsPage } from './errors-page.js';
 import { metricsPage } from './metrics-page.js';
 
 const root = path.resolve(import.meta.dirname, '..');

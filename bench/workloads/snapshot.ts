@@ -8,9 +8,9 @@ import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../../src/b
 import { Codec } from '../../src/base/ports/compressor.js';
 import { ProtobufWriter } from '../../src/base/protobuf.js';
 import { FileObjectStore } from '../../src/object-store/file.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
-import { ZstdCompressor } from '../../src/server/adapters/zstd-compressor.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
+import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
 import {
   type PartitionArchive,
   restoreSnapshot,

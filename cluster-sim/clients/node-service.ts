@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib';
 import { asLsn, asPartitionId } from '../../src/base/ids.js';
 import { nextIdentity } from '../../src/base/ports/random.js';
-import { fromNewestState } from '../../src/server/services/newest-state.js';
+import { fromNewestState } from '../../src/api/streams/newest-state.js';
 import {
   appendCommand,
   createStreamCommand,

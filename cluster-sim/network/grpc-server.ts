@@ -10,8 +10,8 @@ import type {
   UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../src/base/ports/clock.js';
-import { clusterService, streamService } from '../../src/server/rpc/definitions.js';
-import type { GrpcServerParts, ServesGrpc } from '../../src/server/rpc/grpc-server.js';
+import { clusterService, streamService } from '../../src/api/wire/definitions.js';
+import type { GrpcServerParts, ServesGrpc } from '../../src/protocols/grpc/grpc-server.js';
 import { CallReader, CallSender, FrameSender, type Frame } from './grpc-frames.js';
 import type { Endpoint, SocketEnd, Sockets } from './sockets.js';
 
@@ -220,7 +220,7 @@ class ServerCall implements ServerInterceptingCallInterface {
     );
   }
 
-  /** For `closeConnection` in src/server/rpc/calls.ts. */
+  /** For `closeConnection` in src/protocols/grpc/calls.ts. */
   get stream(): { readonly session: { destroy(): void } } {
     return { session: { destroy: () => this.#connection.close() } };
   }

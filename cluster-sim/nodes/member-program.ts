@@ -2,11 +2,11 @@
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import { asPartitionId } from '../../src/base/ids.js';
 import { supportedFeatureLevel, type MetadataMachine } from '../../src/metadata/index.js';
-import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
-import { openGate } from '../../src/server/security/gate.js';
-import { ServingNode } from '../../src/server/serving-node.js';
-import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
-import type { ManagerOptions } from '../../src/server/partition-options.js';
+import { loadConfiguration, type Configuration } from '../../src/config/index.js';
+import { openGate } from '../../src/auth/authenticator.js';
+import { ServingNode } from '../../src/node/serving-node.js';
+import type { ClusterMember } from '../../src/cluster/cluster-member.js';
+import type { ManagerOptions } from '../../src/cluster/common/partition-options.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
 import { linkAddressOf, SimulatedLinks } from '../network/simulated-links.js';
@@ -131,7 +131,7 @@ export class MemberProgram implements ServerProgram {
     });
     this.#node = node;
     await node.start();
-    // Who asks for a partition of streams gets one, as in src/server/replicas.ts.
+    // Who asks for a partition of streams gets one, as in src/cluster/common/replicas.ts.
     return node.node.manager as unknown as Manager;
   }
 

@@ -46,7 +46,7 @@ export class WiredProgram implements ServerProgram {
     const logs = new Map<number, PartitionLog>();
     for (const path of [dataDirectory, `${dataDirectory}/wal`, `${dataDirectory}/partitions`]) {
       if (!(await disk.exists(path))) await disk.makeDirectory(path);
-      // Also one that was there: see src/server/data-directory.ts.
+      // Also one that was there: see src/cluster/common/data-directory.ts.
       await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
     }
     const { snapshots } = plan;

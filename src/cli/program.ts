@@ -42,7 +42,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
     .enablePositionalOptions()
     .showSuggestionAfterError();
   // Loaded for the list in its help alone: client commands are to start without the server.
-  const settings = args[0] === 'server' ? (await import('../server/config/index.js')).settingEntries : undefined;
+  const settings = args[0] === 'server' ? (await import('../config/index.js')).settingEntries : undefined;
   addNodeCommands(program, io, settings);
   addStreamCommands(program, io);
   addAppendCommand(program, io);

@@ -87,7 +87,7 @@ import(workerData.packageUrl).then(({ _NapiBindings: { Compressor } }) => {
 
 /**
  * zstd for a client, with one worker thread for what would hold up this one. (Why the server has another one:
- * src/server/adapters/zstd-compressor.ts.) The package and the worker are loaded at the first use;
+ * src/platform/zstd-compressor.ts.) The package and the worker are loaded at the first use;
  * neither keeps the process alive. Input in shared memory reaches the worker without a copy.
  */
 export class ZstdCompressor implements Compressor {

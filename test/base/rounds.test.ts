@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Rounds } from '../../src/base/rounds.js';
-import { ManualClock } from '../server/support/manual-clock.js';
+import { ManualClock } from '../support/manual-clock.js';
 
 test('one round after another, at multiples of the pause, until it is stopped', async () => {
   const clock = new ManualClock();

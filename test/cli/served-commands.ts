@@ -5,8 +5,8 @@ import path from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
-import { loadConfiguration, startNode } from '../../src/server/index.js';
-import type { RunningNode } from '../../src/server/index.js';
+import { loadConfiguration, startNode } from '../../src/node/index.js';
+import type { RunningNode } from '../../src/node/index.js';
 import { runHere } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 

@@ -2,9 +2,9 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { parseTokensFile } from '../../src/server/security/tokens-file.js';
-import { TestAuthority } from '../server/support/certificates.js';
-import { startTestNode } from '../server/support/test-node.js';
+import { parseTokensFile } from '../../src/auth/tokens-file.js';
+import { TestAuthority } from '../support/certificates.js';
+import { startTestNode } from '../support/test-node.js';
 import { runHere } from './command-runner.js';
 
 let directory: string;

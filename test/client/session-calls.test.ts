@@ -8,7 +8,7 @@ import type { Appender, AppenderOptions } from '../../src/client/index.js';
 import { appendSessionRequest } from '../../src/client/messages.js';
 import { messagesOf } from '../../src/client/session-calls.js';
 import { Drop, FakeServer, Refusal } from './fake-server.js';
-import { temporaryDirectory } from '../server/support/temporary-directory.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 import { eventually } from '../support/patience.js';
 
 let server: FakeServer;

@@ -10,7 +10,7 @@ import { fairWeather, Network } from '../../cluster-sim/network/network.js';
 import { Sockets } from '../../cluster-sim/network/sockets.js';
 import { NodeClock } from '../../cluster-sim/nodes/node-clock.js';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
-import { openGate } from '../../src/server/security/gate.js';
+import { openGate } from '../../src/auth/authenticator.js';
 
 const server = 1;
 const path = '/logboom.v1.StreamService/';

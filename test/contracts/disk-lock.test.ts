@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
 import { isDiskError } from '../../src/base/ports/disk.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 
 /** What `takeLock` does, without TypeScript. */
 const holder = `

@@ -7,7 +7,7 @@ import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.j
 import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
 import { SimulatedObjectStore } from '../../cluster-sim/simulated-object-store.js';
 import { FileObjectStore } from '../../src/object-store/file.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { objectStoreContract } from './object-store.js';
 
 objectStoreContract('memory', {

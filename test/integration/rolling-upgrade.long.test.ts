@@ -47,7 +47,7 @@ const nextBuildEdits: readonly Edit[] = [
     to: "'update-stream': 1,\n    'update-stream-2': 2,",
   },
   {
-    file: 'server/services/stream-service.js',
+    file: 'api/streams/stream-service.js',
     from: 'async #propose(replica, command) {',
     to: `async #propose(replica, command) {
         if (command.type === 'update-stream' && this.#parts.featureLevel() >= 2)

@@ -9,7 +9,7 @@ import {
   type ObjectStoreErrorCode,
 } from '../../src/object-store/index.js';
 import type { S3Location } from '../../src/object-store/location.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { objectStoreContract } from '../contracts/object-store.js';
 import { S3Server, s3ServerBinary } from './support/s3-server.js';
 import { TcpProxy } from './support/tcp-proxy.js';

@@ -9,7 +9,7 @@ import { expect, test } from 'vitest';
 import { exitOf, runHere, startProcess } from '../cli/command-runner.js';
 import { S3ObjectStore } from '../../src/object-store/s3.js';
 import { parseObjectStoreLocation } from '../../src/object-store/index.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { pause } from './support/cluster-hosts.js';
 import { collectingAfter, editedBuild } from './support/edited-build.js';
 import { testSeed } from './support/random.js';

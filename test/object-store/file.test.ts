@@ -10,7 +10,7 @@ import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.j
 import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
 import { FileObjectStore } from '../../src/object-store/file.js';
 import { isObjectStoreError, type ObjectStoreErrorCode } from '../../src/object-store/types.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { listAll } from '../../src/snapshot/listing.js';
 
 const directory = '/data/snapshots';
@@ -370,7 +370,7 @@ test('of several processes one creates each object', async () => {
   const processes = Array.from({ length: 4 }, () =>
     fork(
       `${root}/racer.mjs`,
-      [source('object-store/file.ts'), source('server/adapters/node-environment.ts'), `${root}/store`],
+      [source('object-store/file.ts'), source('platform/node-environment.ts'), `${root}/store`],
       { execArgv: ['--import', import.meta.resolve('tsx')] },
     ),
   );

@@ -6,7 +6,7 @@ import { SimulatedClock, settleLater } from '../../cluster-sim/simulated-clock.j
 import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
 import type { DiskErrorCode } from '../../src/base/ports/disk.js';
 import { openObjectStore, type ObjectStore } from '../../src/object-store/index.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 
 const location = { kind: 'file', directory: '/data/snapshots' } as const;
 const content = Uint8Array.of(1, 2, 3);

@@ -9,7 +9,7 @@ const source = (name: string): string => JSON.stringify(new URL(`../../src/${nam
 
 const program = (directory: string): string => `
   import { createRequire } from 'node:module';
-  import { nodeEnvironmentParts } from ${source('server/adapters/node-environment.ts')};
+  import { nodeEnvironmentParts } from ${source('platform/node-environment.ts')};
   import { openObjectStore, parseObjectStoreLocation } from ${source('object-store/index.ts')};
   const { cache } = createRequire(import.meta.url);
   const loaded = () => Object.keys(cache).filter((file) => /@aws-sdk|@smithy/.test(file)).length;

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { isObjectStoreError, openObjectStore, type ObjectStoreErrorCode } from '../../src/object-store/index.js';
 import type { S3Location } from '../../src/object-store/location.js';
 import { S3ObjectStore } from '../../src/object-store/s3.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 
 interface Answer {
   readonly status: number;

@@ -12,7 +12,7 @@ import type { RetainedReplica } from '../../src/retention/retention-task.js';
 import { getProducer } from '../../src/streams/index.js';
 import { keyStreamId } from '../../src/streams/keys.js';
 import { TestPartition } from '../streams/support/partition.js';
-import { ManualClock } from '../server/support/manual-clock.js';
+import { ManualClock } from '../support/manual-clock.js';
 
 let partition: TestPartition;
 let clock: ManualClock;

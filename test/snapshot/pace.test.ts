@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Pace } from '../../src/snapshot/pace.js';
-import { ManualClock } from '../server/support/manual-clock.js';
+import { ManualClock } from '../support/manual-clock.js';
 import { filled, TestRepository, type StoredPartition } from './support.js';
 import type { PartitionArchive, WriteSnapshotParts } from '../../src/snapshot/index.js';
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { restoreSnapshot, type SnapshotProgress } from '../../src/snapshot/index.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
-import { ZstdCompressor } from '../../src/server/adapters/zstd-compressor.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
+import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
 import { LevelDbProvider, openStateStore, type StateSnapshot } from '../../src/state-store/index.js';
 import { retentionCommand } from '../../src/streams/index.js';
 import { crc32, realClock, temporaryDirectory } from '../state-store/support.js';

@@ -22,7 +22,7 @@ import {
   type WriteSnapshotParts,
   type WrittenSnapshot,
 } from '../../src/snapshot/index.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { ApplyTransaction, openStateStore, type StateSnapshot, type StateStore } from '../../src/state-store/index.js';
 import { nextPhysicalDeletion, StreamsStateMachine } from '../../src/streams/index.js';
 import { crc32, realClock, seededRandom } from '../state-store/support.js';

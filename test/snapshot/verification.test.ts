@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { asPartitionId } from '../../src/base/ids.js';
 import { CollectionMemory, removeDamaged, SnapshotRepository, verifyArchive } from '../../src/snapshot/index.js';
 import type { PartitionArchive, WrittenSnapshot } from '../../src/snapshot/index.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { crc32, seededRandom } from '../state-store/support.js';
 import { testCompressor } from '../streams/support/records.js';
 import { append, filled, graceMs, reasonOf, TestRepository } from './support.js';

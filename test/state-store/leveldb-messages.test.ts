@@ -2,7 +2,7 @@
 import { appendFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { Disk } from '../../src/base/ports/disk.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { LevelDbProvider } from '../../src/state-store/index.js';
 import { smallSizes } from './small-sizes.js';
 import { realClock, temporaryDirectory } from './support.js';

@@ -1,7 +1,7 @@
 /** What a power loss may take of a database is its name, too. */
 import { expect, test } from 'vitest';
 import { DiskError, type Disk } from '../../src/base/ports/disk.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { LevelDbProvider } from '../../src/state-store/index.js';
 import { smallSizes } from './small-sizes.js';
 import { realClock, temporaryDirectory } from './support.js';

@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { afterAll, expect, test } from 'vitest';
 
 import { nextInteger, type Random } from '../../src/base/ports/random.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { LevelDbProvider, openStateStore, type StateStore } from '../../src/state-store/index.js';
 import { smallSizes } from './small-sizes.js';
 import { crc32, expectExactState, groupOf, realClock, seededRandom, temporaryDirectory } from './support.js';

@@ -6,7 +6,7 @@ import { expect, onTestFinished } from 'vitest';
 import { noStoreFaults, SimulatedStoreProvider } from '../../cluster-sim/simulated-ordered-store.js';
 import { type LogboomError } from '../../src/base/errors.js';
 import { asLsn } from '../../src/base/ids.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import {
   LevelDbProvider,
   openStateStore,

@@ -2,7 +2,7 @@ import { join } from 'node:path';
 
 import { SimulatedStoreProvider, noStoreFaults } from '../../cluster-sim/simulated-ordered-store.js';
 import { LevelDbProvider } from '../../src/state-store/index.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { orderedStoreContract } from '../contracts/ordered-store.js';
 import { realClock, seededRandom, temporaryDirectory } from './support.js';
 

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 
 import { InvariantViolation } from '../../src/base/assert.js';
 import { asLsn } from '../../src/base/ids.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { apply, onLevelDb, opened, reasonOf, simulated } from './opened-stores.js';
 import { bytes, expectExactState, groupOf, recordsOf } from './support.js';
 import { eventually } from '../support/patience.js';

@@ -1,7 +1,7 @@
 /** A table is synced while it is written, so that the write-ahead log never waits behind all of it. */
 import { expect, test } from 'vitest';
 import { DiskError, type Disk, type DiskFile } from '../../src/base/ports/disk.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { LevelDbProvider } from '../../src/state-store/index.js';
 import { TableSync } from '../../src/state-store/table-sync.js';
 import { smallSizes } from './small-sizes.js';

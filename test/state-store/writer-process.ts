@@ -7,7 +7,7 @@
 import { writeSync } from 'node:fs';
 
 import { nextInteger } from '../../src/base/ports/random.js';
-import { nodeDisk } from '../../src/server/adapters/node-disk.js';
+import { nodeDisk } from '../../src/platform/node-disk.js';
 import { LevelDbProvider, openStateStore } from '../../src/state-store/index.js';
 import { smallSizes } from './small-sizes.js';
 import { crc32, groupOf, realClock, seededRandom } from './support.js';

@@ -13,7 +13,7 @@ const allowed: Readonly<Record<string, string>> = {
   'src/raft/raft.ts': "import type { Entry } from './types.js';\nexport const raft: Entry = { lsn: 1 };\n",
   'src/wal/wal.ts': "import type { Entry } from '../raft/types.js';\nexport const wal: Entry = { lsn: 1 };\n",
   'src/state-store/leveldb-store.ts': "import { ClassicLevel } from 'classic-level';\nexport { ClassicLevel };\n",
-  'src/server/node.ts': "import { raft } from '../raft/raft.js';\nexport const node = raft;\n",
+  'src/node/node.ts': "import { raft } from '../raft/raft.js';\nexport const node = raft;\n",
   // The other halves of cycles: one report a cycle.
   'src/streams/b.ts': "import { a } from './a.js';\nexport const b = (): unknown => a;\n",
   'src/metadata/d.ts': "import type { C } from './c.js';\nexport interface D { c?: C }\n",

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
 import { sleep } from '../../src/base/ports/clock.js';
-import { nodeEnvironmentParts } from '../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import type { PartitionLog } from '../../src/wal/types.js';
 import { Wal } from '../../src/wal/wal.js';
 import {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { FormationAnswer, FormationOperator, FormationRecord } from '../../server/index.js';
+import type { FormationAnswer, FormationOperator, FormationRecord } from '../../node/index.js';
 import { makeContext, positiveArgument, toJsonLine } from '../context.js';
 import type { CommandContext, OutputFormat } from '../context.js';
 import { CommandError, UsageError } from '../failure.js';
@@ -72,7 +72,7 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
       'no list of nodes: give --config of one of them, or --cluster-nodes. A node that was started without a list serves by itself',
     );
   }
-  const { choiceProblem, misnumberedNodes, FormationOperator: Operator } = await import('../../server/index.js');
+  const { choiceProblem, misnumberedNodes, FormationOperator: Operator } = await import('../../node/index.js');
   const operator = await Operator.open(configuration);
   try {
     const seen = await operator.look();

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { Configuration, RunningNode, SettingEntry } from '../../server/index.js';
+import type { Configuration, RunningNode, SettingEntry } from '../../node/index.js';
 import { makeContext } from '../context.js';
 import type { CommandContext } from '../context.js';
 import { formatDuration } from '../format.js';
@@ -100,7 +100,7 @@ async function run(
 ): Promise<void> {
   const configuration = await readServerConfiguration(io, configPath, flags);
   // Loaded late: client commands are to start without the server.
-  const { runNode } = await import('../../server/index.js');
+  const { runNode } = await import('../../node/index.js');
   const context = makeContext(io, 'text');
   const code = await runNode(configuration, {
     onStarted: (node) => {

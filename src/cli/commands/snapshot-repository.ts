@@ -16,7 +16,7 @@ import type {
   RestorePlan,
   SnapshotProgress,
   SnapshotRepository,
-} from '../../server/index.js';
+} from '../../node/index.js';
 
 interface RepositoryOptions {
   readonly repository?: string;
@@ -92,7 +92,7 @@ interface VerifyOptions extends RepositoryOptions {
 async function verify(io: CommandIo, only: number | undefined, options: VerifyOptions): Promise<void> {
   const context = makeContext(io, options.output);
   const url = options.repository ?? (await configuredRepository(io, options));
-  const { withRepository } = await import('../../server/index.js');
+  const { withRepository } = await import('../../node/index.js');
   await withRepository(url, { signal: context.signal, writes: false }, async (repository) => {
     const { signal } = context;
     let verified = 0;
@@ -131,7 +131,7 @@ async function verifyOne(
   partition: number,
   { removeDamaged = false, bytesPerSecond }: VerifyOptions,
 ): Promise<boolean> {
-  const { removeDamaged: remove, verifyArchive } = await import('../../server/index.js');
+  const { removeDamaged: remove, verifyArchive } = await import('../../node/index.js');
   const archive = repository.partition(cluster, partition as Parameters<typeof repository.partition>[1]);
   const { signal, format, output } = context;
   const found = await withProgress(context, (onProgress) =>
@@ -234,7 +234,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   const url = configuration.snapshots.repository;
   if (url === '')
     throw new UsageError('no repository: give --repository, or a configuration with snapshots.repository');
-  const { planRestore, restoreNode, withRepository } = await import('../../server/index.js');
+  const { planRestore, restoreNode, withRepository } = await import('../../node/index.js');
   const work = withRepository(url, { signal, writes: options.dryRun !== true }, (repository, environment) =>
     withProgress(context, async (report, line) => {
       const show = async (text: string, json: object): Promise<void> => {

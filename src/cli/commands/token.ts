@@ -2,10 +2,10 @@
 import { chmod, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type * as tokenTable from '../../server/security/token-table.js';
-import type * as tokensFile from '../../server/security/tokens-file.js';
-import type { TokenEntry } from '../../server/security/tokens-file.js';
-import type { StreamRight } from '../../server/security/rights.js';
+import type * as tokenTable from '../../auth/token-table.js';
+import type * as tokensFile from '../../auth/tokens-file.js';
+import type { TokenEntry } from '../../auth/tokens-file.js';
+import type { StreamRight } from '../../auth/permissions.js';
 import { makeContext, toJsonLine } from '../context.js';
 import type { CommandContext, OutputFormat } from '../context.js';
 import { CommandError, describeFileProblem, UsageError } from '../failure.js';
@@ -18,8 +18,8 @@ const loadServer = async (): Promise<{
   readonly file: typeof tokensFile;
   readonly table: typeof tokenTable;
 }> => ({
-  file: await import('../../server/security/tokens-file.js'),
-  table: await import('../../server/security/token-table.js'),
+  file: await import('../../auth/tokens-file.js'),
+  table: await import('../../auth/token-table.js'),
 });
 
 const createHelp = `

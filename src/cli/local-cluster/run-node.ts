@@ -1,7 +1,7 @@
 /** The process of a node of a local cluster: a server whose links to other nodes are cut while a file says so. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import type { SwitchedLinks } from '../../server/index.js';
+import type { SwitchedLinks } from '../../node/index.js';
 import type { CommandIo } from '../io.js';
 import { readServerConfiguration } from '../server-configuration.js';
 
@@ -13,7 +13,7 @@ export const cutFileOf = (dataDirectory: string): string => path.join(path.dirna
 /** @param flags settings of the server */
 export async function runLocalNode(io: CommandIo, flags: readonly string[]): Promise<void> {
   const configuration = await readServerConfiguration(io, undefined, flags);
-  const { runNode, SwitchedLinks: Switched } = await import('../../server/index.js');
+  const { runNode, SwitchedLinks: Switched } = await import('../../node/index.js');
   const file = cutFileOf(configuration.dataDir);
   let links: SwitchedLinks | undefined;
   let isCut = false;

@@ -5,8 +5,8 @@ import { onTestFinished } from 'vitest';
 import type { Environment } from '../../../src/base/ports/environment.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
 import { LogboomClient } from '../../../src/client/index.js';
-import { loadConfiguration, startNode } from '../../../src/server/index.js';
-import type { RunningNode } from '../../../src/server/index.js';
+import { loadConfiguration, startNode } from '../../../src/node/index.js';
+import type { RunningNode } from '../../../src/node/index.js';
 import type { Settings } from './server-process.js';
 import { temporaryDirectory } from './temporary-directory.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, test } from 'vitest';
 import type { ArchivingOptions } from '../../../src/partition/index.js';
 import { SnapshotPace, snapshotShare, type PaceOptions } from '../../../src/partition/archive/snapshot-throttle.js';
-import { ManualClock } from '../../server/support/manual-clock.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { archived } from '../support/archived-groups.js';
 import { sharedObjects, singleNode } from '../support/nodes.js';
 

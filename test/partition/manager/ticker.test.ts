@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Ticker } from '../../../src/partition/manager/ticker.js';
-import { ManualClock } from '../../server/support/manual-clock.js';
+import { ManualClock } from '../../support/manual-clock.js';
 
 function makeTicker() {
   const clock = new ManualClock();

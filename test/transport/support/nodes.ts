@@ -4,7 +4,7 @@ import { asLsn, asNodeId, asReplicaId, asTerm, type NodeId } from '../../../src/
 import { noLogger, type Logger } from '../../../src/base/ports/logger.js';
 import type { Metrics } from '../../../src/base/ports/metrics.js';
 import type { Message } from '../../../src/raft/index.js';
-import { nodeEnvironmentParts } from '../../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../../src/platform/node-environment.js';
 import {
   Links,
   type Delivery,

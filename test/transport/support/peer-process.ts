@@ -3,7 +3,7 @@
 import { asNodeId } from '../../../src/base/ids.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
-import { nodeEnvironmentParts } from '../../../src/server/adapters/node-environment.js';
+import { nodeEnvironmentParts } from '../../../src/platform/node-environment.js';
 import { Links } from '../../../src/transport/index.js';
 
 const links = new Links(

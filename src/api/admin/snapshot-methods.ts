@@ -1,0 +1,60 @@
+/** The methods of ClusterService that have to do with snapshots and trimming. */
+import { asPartitionId, type PartitionId } from '../../base/ids.js';
+import { noRepository } from '../../partition/index.js';
+import { orAborted } from '../../protocols/grpc/calls.js';
+import type { PartitionReplica, RepositoryAccess } from '../../partition/index.js';
+import type { CallContext } from '../../protocols/grpc/calls.js';
+
+type SnapshottedReplica = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' | 'status'>;
+
+type CallEnd = Pick<CallContext, 'signal'>;
+
+export interface SnapshotParts {
+  /** Any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
+  readonly replicaOf: (id: PartitionId) => SnapshottedReplica;
+  /** Undefined: no repository is configured. */
+  readonly repository: RepositoryAccess | undefined;
+}
+
+/**
+ * A snapshot may take hours, and a repository that is away may not answer at all: neither is waited for longer than its caller
+ * does, or the node runs.
+ */
+export class SnapshotMethods {
+  readonly #parts: SnapshotParts;
+
+  constructor(parts: SnapshotParts) {
+    this.#parts = parts;
+  }
+
+  async create({ partition }: { readonly partition: number }, { signal }: CallEnd): Promise<object> {
+    const replica = this.#parts.replicaOf(asPartitionId(partition));
+    const { archivedLsn, manifest } = await orAborted(replica.snapshot(), signal);
+    return { archivedLsn, manifest };
+  }
+
+  /** Any node that sees the repository can tell. */
+  async list({ partition }: { readonly partition: number }, { signal }: CallEnd): Promise<object> {
+    const { repository, replicaOf } = this.#parts;
+    const id = asPartitionId(partition);
+    const { archivedManifest } = replicaOf(id).status;
+    if (repository === undefined) throw noRepository(id);
+    const manifests = await orAborted(repository.archive(id).manifests(), signal);
+    return {
+      repositoryId: repository.provenId,
+      snapshots: manifests.map(({ name, lsn, term }) => ({
+        manifest: name,
+        lsn,
+        term,
+        archived: name === archivedManifest,
+      })),
+    };
+  }
+
+  async trim(
+    { partition, dryRun }: { readonly partition: number; readonly dryRun: boolean },
+    { signal }: CallEnd,
+  ): Promise<object> {
+    return orAborted(this.#parts.replicaOf(asPartitionId(partition)).trim({ dryRun }), signal);
+  }
+}

@@ -1,0 +1,270 @@
+/**
+ * Methods of StreamService that are carried out on the node that leads the partition of their stream; reads with a bound, which
+ * any replica may answer, on this one where it can.
+ */
+import { authorizationOf, forwardedHeader } from './remote-calls.js';
+import { ArrivedAppends } from './arrived-appends.js';
+import { RoutedAppends } from './routed-appends.js';
+import { streamNameOf } from '../wire/stream-name.js';
+import { withPatience } from '../common/timeout.js';
+import { readBoundOf } from '../wire/read-bound.js';
+import { isLogboomError, type LogboomError } from '../../base/errors.js';
+import type { PartitionId } from '../../base/ids.js';
+import type { Clock } from '../../base/ports/clock.js';
+import type { AppendAdmission } from '../common/admission.js';
+import type { CallContext, StreamMethod, UnaryMethod } from '../../protocols/grpc/calls.js';
+import type { SessionAppends } from '../common/session-appends.js';
+import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
+import type { ForwardedCall, RemoteCalls } from './remote-calls.js';
+
+export interface ForwardingParts {
+  readonly leaders: Leaders;
+  readonly remote: RemoteCalls;
+  readonly clock: Clock;
+  readonly admission: AppendAdmission;
+  readonly partitionOf: (stream: string) => PartitionId;
+  /** Whether this node has one of the partition, of any role. */
+  readonly hasReplica: (partitionId: PartitionId) => boolean;
+  readonly publicError: (error: unknown) => LogboomError;
+  /** Aborts when the node drains. */
+  readonly drain: AbortSignal;
+}
+
+export interface ForwardedMethod {
+  readonly name: string;
+  readonly isIdempotent: boolean;
+  /** Its requests may have a ReadBound. */
+  readonly takesBound?: boolean;
+  /** It is about the leadership itself: that another node has come to lead is no sign that no answer will come. */
+  readonly outlivesLeadership?: boolean;
+  /** It answers pages: what it reserved is given back when the answer has left this node, and not as soon as it is here. */
+  readonly answersPages?: boolean;
+  /** Takes a share of what the node may hold in memory. */
+  readonly reserve?: (request: Buffer, context: CallContext) => Promise<() => void> | (() => void);
+}
+
+/** Its first message says where the tail begins, and waits for no append. */
+const tailBeginsWithinMs = 10_000;
+
+/** What keeps a replica from answering says nothing of the others. */
+const replicaIsUnfit = (error: unknown): boolean =>
+  isLogboomError(error, 'REPLICA_LAGGING') ||
+  isLogboomError(error, 'STATE_STORE_FAILED') ||
+  isLogboomError(error, 'PARTITION_STOPPED');
+
+export const isForwarded = (context: CallContext): boolean => context.header(forwardedHeader) !== undefined;
+
+/** How a method finds the node that carries it out. */
+export interface Forward {
+  /** A method of which only the bytes are known. */
+  bytes(method: ForwardedMethod, local: UnaryMethod<Buffer, Buffer>): UnaryMethod<Buffer, Buffer>;
+  /** A method whose request was decoded. */
+  decoded<Request, Response>(
+    method: ForwardedMethod,
+    streamOf: (request: Request) => string,
+    local: UnaryMethod<Request, Response>,
+  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer>;
+  /** A method of ClusterService that the leader of the partition it names carries out. */
+  ofPartition<Request, Response>(
+    method: ForwardedMethod,
+    partitionOf: (request: Request) => PartitionId,
+    local: UnaryMethod<Request, Response>,
+  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer>;
+  tail(local: StreamMethod<Buffer, Buffer>): StreamMethod<Buffer, Buffer>;
+  /** @param local carries out what is led here */
+  session(local: SessionAppends, context: CallContext): SessionAppends;
+}
+
+export class Forwarding implements Forward {
+  readonly #parts: ForwardingParts;
+
+  constructor(parts: ForwardingParts) {
+    this.#parts = parts;
+  }
+
+  bytes(method: ForwardedMethod, local: UnaryMethod<Buffer, Buffer>): UnaryMethod<Buffer, Buffer> {
+    return (bytes, context) => this.#unary(method, streamNameOf(bytes), bytes, context, () => local(bytes, context));
+  }
+
+  decoded<Request, Response>(
+    method: ForwardedMethod,
+    streamOf: (request: Request) => string,
+    local: UnaryMethod<Request, Response>,
+  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer> {
+    return (request, bytes, context) =>
+      this.#unary<Response | Buffer>(method, streamOf(request), bytes, context, () => local(request, context));
+  }
+
+  ofPartition<Request, Response>(
+    method: ForwardedMethod,
+    partitionOf: (request: Request) => PartitionId,
+    local: UnaryMethod<Request, Response>,
+  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer> {
+    return (request, bytes, context) => {
+      const call = { ...method, service: 'ClusterService' as const };
+      return this.#toLeader<Response | Buffer>(call, partitionOf(request), bytes, context, () =>
+        local(request, context),
+      );
+    };
+  }
+
+  tail(local: StreamMethod<Buffer, Buffer>): StreamMethod<Buffer, Buffer> {
+    return async (bytes, sink, context) => {
+      const { leaders, remote, partitionOf } = this.#parts;
+      const stream = streamNameOf(bytes);
+      if (stream === undefined) return local(bytes, sink, context);
+      const partitionId = partitionOf(stream);
+      let hasWritten = false;
+      const counting = {
+        write: (message: Buffer): Promise<void> => {
+          hasWritten = true;
+          return sink.write(message);
+        },
+      };
+      await this.#untilDrained(context.signal, async (signal) => {
+        const method = { name: 'Tail', isIdempotent: true };
+        const forwarded = {
+          ...forwardedCall(method, partitionId, context, signal),
+          beginsWithinMs: tailBeginsWithinMs,
+        };
+        // What was written cannot be taken back: the caller resumes behind it.
+        const once = async <Answer>(carry: () => Promise<Answer>): Promise<Answer> => {
+          if (hasWritten) throw leaders.notLeader(partitionId);
+          return carry();
+        };
+        const here = (): Promise<void> => once(() => local(bytes, counting, context));
+        const call = { signal, isForwarded: isForwarded(context) };
+        const there = (node: RemoteNode): Promise<void> => once(() => remote.stream(node, forwarded, bytes, counting));
+        // Not waited for when it would be in vain.
+        const atLeader = (): Promise<void> =>
+          once(() => leaders.run(partitionId, call, { local: here, remote: there }));
+        await (this.#isForAnyReplica(bytes, partitionId)
+          ? // Without the signal: a tail at the leader lasts.
+            this.#nearest(partitionId, context, here, () => atLeader())
+          : atLeader());
+      });
+    };
+  }
+
+  session(local: SessionAppends, context: CallContext): SessionAppends {
+    if (isForwarded(context)) return new ArrivedAppends(this.#parts, local);
+    const { leaders, remote, admission, clock, partitionOf, publicError } = this.#parts;
+    const authorization = authorizationOf(context);
+    // Field by field: every append looks at them, and what a spread makes takes V8 longer.
+    return new RoutedAppends({ local, leaders, remote, admission, clock, partitionOf, publicError, authorization });
+  }
+
+  #unary<Answer>(
+    method: ForwardedMethod,
+    stream: string | undefined,
+    bytes: Buffer,
+    context: CallContext,
+    local: () => Promise<Answer>,
+  ): Promise<Answer | Buffer> {
+    if (stream === undefined) return local();
+    const partitionId = this.#parts.partitionOf(stream);
+    const atLeader = (signal = context.signal): Promise<Answer | Buffer> =>
+      this.#toLeader(method, partitionId, bytes, { ...context, signal }, local);
+    return method.takesBound === true && this.#isForAnyReplica(bytes, partitionId)
+      ? this.#nearest<Answer | Buffer>(partitionId, context, local, atLeader)
+      : atLeader();
+  }
+
+  #isForAnyReplica(bytes: Buffer, partitionId: PartitionId): boolean {
+    return readBoundOf(bytes) !== undefined && this.#parts.hasReplica(partitionId);
+  }
+
+  /**
+   * The replica here answers; what it cannot show, the leader is asked for. Where none is known, or it does not answer in time,
+   * the caller is told what keeps the replica here.
+   */
+  async #nearest<Answer>(
+    partitionId: PartitionId,
+    context: CallContext,
+    here: () => Promise<Answer>,
+    atLeader: (signal?: AbortSignal) => Promise<Answer>,
+  ): Promise<Answer> {
+    const { leaders, clock } = this.#parts;
+    try {
+      return await here();
+    } catch (error) {
+      const isLast = isForwarded(context) || leaders.routeOf(partitionId)?.type !== 'remote';
+      if (isLast || !replicaIsUnfit(error)) throw error;
+      try {
+        return await withPatience(clock, context, () => error, atLeader);
+      } catch (refusal) {
+        throw isLogboomError(refusal, 'NOT_LEADER') ? error : refusal;
+      }
+    }
+  }
+
+  #toLeader<Answer>(
+    method: ForwardedMethod & { readonly service?: 'ClusterService' },
+    partitionId: PartitionId,
+    bytes: Buffer,
+    context: CallContext,
+    local: () => Promise<Answer>,
+  ): Promise<Answer | Buffer> {
+    const { leaders, remote } = this.#parts;
+    const { signal } = context;
+    return leaders.run<Answer | Buffer>(
+      partitionId,
+      { signal, isForwarded: isForwarded(context) },
+      {
+        local,
+        remote: async (node) => {
+          const release = await method.reserve?.(bytes, context);
+          try {
+            const answer = await remote.unary(node, forwardedCall(method, partitionId, context, signal), bytes);
+            if (release !== undefined && method.answersPages === true) context.onFinished(release);
+            else release?.();
+            return answer;
+          } catch (error) {
+            // Who carries it out next may be this node, which asks for a share of its own.
+            release?.();
+            throw error;
+          }
+        },
+      },
+    );
+  }
+
+  /** Not AbortSignal.any: in Node 20 each of its signals leaves something behind in the sources, and `drain` lives long. */
+  async #untilDrained(signal: AbortSignal, carry: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const { drain } = this.#parts;
+    const either = new AbortController();
+    const onAbort = (): void => either.abort(signal.aborted ? signal.reason : drain.reason);
+    const sources = [signal, drain];
+    for (const source of sources) source.addEventListener('abort', onAbort, { once: true });
+    if (sources.some(({ aborted }) => aborted)) onAbort();
+    try {
+      await carry(either.signal);
+    } finally {
+      for (const source of sources) source.removeEventListener('abort', onAbort);
+    }
+  }
+}
+
+function forwardedCall(
+  {
+    name,
+    isIdempotent,
+    service,
+    outlivesLeadership = false,
+  }: ForwardedMethod & { readonly service?: 'ClusterService' },
+  partitionId: PartitionId,
+  context: CallContext,
+  signal: AbortSignal,
+): ForwardedCall {
+  const { deadlineUnixMs } = context;
+  const authorization = authorizationOf(context);
+  return {
+    path: `/logboom.v1.${service ?? 'StreamService'}/${name}`,
+    partitionId,
+    isIdempotent,
+    outlivesLeadership,
+    signal,
+    deadlineUnixMs,
+    authorization,
+  };
+}

@@ -1,0 +1,150 @@
+/** Read and GetContext: one page each, from the applied state. */
+import { PageReader, readLimits, requireStream } from '../../streams/index.js';
+import { orAborted } from '../../protocols/grpc/calls.js';
+import { decodeGetContextRequest, decodeReadRequest } from '../wire/requests.js';
+import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { Counter } from '../../base/ports/metrics.js';
+import type { PageSlice } from '../../streams/index.js';
+import type { ReadBudget } from '../common/admission.js';
+import type { CallContext } from '../../protocols/grpc/calls.js';
+import type { MinLsn } from '../wire/read-bound.js';
+import type { ReadBounds } from './read-bounds.js';
+import type { Router, StreamsReplica } from '../common/routing.js';
+
+export interface ReaderParts {
+  readonly environment: Environment;
+  readonly router: Router;
+  readonly budget: ReadBudget;
+  readonly bounds: ReadBounds;
+  /** Records of a page, at most what the API allows. */
+  readonly pageRecordsMax: number;
+  /** What one record may have: a page holds one at least. */
+  readonly recordBytesMax: number;
+}
+
+/** Pages of a node: one reader a replica, and the counters that reads and tails share. */
+export class Pages {
+  readonly #environment: Environment;
+  /** Weak, so that a replica that was removed can be freed, with its table of streams. */
+  readonly #readers = new WeakMap<StreamsReplica, PageReader>();
+  readonly #records: Counter;
+  readonly #bytes: Counter;
+
+  constructor(environment: Environment) {
+    this.#environment = environment;
+    const { metrics } = environment;
+    this.#records = metrics.counter('logboom_read_records_total', 'Records sent to readers.');
+    this.#bytes = metrics.counter('logboom_read_bytes_total', 'Payload bytes sent to readers, as stored.');
+  }
+
+  readerOf(replica: StreamsReplica): PageReader {
+    let reader = this.#readers.get(replica);
+    if (!reader) {
+      const { compressor, crc32 } = this.#environment;
+      reader = new PageReader({ machine: replica.machine, compressor, crc32 });
+      this.#readers.set(replica, reader);
+    }
+    return reader;
+  }
+
+  count(replica: StreamsReplica, slices: readonly PageSlice[]): void {
+    let records = 0;
+    let bytes = 0;
+    for (const slice of slices) {
+      records += slice.windowCount;
+      bytes += slice.payload.length;
+    }
+    this.#records.add(records);
+    this.#bytes.add(bytes);
+    replica.served(bytes);
+  }
+}
+
+/**
+ * The bytes that a page may take, for the budget; the reader refuses what is out of range.
+ *
+ * @param recordBytesMax what a page may have in any case, since it holds one record at least
+ */
+export function pageBytes(maxBytes: number | undefined, recordBytesMax: number): number {
+  return Math.min(Math.max(maxBytes ?? readLimits.bytesDefault, recordBytesMax), readLimits.bytesMax);
+}
+
+interface Bounded {
+  readonly stream: string;
+  readonly minLsn: MinLsn;
+  readonly maxBytes: number | undefined;
+}
+
+export class Reads {
+  readonly #parts: ReaderParts;
+  readonly #pages: Pages;
+
+  constructor(parts: ReaderParts, pages: Pages) {
+    this.#parts = parts;
+    this.#pages = pages;
+  }
+
+  async read(bytes: Buffer, context: CallContext): Promise<Buffer> {
+    const request = decodeReadRequest(bytes);
+    const { limit = readLimits.recordsDefault } = request;
+    const { pageRecordsMax } = this.#parts;
+    const replica = await this.#replicaFor(request, context);
+    const wanted = {
+      ...request,
+      // What no node would take is refused as such; what this one is set not to give comes in more pages.
+      limit: limit > readLimits.recordsMax ? limit : Math.min(limit, pageRecordsMax),
+      mayLag: request.minLsn !== undefined,
+    };
+    return this.#answer(replica, request, context, async (appliedLsn) => {
+      const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
+      this.#pages.count(replica, page.slices);
+      return encodeReadResponse(page, appliedLsn);
+    });
+  }
+
+  async getContext(bytes: Buffer, context: CallContext): Promise<Buffer> {
+    const request = decodeGetContextRequest(bytes);
+    const replica = await this.#replicaFor(request, context);
+    return this.#answer(replica, request, context, async (appliedLsn) => {
+      const page = await this.#pages.readerOf(replica).getContext(replica.reader, request.stream, request);
+      this.#pages.count(replica, page.slices);
+      return encodeGetContextResponse(page, appliedLsn);
+    });
+  }
+
+  /** The replica of a stream once it shows what the read must see. */
+  async #replicaFor({ stream, minLsn }: Bounded, context: CallContext): Promise<StreamsReplica> {
+    const { router, bounds } = this.#parts;
+    const replica = router.replicaOfStream(stream);
+    await bounds.reached(replica, minLsn, context);
+    // Before the budget: a stream that is not there must not wait for pages of others.
+    await bounds.look(replica, minLsn, context, () => requireStream(replica.machine, stream));
+    return replica;
+  }
+
+  /** @param read gets an LSN that is applied before it begins: what it finds is at least as new */
+  #answer(
+    replica: StreamsReplica,
+    { minLsn, maxBytes }: Bounded,
+    context: CallContext,
+    read: (appliedLsn: number) => Promise<Buffer>,
+  ): Promise<Buffer> {
+    // A page that is not there holds no share while others are asked whether it is.
+    return this.#parts.bounds.look(replica, minLsn, context, () =>
+      this.#withBudget(maxBytes, context, () => read(replica.lsns.applied)),
+    );
+  }
+
+  /** The page counts until it has left the node, not only until it was read: clients may be slow. */
+  async #withBudget(
+    maxBytes: number | undefined,
+    { signal, onFinished }: CallContext,
+    read: () => Promise<Buffer>,
+  ): Promise<Buffer> {
+    const release = await this.#parts.budget.acquire(pageBytes(maxBytes, this.#parts.recordBytesMax), signal);
+    const page = read();
+    page.then(() => onFinished(release), release);
+    return orAborted(page, signal);
+  }
+}

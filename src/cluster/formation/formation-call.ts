@@ -1,0 +1,98 @@
+/** The calls by which a cluster is formed: what are you, will you take part, and an operator's word to begin without some. */
+import { z } from 'zod';
+import { LogboomError } from '../../base/errors.js';
+import { formationRecordSchema, nodeDescriptionSchema } from '../common/formation-record.js';
+import { asNodeId } from '../../base/ids.js';
+import type { NodeId } from '../../base/ids.js';
+import type { CallMethod, NodeAddress } from '../../transport/index.js';
+import type { ListedNode } from '../../config/index.js';
+import type { FormationState } from './formation-verdict.js';
+import type { InitOutcome } from './init-handler.js';
+
+export const formationMethod = 'formation-state';
+export const promiseMethod = 'formation-promise';
+export const initMethod = 'formation-init';
+
+const listSchema = z.array(z.object({ id: z.int(), linkAddress: z.string() })).max(64);
+const stateSchema: z.ZodType<FormationState> = z.object({
+  self: nodeDescriptionSchema,
+  listed: listSchema,
+  partitionCount: z.int(),
+  replicationFactor: z.int(),
+  record: formationRecordSchema.optional().transform((record) => record),
+  promisedTo: z.int().transform(asNodeId).optional(),
+});
+const promiseSchema = z.object({ listed: listSchema });
+const promiseAnswerSchema = z.object({ because: z.string().optional() });
+const initSchema = z.object({ chosen: z.array(z.int()).max(64) });
+const outcomeSchema: z.ZodType<InitOutcome> = z.union([
+  z.object({ record: formationRecordSchema }),
+  z.object({ because: z.string() }),
+]);
+
+const encode = (value: object): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
+
+function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {
+  try {
+    return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
+  } catch (error) {
+    throw new LogboomError('LINK_CORRUPT', `the bytes are not ${what}`, { cause: error });
+  }
+}
+
+/** @param own what this node is now; with a record only once it is durable */
+export function formationHandler(own: () => FormationState): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'open',
+    requestBytesMax: 1024,
+    handle: async () => encode(own()),
+  };
+}
+
+/** @throws LogboomError LINK_CORRUPT, as all that decode here */
+export const decodeFormationState = (answer: Uint8Array): FormationState =>
+  decode(stateSchema, answer, 'what a node says of itself');
+
+/** @param give resolves with why the founder does not get the promise */
+export function promiseHandler(
+  give: (founder: NodeId, listed: readonly ListedNode[]) => Promise<string | undefined>,
+): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'open',
+    requestBytesMax: 64 * 1024,
+    handle: async (request, { hello }) => {
+      const { listed } = decode(promiseSchema, request, 'a request for a promise');
+      // A founder speaks for itself only.
+      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can found a cluster');
+      return encode({ because: await give(hello.nodeId, listed) });
+    },
+  };
+}
+
+export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encode({ listed });
+export const decodePromiseAnswer = (answer: Uint8Array): string | undefined =>
+  decode(promiseAnswerSchema, answer, 'an answer to a request for a promise').because;
+
+export function initHandler(
+  init: (chosen: readonly number[], signal: AbortSignal) => Promise<InitOutcome>,
+): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'open',
+    requestBytesMax: 1024,
+    handle: async (request, { signal }) =>
+      encode(await init(decode(initSchema, request, 'a choice of nodes').chosen, signal)),
+  };
+}
+
+export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encode({ chosen });
+export const decodeInitOutcome = (answer: Uint8Array): InitOutcome =>
+  decode(outcomeSchema, answer, 'what came of a choice of nodes');
+
+/** `HOST:PORT`, which the configuration has checked. */
+export function nodeAddress(address: string): NodeAddress {
+  const colon = address.lastIndexOf(':');
+  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(address.slice(colon + 1)) };
+}

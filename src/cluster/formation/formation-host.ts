@@ -1,0 +1,98 @@
+/** A node's part in the formation of a cluster, as others reach it: it asks, promises, and takes an operator's word. */
+import { assert } from '../../base/assert.js';
+import { LogboomError } from '../../base/errors.js';
+import {
+  decodePromiseAnswer,
+  encodePromiseRequest,
+  initHandler,
+  initMethod,
+  promiseHandler,
+  promiseMethod,
+} from './formation-call.js';
+import { FormationPromise } from './formation-promise.js';
+import { choiceProblem, listText } from './formation-verdict.js';
+import { joinFormation } from './formation.js';
+import { InitDesk } from './init-handler.js';
+import type { NodeId } from '../../base/ids.js';
+import type { ListedNode } from '../../config/index.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { FormationParts } from './formation.js';
+import type { FormationRecord } from '../common/formation-record.js';
+import type { FormationState } from './formation-verdict.js';
+import type { InitOutcome } from './init-handler.js';
+
+export interface FormationHostParts extends Pick<FormationParts, 'environment' | 'directory'> {
+  /** What this node is while it belongs to no cluster. */
+  readonly own: () => FormationState;
+  readonly links: Pick<ClusterLinks, 'handle' | 'askFormation' | 'callAt'>;
+}
+
+export class FormationHost {
+  readonly #parts: FormationHostParts;
+  readonly #inits = new InitDesk();
+  #promise: FormationPromise | undefined;
+  #isMember = false;
+
+  constructor(parts: FormationHostParts) {
+    this.#parts = parts;
+    parts.links.handle(
+      promiseMethod,
+      promiseHandler((founder, listed) => this.#give(founder, listed)),
+    );
+    parts.links.handle(
+      initMethod,
+      initHandler((chosen, signal) => this.#init(chosen, signal)),
+    );
+  }
+
+  /** Before links listen: what was promised before holds from the first answer on. @throws LogboomError of `FormationPromise.open` */
+  async open(): Promise<void> {
+    const { environment, directory, own, links } = this.#parts;
+    const { self, listed } = own();
+    const ask = (node: ListedNode): Promise<FormationState> => links.askFormation(node);
+    this.#promise = await FormationPromise.open({ environment, directory, id: self.id, listed, ask });
+  }
+
+  get promisedTo(): NodeId | undefined {
+    return this.#promise?.promisedTo;
+  }
+
+  /** As `joinFormation`. */
+  form(signal: AbortSignal): Promise<FormationRecord | 'join'> {
+    const { environment, directory, own, links } = this.#parts;
+    const { listed } = own();
+    const promise = this.#promise;
+    assert(promise !== undefined, () => 'a node forms a cluster before it knows what it has promised');
+    return joinFormation({
+      environment,
+      directory,
+      own: own(),
+      ask: (node) => links.askFormation(node),
+      promise,
+      askPromise: async ({ linkAddress }) =>
+        decodePromiseAnswer(await links.callAt(linkAddress, promiseMethod, encodePromiseRequest(listed))),
+      inits: this.#inits,
+      signal,
+    });
+  }
+
+  /** The record is durable. */
+  joined(record: FormationRecord): void {
+    this.#isMember = true;
+    this.#inits.close({ record });
+  }
+
+  async #give(founder: NodeId, theirs: readonly ListedNode[]): Promise<string | undefined> {
+    const { self, listed } = this.#parts.own();
+    if (this.#isMember || this.#promise === undefined) return `node ${self.id} belongs to a cluster`;
+    const isSame = listText(theirs) === listText(listed) && listed.some(({ id }) => id === founder);
+    if (!isSame) return `node ${self.id} has another list of nodes in cluster.nodes: ${listText(listed)}`;
+    return this.#promise.give(founder);
+  }
+
+  async #init(chosen: readonly number[], signal: AbortSignal): Promise<InitOutcome> {
+    const problem = this.#isMember ? undefined : choiceProblem(this.#parts.own().listed, chosen);
+    if (problem !== undefined) throw new LogboomError('INVALID_ARGUMENT', problem);
+    return this.#inits.ask(chosen, signal);
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * What a node promises before there is a cluster: to take part in what one founder founds, and in nothing else.
+ *
+ * Durable in `formation.json` before anybody is told of it. A promise goes over to another founder only when that one has a
+ * lower id, and the one before has given way itself: it has promised to somebody else, so it never founds any more. So
+ * promises only ever go down, and one that a founder relies on stays (formation.ts has what follows).
+ */
+import { z } from 'zod';
+import { asNodeId } from '../../base/ids.js';
+import { damaged, readSealedJson, writeSealedJson } from '../../platform/checksummed-json.js';
+import type { NodeId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { ListedNode } from '../../config/index.js';
+import type { FormationState } from './formation-verdict.js';
+
+const formatVersion = 1;
+const advice = 'The node belongs to no cluster yet: give it an empty data directory';
+const fields = z.object({ founder: z.int().min(1).transform(asNodeId) });
+
+export interface PromiseState {
+  readonly id: NodeId;
+  readonly promisedTo: NodeId | undefined;
+  /** The record of a cluster is being written, or was. */
+  readonly isFounding: boolean;
+}
+
+/** Whether a node may promise to `founder`; `ask`: when the one that has its promise has given way. Pure. */
+export function judgePromise({ id, promisedTo, isFounding }: PromiseState, founder: NodeId): 'give' | 'ask' | 'refuse' {
+  if (promisedTo === undefined || promisedTo === founder) return 'give';
+  if (founder > promisedTo) return 'refuse';
+  if (promisedTo === id) return isFounding ? 'refuse' : 'give';
+  return 'ask';
+}
+
+/** Whether a node that wanted to found a cluster never will. One that has forgotten what it wanted does not count. Pure. */
+export function hasGivenWay({ self, record, promisedTo }: FormationState): boolean {
+  return record === undefined && promisedTo !== undefined && promisedTo < self.id;
+}
+
+export interface FormationPromiseParts {
+  readonly environment: Pick<Environment, 'disk' | 'crc32'>;
+  /** Absolute; locked by this node. */
+  readonly directory: string;
+  readonly id: NodeId;
+  readonly listed: readonly ListedNode[];
+  /** Rejects when the node does not answer. */
+  readonly ask: (node: ListedNode) => Promise<FormationState>;
+}
+
+export class FormationPromise {
+  readonly #parts: FormationPromiseParts;
+  #promisedTo: NodeId | undefined;
+  #isFounding = false;
+  /** While another promise is written, this node must not begin to found. */
+  #isChanging = false;
+  /** One decision at a time: each rests on what the one before has written. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  private constructor(parts: FormationPromiseParts, promisedTo: NodeId | undefined) {
+    this.#parts = parts;
+    this.#promisedTo = promisedTo;
+  }
+
+  /** @throws LogboomError DATA_CORRUPT, DATA_DIRECTORY_MISMATCH (a newer format) */
+  static async open(parts: FormationPromiseParts): Promise<FormationPromise> {
+    const file = fileOf(parts.directory);
+    const found = await readSealedJson(parts.environment, file, { versionMax: formatVersion, advice });
+    if (found === undefined) return new FormationPromise(parts, undefined);
+    const parsed = fields.safeParse(found);
+    if (!parsed.success) throw damaged(file, 'founder is not the id of a node', advice);
+    return new FormationPromise(parts, parsed.data.founder);
+  }
+
+  /** The node that may found a cluster with this one. */
+  get promisedTo(): NodeId | undefined {
+    return this.#promisedTo;
+  }
+
+  /** Resolves with undefined when the promise is durable; otherwise with why it is not given. @throws DiskError */
+  give(founder: NodeId): Promise<string | undefined> {
+    const given = this.#last.then(() => this.#give(founder));
+    this.#last = given.catch(() => {});
+    return given;
+  }
+
+  /** Whether this node founds the cluster now: from here on it gives way to nobody. */
+  beginFounding(): boolean {
+    this.#isFounding ||= this.#promisedTo === this.#parts.id && !this.#isChanging;
+    return this.#isFounding;
+  }
+
+  async #give(founder: NodeId): Promise<string | undefined> {
+    const { environment, directory, id } = this.#parts;
+    const before = this.#promisedTo;
+    const verdict = judgePromise({ id, promisedTo: before, isFounding: this.#isFounding }, founder);
+    const problem = verdict === 'give' ? undefined : await this.#problem(before as NodeId, verdict);
+    if (problem !== undefined || before === founder) return problem;
+    this.#isChanging = true;
+    try {
+      await writeSealedJson(environment, fileOf(directory), { formatVersion, founder });
+      this.#promisedTo = founder;
+    } finally {
+      this.#isChanging = false;
+    }
+    return undefined;
+  }
+
+  async #problem(before: NodeId, verdict: 'ask' | 'refuse'): Promise<string | undefined> {
+    const { id, listed, ask } = this.#parts;
+    if (before === id) return `node ${id} forms a cluster itself`;
+    const promised = `node ${id} has promised to form the cluster with node ${before}`;
+    const wayOut =
+      `start node ${before}, with an empty data directory if its own is lost, and let it take part; or give node ${id} an ` +
+      'empty one';
+    const holder = listed.find((node) => node.id === before);
+    if (verdict === 'refuse' || holder === undefined) return `${promised}: ${wayOut}`;
+    try {
+      return hasGivenWay(await ask(holder)) ? undefined : `${promised}, which has not given way yet`;
+    } catch {
+      return `${promised}, which does not answer: ${wayOut}`;
+    }
+  }
+}
+
+const fileOf = (directory: string): string => `${directory}/formation.json`;

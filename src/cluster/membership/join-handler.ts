@@ -1,0 +1,336 @@
+/**
+ * Who is let in: on every member the door, on the node that leads the metadata the decision.
+ *
+ * A node whose id is new is registered when it has shown what only nodes have; otherwise it waits until an operator approves it.
+ * One that comes with an empty data directory under the id of a node that is known waits as well, until an operator says that
+ * the old data is gone for good: what that has promised is not on the new disk.
+ */
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { seatIn } from '../common/formation-record.js';
+import {
+  decodeJoinAnswer,
+  decodeJoinRequest,
+  encodeJoinAnswer,
+  encodeJoinRequest,
+  joinRequestBytesMax,
+} from './join-call.js';
+import { notLeader } from '../common/metadata-proposals.js';
+import { metadataPartition } from '../common/replicas.js';
+import { metadataLimits, presentNodes } from '../../metadata/index.js';
+import type { NodeId } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
+import type { Clock } from '../../base/ports/clock.js';
+import type { ClusterState, NodeDescription, NodeView, ReplicaView } from '../../metadata/index.js';
+import type { CallMethod } from '../../transport/index.js';
+import type { FormationRecord } from '../common/formation-record.js';
+import type { JoinAnswer, JoinRequest, JoinTrust } from './join-call.js';
+import type { MetadataProposals } from '../common/metadata-proposals.js';
+
+/** A node that waits asks every second. */
+const pendingMs = 10_000;
+const pendingMax = 64;
+/** One that is registered, and still asks, is there. */
+const arrivingMs = 5000;
+/** An operator may be faster than the node; and a node that has just come to lead the metadata knows of nobody yet. */
+const patienceMs = 3000;
+const lookEveryMs = 100;
+
+/** A node that has asked lately and is not let in. */
+export interface PendingNode {
+  readonly node: NodeDescription;
+  /** What an operator can let it in by. */
+  readonly kind: 'add' | 'replace' | 'none';
+  readonly because: string;
+}
+
+export interface JoinDeskParts {
+  readonly clock: Clock;
+  readonly nodeId: NodeId;
+  readonly proposals: MetadataProposals;
+  readonly state: () => ClusterState | undefined;
+  /** What the cluster was formed of; undefined while this node is no member. */
+  readonly record: () => FormationRecord | undefined;
+  readonly leader: () => NodeId | undefined;
+  /** Nodes that answer now. */
+  readonly connected: () => readonly NodeId[];
+  /** Name that the certificates of all nodes carry on links, and nobody else's; empty: each carries its host. */
+  readonly sharedName: string;
+  readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<Uint8Array>;
+  /** What the first node to join has to wait for; undefined: nothing. @throws LogboomError why none can */
+  readonly prepare: () => string | undefined;
+}
+
+export class JoinDesk {
+  readonly #parts: JoinDeskParts;
+  /** By data directory: two nodes that ask for one id are told apart. */
+  readonly #pending = new Map<string, PendingNode & { readonly seenMs: number }>();
+
+  /** When each was last heard. */
+  readonly #arriving = new Map<NodeId, number>();
+
+  constructor(parts: JoinDeskParts) {
+    this.#parts = parts;
+  }
+
+  /** Known on the node that leads the metadata. */
+  get pending(): readonly PendingNode[] {
+    const nowMs = this.#parts.clock.monotonicMs();
+    for (const [key, { seenMs }] of this.#pending) if (nowMs - seenMs > pendingMs) this.#pending.delete(key);
+    return [...this.#pending.values()].map(({ node, kind, because }) => ({ node, kind, because }));
+  }
+
+  /**
+   * Nodes that are registered and ask for their replica of the metadata. They are alive, though they have no links before they have that
+   * replica.
+   */
+  get arriving(): readonly NodeId[] {
+    const nowMs = this.#parts.clock.monotonicMs();
+    for (const [nodeId, seenMs] of this.#arriving) if (nowMs - seenMs > arrivingMs) this.#arriving.delete(nodeId);
+    return [...this.#arriving.keys()];
+  }
+
+  /** Of nodes that are no members yet. */
+  get door(): CallMethod {
+    return {
+      kind: 'unary',
+      access: 'certified',
+      requestBytesMax: joinRequestBytesMax,
+      handle: async (request, { hello, isCertifiedFor }) => {
+        const { node } = decodeJoinRequest(request);
+        if (node.id !== hello.nodeId || node.incarnation !== hello.incarnation) {
+          throw new LogboomError('INVALID_ARGUMENT', 'a node speaks for itself only');
+        }
+        return encodeJoinAnswer(await this.#passOn(node, this.#trustOf(node, isCertifiedFor)));
+      },
+    };
+  }
+
+  /** Of members, for nodes that have asked them. */
+  get forwarded(): CallMethod {
+    return {
+      kind: 'unary',
+      access: 'members',
+      requestBytesMax: joinRequestBytesMax,
+      handle: async (request) => encodeJoinAnswer(await this.#decide(decodeJoinRequest(request))),
+    };
+  }
+
+  /** An operator lets in a node that waits. @throws LogboomError NODE_NOT_FOUND; the reason of a refusal */
+  async approve(nodeId: NodeId): Promise<void> {
+    const clusterId = this.#parts.record()?.clusterId ?? '';
+    const node = await this.#asked(nodeId, 'add');
+    if (this.#isFull) throw new LogboomError('NODE_LIMIT_REACHED', fullText, { facts: { node: nodeId } });
+    const because = this.#parts.prepare();
+    if (because !== undefined) {
+      throw new LogboomError('SNAPSHOT_PENDING', `node ${nodeId} cannot be let in yet: ${because}`, {
+        retryAfterMs: 1000,
+      });
+    }
+    await this.#parts.proposals.propose({ type: 'register-node', clusterId, node });
+  }
+
+  /** An operator gives up the data of a node for one that waits. @throws LogboomError NODE_NOT_FOUND; the reason of a refusal */
+  async replace(nodeId: NodeId): Promise<void> {
+    const node = await this.#asked(nodeId, 'replace');
+    const oldIncarnation = this.#known().nodes.get(nodeId)?.incarnation ?? '';
+    await this.#parts.proposals.propose({ type: 'replace-node', oldIncarnation, node });
+  }
+
+  /** Those that have stopped asking go, and then the one that asked first: whoever still waits asks again. */
+  #makeRoom(): void {
+    const [first] = this.pending.length < pendingMax ? [] : this.#pending.keys();
+    if (first !== undefined) this.#pending.delete(first);
+  }
+
+  #await(node: NodeDescription, kind: PendingNode['kind'], because: string): JoinAnswer {
+    this.#makeRoom();
+    this.#pending.set(node.incarnation, { node, kind, because, seenMs: this.#parts.clock.monotonicMs() });
+    return { type: 'wait', because };
+  }
+
+  /** Waits a little for one that does not ask yet. */
+  async #asked(nodeId: NodeId, kind: PendingNode['kind']): Promise<NodeDescription> {
+    const { clock, proposals } = this.#parts;
+    const untilMs = clock.monotonicMs() + patienceMs;
+    while (!this.pending.some((one) => one.node.id === nodeId && one.kind === kind) && clock.monotonicMs() < untilMs) {
+      await sleep(clock, lookEveryMs);
+      // The node asks another one now.
+      if (!proposals.isLeader) throw notLeader();
+    }
+    return this.#waiting(nodeId, kind);
+  }
+
+  /** A leader that was just elected has applied nothing yet of what it is asked about. @throws LogboomError NOT_LEADER */
+  #known(): ClusterState {
+    const state = this.#parts.state();
+    if (state === undefined) throw notLeader();
+    return state;
+  }
+
+  #waiting(nodeId: NodeId, kind: PendingNode['kind']): NodeDescription {
+    const isRemoved = this.#known().nodes.get(nodeId)?.state === 'removed';
+    if (isRemoved && this.#holdsMetadata(nodeId)) {
+      throw new LogboomError('PLACEMENT_IN_PROGRESS', `node ${nodeId} cannot be let in yet: ${formerText}`, {
+        retryAfterMs: 1000,
+      });
+    }
+    const [found, other] = this.pending.filter((one) => one.node.id === nodeId && one.kind === kind);
+    if (found !== undefined && other !== undefined) throw twoOfOneId(found.node, other.node);
+    if (found !== undefined) return found.node;
+    const what =
+      kind === 'add'
+        ? `no node ${nodeId} waits to be let in: start it with an empty data directory and cluster.join`
+        : `no new node ${nodeId} waits to take its place: start it with an empty data directory, its old node id, and ` +
+          'cluster.join; if it runs already with its old one, there is nothing to replace';
+    throw new LogboomError('NODE_NOT_FOUND', what, { facts: { node: nodeId } });
+  }
+
+  /** @throws LogboomError NODE_CERTIFICATE_MISMATCH */
+  #trustOf({ id, linkAddress }: NodeDescription, isCertifiedFor: ((host: string) => boolean) | undefined): JoinTrust {
+    if (isCertifiedFor === undefined) return 'shared';
+    const { sharedName } = this.#parts;
+    const host = sharedName === '' ? linkAddress.slice(0, linkAddress.lastIndexOf(':')) : sharedName;
+    if (isCertifiedFor(host)) return sharedName === '' ? 'certificate' : 'shared';
+    throw new LogboomError(
+      'NODE_CERTIFICATE_MISMATCH',
+      `node ${id} says that its links are at ${linkAddress}, and its certificate is not one for ${host}`,
+      { facts: { node: id, names: host } },
+    );
+  }
+
+  async #passOn(node: NodeDescription, trust: JoinTrust): Promise<JoinAnswer> {
+    const { record, proposals, leader, nodeId, call } = this.#parts;
+    if (record() === undefined) {
+      throw new LogboomError('CLUSTER_NOT_FORMED', 'this node does not belong to a cluster yet', {
+        retryAfterMs: 1000,
+      });
+    }
+    if (proposals.isLeader) return this.#decide({ node, trust });
+    const to = leader();
+    if (to === undefined || to === nodeId) throw notLeader();
+    try {
+      return decodeJoinAnswer(await call(to, encodeJoinRequest(node, trust)));
+    } catch (error) {
+      // This node itself is turned away, removed for one: that says nothing of the node that asks, which would end by it.
+      const isOwn = isLogboomError(error) && error.facts['node'] === nodeId && node.id !== nodeId;
+      throw isOwn ? notLeader() : error;
+    }
+  }
+
+  /** @throws LogboomError why the node is not let in */
+  async #decide(request: JoinRequest): Promise<JoinAnswer> {
+    try {
+      return await this.#judge(request);
+    } catch (error) {
+      if (isLogboomError(error) && !error.retryable) this.#await(request.node, 'none', error.message);
+      throw error;
+    }
+  }
+
+  async #judge({ node, trust }: JoinRequest): Promise<JoinAnswer> {
+    const { proposals, state: stateOf, record } = this.#parts;
+    const [state, formed] = [stateOf(), record()];
+    if (!proposals.isLeader || state === undefined || formed === undefined) throw notLeader();
+    const known = state.nodes.get(node.id);
+    const isNew = known === undefined || (known.state === 'removed' && known.incarnation !== node.incarnation);
+    if (isNew) return this.#newNode(node, trust, formed.clusterId);
+    if (known.state === 'removed' || known.retiredIncarnations.includes(node.incarnation)) throw retired(node.id);
+    if (known.incarnation !== node.incarnation) return this.#otherIncarnation(known, node);
+    this.#pending.delete(node.incarnation);
+    const isToStay = this.#holdsMetadata(node.id, (one) => one.state === 'joining' || one.state === 'settled');
+    const seat = isToStay ? seatIn(state, node.id) : undefined;
+    if (seat === undefined) {
+      this.#arriving.set(node.id, this.#parts.clock.monotonicMs());
+      return { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' };
+    }
+    return { type: 'welcome', record: { ...formed, seat } };
+  }
+
+  /** Registered all the same, a node would wait for ever for its replica of the metadata. */
+  get #isFull(): boolean {
+    const state = this.#parts.state();
+    return state !== undefined && presentNodes(state).length >= metadataLimits.nodesMax;
+  }
+
+  /** While the group has a replica under this id, a new node would be taken for it: with an empty log, and without its vote. */
+  #holdsMetadata(nodeId: NodeId, isMeant: (replica: ReplicaView) => boolean = () => true): boolean {
+    const replicas = this.#parts.state()?.partitions.get(metadataPartition)?.replicas ?? [];
+    return replicas.some((replica) => replica.nodeId === nodeId && isMeant(replica));
+  }
+
+  async #newNode(node: NodeDescription, trust: JoinTrust, clusterId: string): Promise<JoinAnswer> {
+    const before = this.#otherNodeOf(node);
+    if (before !== undefined) throw renumbered(node, before);
+    if (this.#isFull) return this.#await(node, 'none', fullText);
+    if (this.#holdsMetadata(node.id)) return this.#await(node, 'none', formerText);
+    if (trust === 'certificate') {
+      return this.#await(node, 'add', `an operator has to approve it: "logboom cluster add ${node.id}"`);
+    }
+    const because = this.#parts.prepare();
+    if (because !== undefined) return this.#await(node, 'none', because);
+    try {
+      await this.#parts.proposals.propose({ type: 'register-node', clusterId, node });
+    } catch (error) {
+      // Another one took the last place meanwhile.
+      if (isLogboomError(error, 'NODE_LIMIT_REACHED') && this.#isFull) return this.#await(node, 'none', fullText);
+      throw error;
+    }
+    return { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' };
+  }
+
+  /** The one that the same data directory was registered as. */
+  #otherNodeOf({ incarnation }: NodeDescription): NodeView | undefined {
+    const state = this.#parts.state();
+    return state && presentNodes(state).find((known) => known.incarnation === incarnation);
+  }
+
+  #otherIncarnation(known: NodeView, node: NodeDescription): JoinAnswer {
+    if (this.#parts.nodeId === node.id || this.#parts.connected().includes(node.id)) {
+      throw new LogboomError(
+        'NODE_INCARNATION_MISMATCH',
+        `node ${node.id} is in the cluster and answers, at ${known.linkAddress}, with another data directory: two nodes cannot ` +
+          'have one id. Give this one another node id',
+        { facts: { node: node.id, incarnation: node.incarnation, registered_incarnation: known.incarnation } },
+      );
+    }
+    return this.#await(
+      node,
+      'replace',
+      `the cluster knows node ${node.id} with another data directory (incarnation ${known.incarnation}): its votes and ` +
+        'entries are not in this one. Put that one back; or, when it is gone for good, "logboom cluster replace ' +
+        `${node.id}"`,
+    );
+  }
+}
+
+function renumbered({ id, incarnation }: NodeDescription, before: NodeView): LogboomError {
+  return new LogboomError(
+    'NODE_INCARNATION_MISMATCH',
+    `the data directory of node ${id} is registered as that of node ${before.id}: start it with that id; or remove node ${before.id} ` +
+      'first ("logboom cluster remove"), and start this one with an empty directory',
+    { facts: { node: id, incarnation, registered_node: before.id } },
+  );
+}
+
+const fullText = `a cluster has at most ${metadataLimits.nodesMax} nodes: another one can be let in when one was removed`;
+
+const formerText = 'the node that had its id before was removed, and is still to leave the group of the metadata';
+
+/** Whichever was let in, the operator may have meant the other. */
+function twoOfOneId(one: NodeDescription, other: NodeDescription): LogboomError {
+  const places = [one, other].map(({ linkAddress, incarnation }) => `${linkAddress} (incarnation ${incarnation})`);
+  return new LogboomError(
+    'NODE_INCARNATION_MISMATCH',
+    `two nodes ask to be node ${one.id}, with data directories of their own: ${places.join(' and ')}. Stop the one that is not ` +
+      `meant, or give it another node id, and try again in ${pendingMs / 1000} s`,
+    { facts: { node: one.id, incarnations: `${one.incarnation}, ${other.incarnation}` } },
+  );
+}
+
+function retired(nodeId: NodeId): LogboomError {
+  return new LogboomError(
+    'NODE_REMOVED',
+    `node ${nodeId} was removed from the cluster with this data directory: it can join again only with an empty one`,
+    { facts: { node: nodeId } },
+  );
+}

@@ -1,0 +1,134 @@
+/** What a node says of itself, kept up to date in the metadata: addresses, name, zone and version may change with a restart. */
+import { z } from 'zod';
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { sleep } from '../../base/ports/clock.js';
+import { nodeDescriptionSchema } from '../common/formation-record.js';
+import { notLeader } from '../common/metadata-proposals.js';
+import type { NodeId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { ClusterState, NodeDescription, NodeView, UpdateNodeCommand } from '../../metadata/index.js';
+import type { CallMethod } from '../../transport/index.js';
+import type { MetadataProposals } from '../common/metadata-proposals.js';
+
+export const registrationMethod = 'register-node';
+
+const tryAgainMs = 500;
+const requestBytesMax = 16 * 1024;
+
+/** With a version only the repository is to change, and only if the node's entry is still of that version. */
+const requestSchema = nodeDescriptionSchema.and(z.object({ repositoryOfVersion: z.int().min(0).optional() }));
+
+export interface RegistrationParts {
+  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly clusterId: string;
+  readonly self: NodeDescription;
+  /** The newest table. */
+  readonly known: () => ClusterState | undefined;
+  readonly proposals: MetadataProposals;
+  /** The node that leads the metadata group; undefined when none is known. */
+  readonly leader: () => NodeId | undefined;
+  readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
+  readonly signal: AbortSignal;
+}
+
+/** Resolves when the metadata says of this node what it says of itself. */
+export async function registerSelf(parts: RegistrationParts): Promise<void> {
+  const { environment, self, signal } = parts;
+  while (!signal.aborted) {
+    try {
+      const known = parts.known()?.nodes.get(self.id);
+      // Which repository it has proved to see is told on its own (repository-proof.ts), and outlives a restart.
+      const described = { ...self, repositoryId: known?.repositoryId ?? '' };
+      if (known !== undefined && isSame(known, described)) return;
+      if (known !== undefined) await register({ ...parts, self: described });
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      if (!error.retryable) {
+        environment.logger.error('the cluster does not take what this node says of itself', { error });
+        return;
+      }
+    }
+    await sleep(environment.clock, tryAgainMs, signal);
+  }
+}
+
+/** Proposes what another member says of itself, on the leader. */
+export function registrationHandler(parts: () => Omit<RegistrationParts, 'self' | 'known'> | undefined): CallMethod {
+  return {
+    kind: 'unary',
+    access: 'members',
+    requestBytesMax,
+    async handle(request, { hello }) {
+      const known = parts();
+      if (known?.proposals.isLeader !== true) throw notLeader();
+      const node = decodeDescription(request);
+      if (node === undefined || node.id !== hello.nodeId || node.incarnation !== hello.incarnation) {
+        throw new LogboomError('INVALID_ARGUMENT', 'a node speaks for itself only');
+      }
+      const { repositoryOfVersion } = node;
+      await known.proposals.propose(
+        repositoryOfVersion === undefined
+          ? { type: 'register-node', clusterId: known.clusterId, node }
+          : repositoryUpdate(node, repositoryOfVersion),
+      );
+      return new Uint8Array(0);
+    },
+  };
+}
+
+function decodeDescription(request: Uint8Array): z.infer<typeof requestSchema> | undefined {
+  try {
+    return requestSchema.parse(JSON.parse(new TextDecoder().decode(request)));
+  } catch {
+    return undefined;
+  }
+}
+
+/** @throws LogboomError NOT_LEADER, NODE_UNREACHABLE; the reason of a refusal */
+async function register({ self, proposals, clusterId, leader, call }: RegistrationParts): Promise<void> {
+  if (proposals.isLeader) {
+    await proposals.propose({ type: 'register-node', clusterId, node: self });
+    return;
+  }
+  const nodeId = leader();
+  if (nodeId !== undefined) await call(nodeId, new TextEncoder().encode(JSON.stringify(self)));
+}
+
+/**
+ * Tells which repository a node sees, and nothing else: an operator may have changed the rest since it was read. Refused when the node's
+ * entry has changed at all: it may be another's by now, who has proved nothing.
+ *
+ * @param known what the metadata says of the node, with the repository that it is to say
+ * @throws LogboomError METADATA_VERSION_MISMATCH; NOT_LEADER, NODE_UNREACHABLE
+ */
+export async function registerRepository(
+  { proposals, leader, call }: Pick<RegistrationParts, 'proposals' | 'leader' | 'call'>,
+  known: NodeView,
+): Promise<void> {
+  if (proposals.isLeader) {
+    await proposals.propose(repositoryUpdate(known, known.version));
+    return;
+  }
+  const nodeId = leader();
+  // A leader of an older build reads the whole description.
+  const request = { ...known, repositoryOfVersion: known.version };
+  if (nodeId !== undefined) await call(nodeId, new TextEncoder().encode(JSON.stringify(request)));
+}
+
+function repositoryUpdate({ id, repositoryId }: NodeDescription, expectedVersion: number): UpdateNodeCommand {
+  return {
+    type: 'update-node',
+    nodeId: id,
+    expectedVersion,
+    name: undefined,
+    zone: undefined,
+    advertisedAddresses: undefined,
+    linkAddress: undefined,
+    repositoryId,
+  };
+}
+
+function isSame(known: NodeDescription, self: NodeDescription): boolean {
+  const fields = Object.keys(self) as (keyof NodeDescription)[];
+  return fields.every((field) => JSON.stringify(known[field]) === JSON.stringify(self[field]));
+}

@@ -1,0 +1,211 @@
+/** Brings every group that this node leads to what the metadata wants of it, and tells the metadata how far that is. */
+import { isLogboomError } from '../../base/errors.js';
+import { Rounds } from '../../base/rounds.js';
+import { nextStep, placementReports } from '../../metadata/index.js';
+import { actualConfiguration, groupFacts, MemberActivity } from './group-status.js';
+import { TransferPauses } from '../leadership/transfer-pauses.js';
+import type { PartitionId, ReplicaId, Term } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { PartitionView, ReconcileStep } from '../../metadata/index.js';
+import type { ConfState } from '../../raft/types.js';
+import type { NodeReplica } from '../common/replicas.js';
+import type { ReplicaReport } from '../common/metadata-proposals.js';
+
+const lookEveryMs = 100;
+/** While there is nothing to do: what comes up then comes by the metadata, whose own looks are no closer. */
+const lookAtRestEveryMs = 500;
+/** A report whose answer, or whose effect, is still on its way is not repeated sooner. */
+const reportAgainMs = 1000;
+const transferPauseMsMax = 60_000;
+
+export interface ReconcilerParts {
+  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly electionTimeoutMs: number;
+  readonly replicas: () => readonly NodeReplica[];
+  /** As the newest table has it. */
+  readonly desired: (partitionId: PartitionId) => PartitionView | undefined;
+  readonly report: (reports: readonly ReplicaReport[]) => Promise<void>;
+}
+
+/** What is remembered of a group for as long as this node leads it. */
+interface LedGroup {
+  readonly activity: MemberActivity;
+  waitsFor: Extract<ReconcileStep, { type: 'wait' }> | undefined;
+  transferUntilMs: number;
+  settled: Settled | undefined;
+}
+
+/**
+ * There was nothing to do for a group, and nothing to tell: nor is there for as long as these stay. To see that costs next to nothing;
+ * a look costs a read of the store and lists, and a node with hundreds of groups would take thousands of looks a second.
+ */
+interface Settled {
+  readonly term: Term;
+  readonly desired: PartitionView;
+  readonly confState: ConfState;
+}
+
+/** Every step is decided anew from what is applied, so another leader may take up the work at any point. */
+export class Reconciler {
+  readonly #parts: ReconcilerParts;
+  readonly #rounds: Rounds;
+  readonly #pauses: TransferPauses;
+  readonly #groups = new Map<PartitionId, LedGroup>();
+  readonly #reportedMs = new Map<string, number>();
+  #isSettled = false;
+
+  constructor(parts: ReconcilerParts) {
+    this.#parts = parts;
+    this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
+    this.#rounds = new Rounds(
+      parts.environment.clock,
+      () => this.#pauseMs,
+      () => this.#lookAtAll(),
+    );
+  }
+
+  run(): void {
+    this.#rounds.run();
+  }
+
+  stop(): Promise<void> {
+    return this.#rounds.stop();
+  }
+
+  /** What holds up a group that this node leads, in a word; empty when nothing does. */
+  waitReason(partitionId: PartitionId): string {
+    const waitsFor = this.#groups.get(partitionId)?.waitsFor;
+    if (waitsFor === undefined) return '';
+    const { reason, replicaId } = waitsFor;
+    return replicaId === undefined ? reason : `${reason}: replica ${replicaId}`;
+  }
+
+  get #pauseMs(): number {
+    return this.#isSettled ? lookAtRestEveryMs : lookEveryMs;
+  }
+
+  #lookAtAll(): void {
+    this.#isSettled = true;
+    const { environment, replicas } = this.#parts;
+    for (const replica of replicas()) {
+      try {
+        if (replica.isLeader) this.#isSettled = this.#look(replica) && this.#isSettled;
+        else this.#groups.delete(replica.partitionId);
+      } catch (error) {
+        // Another leader, a full queue, a store that is reopened, a replica that stops: the next look sees what has become of it.
+        if (!isLogboomError(error)) throw error;
+        this.#isSettled = false;
+        environment.logger.debug('a group could not be changed', { partition: replica.partitionId, error });
+      }
+    }
+  }
+
+  /** Answers whether there is nothing to do. */
+  #look(replica: NodeReplica): boolean {
+    const { environment, desired: desiredOf, electionTimeoutMs } = this.#parts;
+    const { partitionId, confState, term } = replica;
+    const desired = desiredOf(partitionId);
+    const known = this.#groups.get(partitionId);
+    if (known?.settled !== undefined && isSame(known.settled, { term, desired, confState })) return true;
+    const { raftStatus } = replica;
+    const nowMs = environment.clock.monotonicMs();
+    const group = known ?? {
+      activity: new MemberActivity(electionTimeoutMs),
+      waitsFor: undefined,
+      transferUntilMs: 0,
+      settled: undefined,
+    };
+    this.#groups.set(partitionId, group);
+    group.activity.observe(raftStatus, nowMs);
+    if (desired === undefined) return false;
+    const actual = actualConfiguration(raftStatus, replica.highestReplicaId);
+    const facts = { ...groupFacts(raftStatus, group.activity, nowMs), declined: this.#pauses.of(partitionId) };
+    const step = nextStep(desired, actual, facts);
+    group.waitsFor = step.type === 'wait' ? step : undefined;
+    this.#carryOut(replica, group, step, nowMs);
+    const reports = placementReports(desired, actual, facts);
+    this.#report(partitionId, reports, nowMs);
+    group.settled = step.type === 'done' && reports.length === 0 ? { term, desired, confState } : undefined;
+    return group.settled !== undefined;
+  }
+
+  #carryOut(replica: NodeReplica, group: LedGroup, step: ReconcileStep, nowMs: number): void {
+    const { environment, electionTimeoutMs } = this.#parts;
+    const { partitionId } = replica;
+    const context = new Uint8Array(0);
+    switch (step.type) {
+      case 'done':
+      case 'wait':
+        return;
+      case 'change': {
+        if (takesVoterOut(step, replica.confState) && !this.#isTested(replica, group)) return;
+        const steps = step.operations.map(({ type, replicaId }) => ({ type, replica: replicaId }));
+        const what = steps.map(({ type, replica: id }) => `${type} ${id}`).join(', ');
+        environment.logger.info('the group changes', { partition: partitionId, change: what });
+        replica.proposeConfChange({ transition: 'auto', steps, context });
+        return;
+      }
+      case 'leave-joint':
+        replica.proposeConfChange({ transition: 'auto', steps: [], context });
+        return;
+      case 'transfer-leadership':
+        // The core gives one up after an election timeout.
+        if (nowMs < group.transferUntilMs) return;
+        group.transferUntilMs = nowMs + 2 * electionTimeoutMs;
+        environment.logger.info('leadership is handed over: this replica is to go', {
+          partition: partitionId,
+          to: step.to,
+        });
+        this.#handOver(replica, step.to);
+        return;
+    }
+  }
+
+  /**
+   * A group at rest does not show whether the voters that stay can store, and could not take one back that it misses. So before one
+   * goes, and none comes, an empty entry is appended; the next look counts on those that have stored it.
+   */
+  #isTested(replica: NodeReplica, { activity }: LedGroup): boolean {
+    if (activity.endTest()) return true;
+    // That is what leaving a joint configuration comes to where there is none.
+    activity.beginTest(replica.proposeConfChange({ transition: 'auto', steps: [], context: new Uint8Array(0) }));
+    return false;
+  }
+
+  #handOver(replica: NodeReplica, to: ReplicaId): void {
+    const { environment, electionTimeoutMs } = this.#parts;
+    const { partitionId } = replica;
+    replica.handOver(to, { timeoutMs: 2 * electionTimeoutMs }).then(
+      () => this.#pauses.transferred(partitionId),
+      (error: unknown) => {
+        if (!isLogboomError(error)) throw error;
+        this.#pauses.failed(partitionId, to, error);
+        environment.logger.debug('leadership was not handed over', { partition: partitionId, error });
+      },
+    );
+  }
+
+  #report(partitionId: PartitionId, reports: ReturnType<typeof placementReports>, nowMs: number): void {
+    const due = reports.flatMap(({ type, replicaId }): ReplicaReport[] => {
+      const key = `${partitionId} ${type} ${replicaId}`;
+      if (nowMs - (this.#reportedMs.get(key) ?? Number.NEGATIVE_INFINITY) < reportAgainMs) return [];
+      this.#reportedMs.set(key, nowMs);
+      return [{ type, partitionId, replicaId }];
+    });
+    for (const [key, atMs] of this.#reportedMs) if (nowMs - atMs > 60_000) this.#reportedMs.delete(key);
+    if (due.length === 0) return;
+    this.#parts.report(due).catch((error: unknown) => {
+      this.#parts.environment.logger.debug('the metadata could not be told', { error });
+    });
+  }
+}
+
+function takesVoterOut({ operations }: Extract<ReconcileStep, { type: 'change' }>, { voters }: ConfState): boolean {
+  const [first, another] = operations;
+  return first !== undefined && another === undefined && first.type !== 'add-voter' && voters.includes(first.replicaId);
+}
+
+/** The views and configurations that change are new objects. */
+function isSame(settled: Settled, now: { readonly [Field in keyof Settled]: Settled[Field] | undefined }): boolean {
+  return settled.term === now.term && settled.desired === now.desired && settled.confState === now.confState;
+}

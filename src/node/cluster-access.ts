@@ -1,0 +1,40 @@
+/** What the services of a node use of the cluster around it: its members, and calls to them over gRPC. */
+import { makeNodeChannels } from '../api/forwarding/node-channels.js';
+import { RemoteCalls } from '../api/forwarding/remote-calls.js';
+import { ClusterNodes } from '../api/admin/cluster-nodes.js';
+import type { NodeId } from '../base/ids.js';
+import type { Clock } from '../base/ports/clock.js';
+import type { MakeGrpcClient } from '../client/channels.js';
+import type { ClusterMember } from '../cluster/cluster-member.js';
+import type { NodeSecurity } from '../auth/node-security.js';
+import type { ClusterAround } from '../protocols/grpc/services.js';
+
+export interface ClusterAroundParts {
+  readonly nodeId: NodeId;
+  readonly clock: Clock;
+  readonly member: ClusterMember;
+  readonly security: Pick<NodeSecurity, 'channelCredentials' | 'onGrpcRenewal'>;
+  readonly makeGrpcClient: MakeGrpcClient;
+}
+
+/** Connections are made when they are needed; `close` ends them. */
+export function openAround({ nodeId, clock, member, security, makeGrpcClient }: ClusterAroundParts): {
+  readonly around: ClusterAround;
+  close(): void;
+} {
+  const channels = makeNodeChannels(() => security.channelCredentials(), { clock, makeGrpcClient });
+  security.onGrpcRenewal(() => channels.renew());
+  const { leaders, membership } = member;
+  const remote = new RemoteCalls({ nodeId, channels, leaders, clock });
+  const nodes = new ClusterNodes({
+    nodeId,
+    remote,
+    clock,
+    state: () => member.state,
+    termOf: (partitionId) => member.termOf(partitionId),
+  });
+  return {
+    around: { leaders, remote, nodes, membership, featureLevel: () => member.featureLevel },
+    close: () => channels.close(),
+  };
+}

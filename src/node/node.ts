@@ -1,0 +1,244 @@
+/** A node: everything put together, started and stopped in order. */
+import { readFileSync } from 'node:fs';
+import { hostname } from 'node:os';
+import path from 'node:path';
+import { makeGrpcClient } from '../client/channels.js';
+import { LevelDbProvider } from '../state-store/index.js';
+import { Links } from '../transport/index.js';
+import { makeLogger } from '../platform/pino-logger.js';
+import { nodeEnvironmentParts } from '../platform/node-environment.js';
+import { PromMetrics } from '../platform/prom-metrics.js';
+import { ZstdCompressor } from '../platform/zstd-compressor.js';
+import { HttpServer } from '../protocols/http/monitoring-server.js';
+import { formatAddress } from '../platform/listen.js';
+import { ReplayReporter } from './replay-reporter.js';
+import { GrpcServer } from '../protocols/grpc/grpc-server.js';
+import { ServingNode } from './serving-node.js';
+import { connectRepository } from './snapshots.js';
+import { NodeSecurity } from '../auth/node-security.js';
+import { StopSequence } from './stop-sequence.js';
+import type { Environment } from '../base/ports/environment.js';
+import type { MakeLinks } from '../transport/index.js';
+import type { Logger } from '../base/ports/logger.js';
+import type { Configuration } from '../config/index.js';
+import type { NodeIdentity } from '../cluster/common/data-directory.js';
+
+export interface StartOptions {
+  /** Standard error when it is not given. */
+  readonly logger?: Logger;
+  /** Called when the node must not go on: its WAL has failed. Ends the process with code 1 when it is not given. */
+  readonly onFatal?: (error: Error) => void;
+  /** Replaces parts of the environment; for tests. */
+  readonly environment?: Partial<Environment>;
+  /** Takes the place of the node's links; for a cluster on one machine, where they can be cut. */
+  readonly makeLinks?: MakeLinks;
+}
+
+export interface RunningNode {
+  readonly addresses: {
+    /** `HOST:PORT` of gRPC. */
+    readonly grpc: string;
+    /** `http://HOST:PORT` of metrics and health. */
+    readonly http: string;
+    /** `HOST:PORT` of links between nodes, as others find it; empty: nothing listens, or on any free port. */
+    readonly links: string;
+    /** What clients are told. */
+    readonly advertised: readonly string[];
+  };
+  readonly name: string;
+  readonly version: string;
+  readonly identity: NodeIdentity;
+  readonly clusterId: string;
+  /** Absolute. */
+  readonly dataDirectory: string;
+  readonly isNewDirectory: boolean;
+  /** What the start took, all in all. */
+  readonly startMs: number;
+  readonly replayedEntries: number;
+  /** Health NOT_SERVING, nothing new is taken, tails end, what is in flight is answered. Resolves when it is. */
+  drain(): Promise<void>;
+  /** Drains, flushes, closes, and releases the data directory. */
+  stop(): Promise<void>;
+}
+
+const version = readVersion();
+
+function readVersion(): string {
+  // The same from src/server and dist/server.
+  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+  return (JSON.parse(text) as { version: string }).version;
+}
+
+/**
+ * Starts a node: lock, identity, partitions, listeners, health SERVING. What was started is stopped again when a later
+ * step fails.
+ *
+ * @throws LogboomError CONFIGURATION_INVALID, DATA_DIRECTORY_LOCKED, DATA_DIRECTORY_MISMATCH, WAL_CORRUPT,
+ * STATE_STORE_CORRUPT, ADDRESS_IN_USE
+ */
+export async function startNode(configuration: Configuration, options: StartOptions = {}): Promise<RunningNode> {
+  const node = new Node(configuration, options);
+  try {
+    await node.start();
+    return node;
+  } catch (error) {
+    await node.abandon();
+    throw error;
+  }
+}
+
+class Node implements RunningNode {
+  readonly version = version;
+  readonly name: string;
+  readonly dataDirectory: string;
+  addresses = { grpc: '', http: '', links: '', advertised: [] as readonly string[] };
+  startMs = 0;
+  readonly #configuration: Configuration;
+  readonly #options: StartOptions;
+  readonly #environment: Environment;
+  readonly #metrics: PromMetrics;
+  readonly #compressor = new ZstdCompressor();
+  readonly #replay: ReplayReporter;
+  readonly #stops: StopSequence;
+  #serving: ServingNode | undefined;
+  #stopping: Promise<void> | undefined;
+
+  constructor(configuration: Configuration, options: StartOptions) {
+    this.#configuration = configuration;
+    this.#options = options;
+    this.name = configuration.nodeName === '' ? `node-${configuration.nodeId}` : configuration.nodeName;
+    this.dataDirectory = path.resolve(configuration.dataDir);
+    this.#metrics = new PromMetrics();
+    const logger = options.logger ?? makeLogger(configuration.log);
+    this.#environment = {
+      ...nodeEnvironmentParts,
+      compressor: this.#compressor,
+      metrics: this.#metrics,
+      logger: logger.child({ node: this.name }),
+      ...options.environment,
+    };
+    this.#stops = new StopSequence(this.#environment.logger);
+    this.#replay = new ReplayReporter(this.#environment);
+  }
+
+  get identity(): NodeIdentity {
+    return this.#started.node.directory.identity;
+  }
+
+  get clusterId(): string {
+    return this.#started.clusterId;
+  }
+
+  get isNewDirectory(): boolean {
+    return this.#started.node.directory.isNew;
+  }
+
+  get replayedEntries(): number {
+    return this.#replay.entries;
+  }
+
+  async start(): Promise<void> {
+    const { clock, logger } = this.#environment;
+    const startedMs = clock.monotonicMs();
+    this.#stops.push(
+      () => this.#metrics.close(),
+      () => this.#compressor.stop(),
+    );
+    // First: a certificate that cannot be used is told before anything is made.
+    const security = await NodeSecurity.open(this.#environment, this.#configuration);
+    security.run();
+    this.#stops.push(() => security.stop());
+    const serving = this.#makeServing(security);
+    this.#serving = serving;
+    this.#stops.push(() => serving.stop());
+    const grpc = await serving.start();
+    this.#replay.finish();
+    this.addresses = {
+      ...this.addresses,
+      grpc,
+      links: serving.linkAddress,
+      advertised: serving.advertisedAddresses,
+    };
+    this.startMs = clock.monotonicMs() - startedMs;
+    logger.info('the node serves', {
+      grpc: this.addresses.grpc,
+      http: this.addresses.http,
+      dataDirectory: this.dataDirectory,
+      version,
+      clusterId: this.clusterId,
+      startMs: Math.round(this.startMs),
+      replayedEntries: this.replayedEntries,
+    });
+  }
+
+  /** Gives back what a start that failed has taken; nothing was acknowledged, so nothing is drained. */
+  async abandon(): Promise<void> {
+    // What fails here was logged; the caller is to hear why the start failed.
+    await this.#stops.run().catch(() => {});
+  }
+
+  drain(): Promise<void> {
+    return this.#started.drain();
+  }
+
+  stop(): Promise<void> {
+    this.#stopping ??= this.#runStop();
+    return this.#stopping;
+  }
+
+  get #started(): ServingNode {
+    if (this.#serving === undefined) throw new Error('the node has not started');
+    return this.#serving;
+  }
+
+  #makeServing(security: NodeSecurity): ServingNode {
+    const environment = this.#environment;
+    const configuration = this.#configuration;
+    return new ServingNode({
+      environment,
+      configuration,
+      security,
+      makeLinks: this.#options.makeLinks ?? ((...parts) => new Links(...parts)),
+      makeGrpcServer: (parts) => new GrpcServer(parts),
+      makeGrpcClient,
+      storeProvider: new LevelDbProvider(environment),
+      connectRepository: (clusterId) => connectRepository(environment, configuration, clusterId),
+      dataDirectory: this.dataDirectory,
+      holder: { pid: process.pid, hostname: hostname() },
+      name: this.name,
+      version,
+      memoryRssBytes: () => process.memoryUsage.rss(),
+      onDirectory: () => this.#startHttp(),
+      onReplay: (progress) => this.#replay.report(progress),
+      onFatal: (error, what) => this.#onFatal(error, what),
+    });
+  }
+
+  async #startHttp(): Promise<void> {
+    const { port, httpHost, httpPort } = this.#configuration;
+    const { logger } = this.#environment;
+    const http = new HttpServer({
+      host: httpHost,
+      port: httpPort ?? (port === 0 ? 0 : port + 1),
+      health: this.#started.health,
+      logger,
+      metricsText: () => this.#metrics.text(),
+    });
+    const address = `http://${formatAddress(httpHost, await http.run())}`;
+    this.#stops.push(() => http.stop());
+    this.addresses = { ...this.addresses, http: address };
+    logger.info('the node starts', { http: address, version });
+  }
+
+  async #runStop(): Promise<void> {
+    await this.drain();
+    await this.#stops.run();
+    this.#environment.logger.info('the node has stopped', { dataDirectory: this.dataDirectory });
+  }
+
+  #onFatal(error: Error, what: string): void {
+    this.#environment.logger.error(what, { error });
+    if (this.#options.onFatal) this.#options.onFatal(error);
+    else process.exit(1);
+  }
+}

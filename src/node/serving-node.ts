@@ -1,0 +1,251 @@
+/**
+ * A node that serves: a member of its cluster with the services in front of it, the watches over disk and health, and how it
+ * leaves in good order. It runs on ports alone: `node.ts` puts it on the real ones, the simulator on its own.
+ */
+import { setMaxListeners } from 'node:events';
+import { sleep } from '../base/ports/clock.js';
+import { shuttingDown } from '../api/common/admission.js';
+import { openAround } from './cluster-access.js';
+import { advertisedLinkAddress } from '../config/index.js';
+import { DiskWatch } from './free-space-monitor.js';
+import { Health } from './health.js';
+import { formatAddress, reachableAddress } from '../platform/listen.js';
+import { MemberNode } from './member-node.js';
+import { NodeServices } from '../protocols/grpc/services.js';
+import { StopSequence } from './stop-sequence.js';
+import type { MakeGrpcClient } from '../client/channels.js';
+import type { AppendAdmission } from '../api/common/admission.js';
+import type { ClusterMember } from '../cluster/cluster-member.js';
+import type { ObservedReplica } from './health.js';
+import type { MemberNodeParts } from './member-node.js';
+import type { NodeManager } from '../cluster/common/replicas.js';
+import type { MakeGrpcServer } from '../protocols/grpc/grpc-server.js';
+import type { NodeSecurity } from '../auth/node-security.js';
+import type { NodeFacts } from '../api/admin/cluster-service.js';
+
+/** How long clients that were asked to leave may take before their connections are closed. */
+const leaveMs = 500;
+
+export interface ServingNodeParts extends Omit<MemberNodeParts, 'advertisedAddresses'> {
+  readonly security: MemberNodeParts['security'] &
+    Pick<NodeSecurity, 'gate' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'>;
+  readonly makeGrpcServer: MakeGrpcServer;
+  /** For calls to other nodes. */
+  readonly makeGrpcClient: MakeGrpcClient;
+  readonly memoryRssBytes: () => number;
+}
+
+export class ServingNode {
+  readonly #parts: ServingNodeParts;
+  readonly #member: MemberNode;
+  readonly #health: Health;
+  readonly #stops: StopSequence;
+  readonly #drain = new AbortController();
+  readonly #startedUnixMs: number;
+  #services: NodeServices | undefined;
+  #diskWatch: DiskWatch | undefined;
+  #advertised: readonly string[] = [];
+  #draining: Promise<void> | undefined;
+
+  constructor(parts: ServingNodeParts) {
+    this.#parts = parts;
+    const { environment, configuration } = parts;
+    // Every session and every tail listens to it; Node would take more than ten listeners for a leak.
+    setMaxListeners(0, this.#drain.signal);
+    this.#stops = new StopSequence(environment.logger);
+    this.#startedUnixMs = Math.floor(environment.clock.wallMs());
+    this.#health = this.#makeHealth();
+    this.#member = new MemberNode({
+      ...parts,
+      advertisedAddresses: this.#addressesAt(configuration.port),
+      onDirectory: async () => {
+        // Long before the node serves, if it has to wait for others: whoever watches over it is to find it alive, and not ready.
+        this.#health.run();
+        this.#stops.push(() => this.#health.stop());
+        await parts.onDirectory?.();
+      },
+    });
+  }
+
+  get health(): Health {
+    return this.#health;
+  }
+
+  get node(): MemberNode {
+    return this.#member;
+  }
+
+  get clusterId(): string {
+    return this.#member.member?.clusterId ?? '';
+  }
+
+  /** What clients are told; empty before the node listens. */
+  get advertisedAddresses(): readonly string[] {
+    return this.#advertised;
+  }
+
+  /** `HOST:PORT` of links between nodes, as others find it; empty: nothing listens, or on any free port. */
+  get linkAddress(): string {
+    return advertisedLinkAddress(this.#parts.configuration);
+  }
+
+  /**
+   * Resolves with `HOST:PORT` of gRPC when the node serves. After a failure, `stop` gives back what was taken.
+   *
+   * @throws LogboomError as `MemberNode.start`
+   */
+  async start(): Promise<string> {
+    this.#stops.push(() => this.#member.stop());
+    await this.#member.start();
+    await this.#startServices(opened(this.#member.member));
+    const address = await this.#listen();
+    this.#health.setPhase('serving');
+    return address;
+  }
+
+  /** Health NOT_SERVING, nothing new is taken, tails end, what is in flight is answered. Resolves when it is. */
+  drain(): Promise<void> {
+    this.#draining ??= this.#runDrain();
+    return this.#draining;
+  }
+
+  /** Closes everything and releases the data directory; whoever wants calls to be answered drains before. */
+  stop(): Promise<void> {
+    return this.#stops.run();
+  }
+
+  get #manager(): NodeManager | undefined {
+    return this.#member.manager;
+  }
+
+  async #startServices(member: ClusterMember): Promise<void> {
+    const { environment, configuration, security, dataDirectory, makeGrpcServer, makeGrpcClient } = this.#parts;
+    const { clock } = environment;
+    const { nodeId } = this.#member.directory.identity;
+    const opened = openAround({ nodeId, clock, member, security, makeGrpcClient });
+    this.#stops.push(() => opened.close());
+    const services = new NodeServices({
+      environment,
+      configuration,
+      partitions: member.partitions,
+      drain: this.#drain.signal,
+      nodeFacts: () => this.#facts(),
+      replicaOf: (id) => this.#openedManager().replicaOf(id),
+      repository: this.#member.repository?.connection,
+      cluster: opened.around,
+      security,
+      makeGrpcServer,
+    });
+    this.#services = services;
+    const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
+      services.admission.setDiskFull(state);
+      this.#openedManager().isShortOfSpace = state !== undefined;
+    };
+    const { disk } = configuration;
+    const diskWatch = new DiskWatch(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
+    this.#diskWatch = diskWatch;
+    await diskWatch.run();
+    this.#stops.push(() => diskWatch.stop());
+  }
+
+  async #listen(): Promise<string> {
+    const { grpc } = opened(this.#services);
+    const port = await grpc.run();
+    this.#stops.push(() => grpc.stop());
+    this.#advertised = this.#addressesAt(port);
+    this.#member.member?.announce(this.#advertised, this.#member.repository?.connection);
+    return formatAddress(this.#parts.configuration.host, port);
+  }
+
+  #addressesAt(port: number): readonly string[] {
+    const { host, advertisedAddresses } = this.#parts.configuration;
+    return advertisedAddresses.length > 0 ? advertisedAddresses : [reachableAddress(host, port)];
+  }
+
+  #makeHealth(): Health {
+    const { clock, logger } = this.#parts.environment;
+    const health = new Health({
+      clock,
+      replicas: () => this.#observedReplicas(),
+      silentNodes: () => this.#member.member?.silentNodes ?? [],
+      isRemoved: () => this.#member.member?.isRemoved ?? false,
+      degraded: () => (this.#state() === 'ok' ? undefined : this.#state()),
+      onChange: (ready) => {
+        this.#services?.grpc.setServing(ready);
+        logger.info('readiness has changed', { ready, reasons: health.readiness.reasons });
+      },
+    });
+    return health;
+  }
+
+  async #runDrain(): Promise<void> {
+    const { clock, logger } = this.#parts.environment;
+    const { drainMs: timeoutMs } = this.#parts.configuration.shutdown;
+    const services = opened(this.#services);
+    logger.info('the node drains', { timeoutMs });
+    this.#health.setPhase('draining');
+    // While requests are still sent on, so that they find the new leaders.
+    await this.#member.member?.handOver();
+    void services.admission.close();
+    this.#drain.abort(shuttingDown());
+    const left = services.grpc.drain();
+    const timeout = new AbortController();
+    const ended = services.calls.close().then(() => timeout.abort());
+    await sleep(clock, timeoutMs, timeout.signal);
+    if (!timeout.signal.aborted) {
+      logger.warn('calls are cancelled: they did not end in time', { timeoutMs });
+      services.calls.abortAll();
+      // What waits for a majority does not end by that.
+      await this.#manager?.drain(0);
+      await ended;
+    }
+    const leaving = new AbortController();
+    void left.then(() => leaving.abort());
+    await sleep(clock, leaveMs, leaving.signal);
+    await this.#manager?.drain(timeoutMs);
+  }
+
+  *#observedReplicas(): Iterable<ObservedReplica> {
+    const { member } = this.#member;
+    for (const replica of this.#manager?.replicas ?? []) {
+      const { partitionId, lsns, leader, fault, waitsForSpace } = replica;
+      // One that comes or goes is no reason to send clients elsewhere: its group does not count on it.
+      if (member?.isSettled(partitionId) === false) continue;
+      const catchesUp = member?.isBehind(partitionId) ?? false;
+      const { commit: commitLsn, applied: appliedLsn } = lsns;
+      yield { partitionId, commitLsn, appliedLsn, hasLeader: leader !== 0, catchesUp, fault, waitsForSpace };
+    }
+  }
+
+  #state(): string {
+    if (this.#drain.signal.aborted) return 'draining';
+    if (this.#diskWatch?.isFull) return 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused';
+    return this.#manager?.appendsRefused()?.message ?? 'ok';
+  }
+
+  #facts(): NodeFacts {
+    const { name, version, dataDirectory, memoryRssBytes } = this.#parts;
+    return {
+      identity: this.#member.directory.identity,
+      clusterId: this.clusterId,
+      name,
+      version,
+      startedUnixMs: this.#startedUnixMs,
+      dataDirectory,
+      advertisedAddresses: this.#advertised,
+      diskFreeBytes: this.#diskWatch?.freeBytes ?? 0,
+      walStats: this.#openedManager().walStats,
+      memoryRssBytes: memoryRssBytes(),
+      state: this.#state(),
+    };
+  }
+
+  #openedManager(): NodeManager {
+    return opened(this.#manager);
+  }
+}
+
+function opened<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw new Error('the node has not started');
+  return part;
+}

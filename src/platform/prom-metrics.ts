@@ -1,0 +1,123 @@
+/** Metrics port over prom-client, which makes the text and measures the process. */
+import { readFileSync } from 'node:fs';
+import { Counter, Gauge, Registry, collectDefaultMetrics, type Metric } from 'prom-client';
+import { assert } from '../base/assert.js';
+import type { MetricLabels, Metrics } from '../base/ports/metrics.js';
+import { HistogramSeries, MetricFamily, NumberSeries, type MetricKind, type MetricSeries } from './metric-families.js';
+
+function anonymousBytes(): number {
+  try {
+    const kib = /^RssAnon:\s+(\d+) kB$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
+    return Number(kib ?? 0) * 1024;
+  } catch {
+    // No /proc: not Linux.
+    return 0;
+  }
+}
+
+/** One registry a node, so that several nodes of a process stay apart. */
+export class PromMetrics implements Metrics {
+  readonly registry = new Registry();
+  readonly #families = new Map<string, MetricFamily<MetricSeries>>();
+  readonly #dropped: Counter;
+
+  constructor(options: { processMetrics?: boolean } = {}) {
+    if (options.processMetrics ?? true) this.#collectProcessMetrics();
+    this.#dropped = new Counter({
+      name: 'logboom_metrics_dropped_series_total',
+      help: 'Values of metrics that were dropped because the metric has too many series.',
+      registers: [this.registry],
+    });
+  }
+
+  counter(name: string, help: string): ReturnType<Metrics['counter']> {
+    const family = this.#numbers('counter', name, help);
+    return {
+      add: (value, labels) => {
+        assert(value >= 0 && value < Infinity, () => `counter ${name} was given ${value}`);
+        const series = family.of(labels);
+        if (series !== undefined) series.value += value;
+      },
+    };
+  }
+
+  gauge(name: string, help: string): ReturnType<Metrics['gauge']> {
+    const family = this.#numbers('gauge', name, help);
+    return {
+      set: (value, labels) => {
+        const series = family.of(labels);
+        if (series !== undefined) series.value = value;
+      },
+    };
+  }
+
+  histogram(name: string, help: string, bounds: readonly number[]): ReturnType<Metrics['histogram']> {
+    const kept = [...bounds];
+    // The kind decides the type of what is stored.
+    const family = this.#family(
+      'histogram',
+      name,
+      help,
+      () => new HistogramSeries(kept),
+    ) as MetricFamily<HistogramSeries>;
+    return {
+      observe: (value, labels) => {
+        assert(Number.isFinite(value), () => `histogram ${name} was given ${value}`);
+        family.of(labels)?.observe(value);
+      },
+    };
+  }
+
+  forget(labels: MetricLabels): void {
+    for (const family of this.#families.values()) family.forget(labels);
+  }
+
+  /** The Prometheus text format. */
+  text(): Promise<string> {
+    return this.registry.metrics();
+  }
+
+  /** Stops what prom-client runs by itself. */
+  close(): void {
+    this.registry.clear();
+  }
+
+  #collectProcessMetrics(): void {
+    // It is a timer of its own, which at prom-client's default of 10 ms would cost an idle node more than all else it does.
+    collectDefaultMetrics({ register: this.registry, eventLoopMonitoringPrecision: 100 });
+    // Resident memory counts the mapped tables of LevelDB, which the system takes back when it needs to.
+    new Gauge({
+      name: 'logboom_process_anonymous_bytes',
+      help: 'Resident memory of the process that is not backed by files (RssAnon); 0 where the system does not tell.',
+      registers: [this.registry],
+      collect() {
+        this.set(anonymousBytes());
+      },
+    });
+  }
+
+  #numbers(kind: 'counter' | 'gauge', name: string, help: string): MetricFamily<NumberSeries> {
+    return this.#family(kind, name, help, () => new NumberSeries()) as MetricFamily<NumberSeries>;
+  }
+
+  #family(kind: MetricKind, name: string, help: string, make: () => MetricSeries): MetricFamily<MetricSeries> {
+    const known = this.#families.get(name);
+    if (known !== undefined) {
+      assert(known.kind === kind, () => `metric ${name} is a ${known.kind} and was asked for as a ${kind}`);
+      return known;
+    }
+    const family = new MetricFamily({ kind, name, help }, make, {
+      onFirst: () => this.registry.registerMetric(asMetric(family)),
+      onDropped: () => this.#dropped.inc(),
+    });
+    this.#families.set(name, family);
+    return family;
+  }
+}
+
+/** What the registry needs of a metric to make text of it; the classes of prom-client, which it is declared for, do much more. */
+function asMetric(family: MetricFamily<MetricSeries>): Metric {
+  const { name, help, kind } = family;
+  const get = (): Promise<object> => Promise.resolve({ name, help, type: kind, values: family.values() });
+  return { name, getForPromString: get, get } as unknown as Metric;
+}

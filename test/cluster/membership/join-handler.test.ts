@@ -1,0 +1,261 @@
+/** Who is let in by itself, who waits, and who is refused. */
+import { expect, test } from 'vitest';
+import { LogboomError } from '../../../src/base/errors.js';
+import { asNodeId } from '../../../src/base/ids.js';
+import { expectApplied } from '../../../src/metadata/index.js';
+import { decodeJoinAnswer, encodeJoinRequest } from '../../../src/cluster/membership/join-call.js';
+import { JoinDesk } from '../../../src/cluster/membership/join-handler.js';
+import { Cluster, describeNode, initialize } from '../../metadata/support/cluster.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import type { MetadataCommand } from '../../../src/metadata/index.js';
+import type { JoinDeskParts } from '../../../src/cluster/membership/join-handler.js';
+
+/**
+ * @param leader when it is not the node itself: what that answers
+ * @param prepare what the first node to join has to wait for
+ */
+function deskOf(
+  sharedName: string,
+  leader?: () => Promise<Uint8Array>,
+  nodes = 3,
+  prepare: () => string | undefined = () => undefined,
+): {
+  desk: JoinDesk;
+  proposed: string[];
+  clock: ManualClock;
+  lead: (isLeader: boolean) => void;
+  /** Whether the leader has applied what was committed before it was elected. */
+  knowAll: (hasApplied: boolean) => void;
+  cluster: Cluster;
+} {
+  const cluster = new Cluster();
+  cluster.accept(
+    initialize(
+      Array.from({ length: nodes }, (_, at) => describeNode(at + 1)),
+      2,
+      3,
+    ),
+  );
+  const proposed: string[] = [];
+  let isLeader = leader === undefined;
+  let hasApplied = true;
+  const clock = new ManualClock();
+  const desk = new JoinDesk({
+    clock,
+    nodeId: asNodeId(1),
+    proposals: {
+      get isLeader() {
+        return isLeader;
+      },
+      propose: async (command: MetadataCommand) => {
+        proposed.push(command.type);
+        await Promise.resolve();
+        expectApplied(cluster.apply(command));
+      },
+    } as unknown as JoinDeskParts['proposals'],
+    state: () => (hasApplied ? cluster.state : undefined),
+    record: () => ({ clusterId: cluster.state.clusterId }) as ReturnType<JoinDeskParts['record']>,
+    leader: () => asNodeId(leader === undefined ? 1 : 2),
+    connected: () => [],
+    sharedName,
+    call: leader ?? (async () => new Uint8Array(0)),
+    prepare,
+  });
+  return { desk, proposed, clock, lead: (now) => (isLeader = now), knowAll: (now) => (hasApplied = now), cluster };
+}
+
+/** @param certifiedFor names of the certificate that the node shows; undefined: links are plain */
+async function ask(
+  desk: JoinDesk,
+  id: number,
+  certifiedFor: readonly string[] | undefined,
+  incarnation = id.toString(16).padStart(14, '0'),
+) {
+  const node = { ...describeNode(id), incarnation, linkAddress: `n${id}:7402` };
+  const door = desk.door as { handle: (request: Uint8Array, caller: object) => Promise<Uint8Array> };
+  const caller = {
+    hello: { nodeId: node.id, incarnation: node.incarnation },
+    isCertifiedFor: certifiedFor && ((host: string) => certifiedFor.includes(host)),
+  };
+  return decodeJoinAnswer(await door.handle(encodeJoinRequest(node), caller));
+}
+
+test('where links are plain, whoever reaches them joins', async () => {
+  const { desk, proposed } = deskOf('');
+  expect(await ask(desk, 4, undefined)).toMatchObject({ type: 'wait' });
+  expect(proposed).toEqual(['register-node']);
+});
+
+test('a node that there is no room for is not registered, and told so', async () => {
+  const { desk, proposed } = deskOf('', undefined, 16);
+  for (const certificate of [undefined, ['n17']]) {
+    expect(await ask(desk, 17, certificate)).toMatchObject({
+      type: 'wait',
+      because: 'a cluster has at most 16 nodes: another one can be let in when one was removed',
+    });
+  }
+  expect(desk.pending).toMatchObject([{ node: { id: 17 }, kind: 'none', because: expect.any(String) as string }]);
+  expect(proposed).toEqual([]);
+});
+
+test('who waits for what the cluster has to do first, or is refused, is shown with the reason, and not once it is let in', async () => {
+  const waits = ['it takes snapshots first'];
+  const { desk, clock } = deskOf('', undefined, 3, () => waits.pop());
+  await ask(desk, 4, undefined);
+  const refused = ask(desk, 1, undefined, 'aa000000000001');
+  await expect(refused).rejects.toMatchObject({ reason: 'NODE_INCARNATION_MISMATCH' });
+  expect(desk.pending.map(({ node, kind, because }) => [node.id, kind, because])).toEqual([
+    [4, 'none', 'it takes snapshots first'],
+    [1, 'none', expect.stringContaining('another data directory')],
+  ]);
+  await ask(desk, 4, undefined);
+  await ask(desk, 4, undefined);
+  expect(desk.pending.map(({ node }) => node.id)).toEqual([1]);
+  await clock.advance(11_000);
+  expect(desk.pending).toEqual([]);
+});
+
+test('a new node gets the id of a removed one only when the metadata group has let that one go', async () => {
+  const { desk, proposed, clock, cluster } = deskOf('');
+  const [partitionId, replicaId] = [0, cluster.partition(0).nextReplicaId];
+  const removed = describeNode(4);
+  cluster.accept({ type: 'register-node', clusterId: cluster.state.clusterId, node: removed });
+  const desired = [1, 2, 3, 4].map((nodeId) => ({ nodeId, role: nodeId === 4 ? 'learner' : 'voter' }) as const);
+  const expectedVersion = cluster.partition(0).version;
+  cluster.accept({ type: 'set-placement', partitionId, requestId: 1, expectedVersion, desired });
+  cluster.accept({ type: 'replica-joined', partitionId, replicaId });
+  cluster.accept({ type: 'remove-node', nodeId: 4, expectedVersion: undefined });
+  const because = 'the node that had its id before was removed, and is still to leave the group of the metadata';
+  for (const certificate of [undefined, ['n4']]) {
+    expect(await ask(desk, 4, certificate)).toEqual({ type: 'wait', because });
+  }
+  const refused = expect(desk.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'PLACEMENT_IN_PROGRESS' });
+  await clock.advance(3000);
+  await refused;
+  expect(proposed).toEqual([]);
+  cluster.accept({ type: 'replica-removed', partitionId, replicaId });
+  await ask(desk, 4, undefined);
+  expect(proposed).toEqual(['register-node']);
+});
+
+test('of two nodes that ask for the last place, one is let in and the other waits', async () => {
+  const { desk, proposed } = deskOf('', undefined, 15);
+  const answers = await Promise.all([ask(desk, 16, undefined), ask(desk, 17, undefined)]);
+  expect(proposed).toEqual(['register-node', 'register-node']);
+  expect(answers).toMatchObject([
+    { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' },
+    { type: 'wait', because: expect.stringContaining('at most 16 nodes') as string },
+  ]);
+});
+
+test('the name that nodes share lets in whose certificate carries it, and nobody else', async () => {
+  const { desk, proposed } = deskOf('nodes.example');
+  await expect(ask(desk, 4, ['n4', 'client.example'])).rejects.toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
+  expect(proposed).toEqual([]);
+  await ask(desk, 4, ['nodes.example']);
+  expect(proposed).toEqual(['register-node']);
+});
+
+test('a certificate of its host makes it wait for an operator; that many wait costs no memory without end', async () => {
+  const { desk, proposed } = deskOf('');
+  await expect(ask(desk, 4, ['n5'])).rejects.toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
+  expect(await ask(desk, 4, ['n4'])).toMatchObject({
+    type: 'wait',
+    because: expect.stringContaining('cluster add 4') as string,
+  });
+  expect(desk.pending.map(({ node }) => node.id)).toEqual([4]);
+  for (let id = 5; id < 205; id++) await ask(desk, id, [`n${id}`]);
+  expect(desk.pending.length).toBeLessThanOrEqual(64);
+  expect(desk.pending.at(-1)?.node.id).toBe(204);
+  expect(proposed).toEqual([]);
+});
+
+test('of two nodes that ask for one id none is let in, until one has stopped asking', async () => {
+  const { desk, proposed, clock } = deskOf('');
+  await ask(desk, 4, ['n4'], 'aa000000000001');
+  await ask(desk, 4, ['n4'], 'bb000000000002');
+  expect(desk.pending.map(({ node }) => node.incarnation)).toEqual(['aa000000000001', 'bb000000000002']);
+  await expect(desk.approve(asNodeId(4))).rejects.toMatchObject({
+    reason: 'NODE_INCARNATION_MISMATCH',
+    message: expect.stringContaining('bb000000000002') as string,
+  });
+  await ask(desk, 3, ['n3'], 'cc000000000003');
+  await ask(desk, 3, ['n3'], 'dd000000000004');
+  await expect(desk.replace(asNodeId(3))).rejects.toMatchObject({ reason: 'NODE_INCARNATION_MISMATCH' });
+  expect(proposed).toEqual([]);
+  await clock.advance(60_000);
+  await ask(desk, 4, ['n4'], 'bb000000000002');
+  await desk.approve(asNodeId(4));
+  expect(proposed).toEqual(['register-node']);
+});
+
+test('an operator may be faster than the node, by some seconds', async () => {
+  const { desk, proposed, clock } = deskOf('');
+  const approved = desk.approve(asNodeId(4));
+  const replaced = desk.replace(asNodeId(3));
+  await clock.advance(1000);
+  await ask(desk, 4, ['n4']);
+  await ask(desk, 3, ['n3'], 'cc000000000003');
+  await clock.advance(1000);
+  await Promise.all([approved, replaced]);
+  expect(proposed).toEqual(['register-node', 'replace-node']);
+
+  const refused = expect(desk.approve(asNodeId(5))).rejects.toMatchObject({ reason: 'NODE_NOT_FOUND' });
+  await clock.advance(2900);
+  await clock.advance(200);
+  await refused;
+});
+
+test('an operator is sent on when another node has come to lead the metadata meanwhile', async () => {
+  const { desk, clock, lead } = deskOf('');
+  const refused = expect(desk.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  await clock.advance(100);
+  lead(false);
+  await clock.advance(100);
+  await refused;
+});
+
+test('a member that was removed itself does not pass its own removal on to a node that asks it', async () => {
+  const removed = (node: number) => async () => {
+    throw new LogboomError('NODE_REMOVED', `node ${node} was removed`, { facts: { node } });
+  };
+  await expect(ask(deskOf('', removed(1)).desk, 4, undefined)).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  await expect(ask(deskOf('', removed(4)).desk, 4, undefined)).rejects.toMatchObject({ reason: 'NODE_REMOVED' });
+  // A second node under this node's id hears what the cluster thinks of it.
+  await expect(ask(deskOf('', removed(1)).desk, 1, undefined)).rejects.toMatchObject({ reason: 'NODE_REMOVED' });
+});
+
+test('a data directory that is registered as one node is not let in as another', async () => {
+  const { desk, proposed } = deskOf('');
+  await ask(desk, 4, undefined);
+  await expect(ask(desk, 5, undefined, (4).toString(16).padStart(14, '0'))).rejects.toMatchObject({
+    reason: 'NODE_INCARNATION_MISMATCH',
+    message: expect.stringContaining('is registered as that of node 4: start it with that id') as string,
+  });
+  expect(proposed).toEqual(['register-node']);
+});
+
+test('a leader that was just elected lets nobody in, nor replaces a node, before it knows the cluster', async () => {
+  const { desk, proposed, knowAll } = deskOf('');
+  expect(await ask(desk, 3, undefined, 'e'.repeat(14))).toMatchObject({ type: 'wait' });
+  expect(await ask(desk, 4, ['n4'])).toMatchObject({ type: 'wait' });
+  knowAll(false);
+  await expect(desk.replace(asNodeId(3))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  await expect(desk.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  expect(proposed).toEqual([]);
+  knowAll(true);
+  await desk.replace(asNodeId(3));
+  expect(proposed).toEqual(['replace-node']);
+});
+
+test('a node that came back with a new disk was taken for dead, and never got its replica of the metadata', async () => {
+  const { desk, clock } = deskOf('');
+  // Registered by this.
+  await ask(desk, 4, undefined);
+  expect(desk.arriving).toEqual([]);
+  // No link is made to a node that does not belong to the cluster yet: that it asks is the only sign of life.
+  expect(await ask(desk, 4, undefined)).toMatchObject({ type: 'wait' });
+  expect(desk.arriving).toEqual([4]);
+  await clock.advance(6000);
+  expect(desk.arriving).toEqual([]);
+});

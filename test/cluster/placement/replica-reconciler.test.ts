@@ -1,0 +1,46 @@
+import { expect, test } from 'vitest';
+import { DiskError } from '../../../src/base/ports/disk.js';
+import { noLogger } from '../../../src/base/ports/logger.js';
+import { ReplicaKeeper } from '../../../src/cluster/placement/replica-reconciler.js';
+import { asNodeId } from '../../../src/base/ids.js';
+import type { ReplicaPlacement } from '../../../src/partition/index.js';
+import type { ReplicaKeeperParts } from '../../../src/cluster/placement/replica-reconciler.js';
+import { Cluster, describeNode, initialize } from '../../metadata/support/cluster.js';
+import { ManualClock } from '../../support/manual-clock.js';
+
+test('a node whose disk is full lives on, and holds what it was given when there is room', async () => {
+  const cluster = new Cluster();
+  cluster.accept(initialize([1, 2, 3].map((id) => describeNode(id))));
+  const clock = new ManualClock();
+  const added: ReplicaPlacement[] = [];
+  const fatal: Error[] = [];
+  let isFull = true;
+  const keeper = new ReplicaKeeper({
+    environment: { clock, logger: noLogger },
+    nodeId: asNodeId(1),
+    manager: {
+      replicas: [],
+      wasRemoved: () => false,
+      addReplica: async (placement: ReplicaPlacement) => {
+        if (isFull) throw new DiskError('ENOSPC', '/data', 'no space left on device');
+        added.push(placement);
+        return placement;
+      },
+    },
+    record: () => ({}),
+    changeSeat: async () => {},
+    onAdded: () => {},
+    onRemoving: () => {},
+    onFatal: (error: Error) => void fatal.push(error),
+  } as unknown as ReplicaKeeperParts);
+  keeper.follow(cluster.state);
+  for (let passed = 0; passed < 20; passed++) await clock.advance(1000);
+  // The node serves meanwhile.
+  await keeper.settled;
+  expect([added, fatal]).toEqual([[], []]);
+  isFull = false;
+  for (let passed = 0; passed < 10; passed++) await clock.advance(1000);
+  expect(added.length).toBeGreaterThan(0);
+  expect(fatal).toEqual([]);
+  await keeper.stop();
+});

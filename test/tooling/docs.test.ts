@@ -1,0 +1,53 @@
+import { readdir, readFile } from 'node:fs/promises';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { generatedPages } from '../../scripts/generate-docs.js';
+import { methodRequirements } from '../../src/auth/permissions.js';
+import type { Requirement } from '../../src/auth/permissions.js';
+
+const root = path.resolve(import.meta.dirname, '../..');
+
+test('docs/configuration.md, docs/errors.md and docs/metrics.md are up to date (npx tsx scripts/generate-docs.ts)', async () => {
+  for (const [file, text] of await generatedPages()) {
+    expect(await readFile(path.join(root, file), 'utf8'), file).toBe(text);
+  }
+});
+
+test('every metric that a page names is one that a node has', async () => {
+  const page = await readFile(path.join(root, 'docs/metrics.md'), 'utf8');
+  const known = new Set(page.match(/^\| `logboom_\w+/gm)?.map((row) => row.slice(3)));
+  expect(known.size).toBeGreaterThan(50);
+  for (const file of await readdir(path.join(root, 'docs'), { recursive: true })) {
+    if (!file.endsWith('.md')) continue;
+    const text = await readFile(path.join(root, 'docs', file), 'utf8');
+    const named = text.match(/(?<=`)logboom_\w+/g) ?? [];
+    const unknown = named.filter((name) => !known.has(name.replace(/_(bucket|sum|count)$/, '')) && !known.has(name));
+    expect(unknown, file).toEqual([]);
+  }
+});
+
+test('the table of rights in docs/security.md has every call, with the right that it takes', async () => {
+  const page = await readFile(path.join(root, 'docs/security.md'), 'utf8');
+  const methods = Object.keys(methodRequirements);
+  const rows = [
+    ...page.matchAll(/^\| (`append`|`read`|`admin`|any of them|`cluster: \w+`|any valid token) +\|(.*)$/gm),
+  ];
+  const listed = rows.map(([, right = '', lets = '']) => [
+    right.replaceAll('`', ''),
+    methods.filter((name) => lets.includes(`\`${name}\``)),
+  ]);
+  const expected = ['append', 'read', 'admin', 'any of them', 'cluster: read', 'cluster: admin', 'any valid token'].map(
+    (right) => [right, methods.filter((name) => rowsOf(name as keyof typeof methodRequirements).includes(right))],
+  );
+  expect(listed).toEqual(expected);
+});
+
+/** The rows in which a method stands: two that take any token tell more to those who have a right. */
+function rowsOf(name: keyof typeof methodRequirements): string[] {
+  if (name === 'ListStreams') return ['any of them', 'any valid token'];
+  if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
+  const requirement: Exclude<Requirement, { on: 'token' }> = methodRequirements[name];
+  const least = requirement.anyOf.includes('read') ? 'read' : requirement.anyOf[0];
+  if (requirement.on === 'cluster') return [`cluster: ${least}`];
+  return [requirement.anyOf.length > 1 ? 'any of them' : String(requirement.anyOf[0])];
+}
