@@ -1,6 +1,6 @@
 'use strict';
 
-const { layers, confinedPackages } = require('./scripts/layers.cjs');
+const { layers, rooms, confinedPackages } = require('./scripts/layers.cjs');
 
 const literal = (text) => text.replace(/[.]/g, '[.]');
 
@@ -15,6 +15,19 @@ const layerRules = Object.entries(layers).map(([layer, allowed]) => ({
   to: { path: '^src/', pathNot: `^src/(${[layer, ...allowed].map(pathOf).join('|')})` },
 }));
 
+const roomRules = Object.entries(rooms).flatMap(([layer, order]) =>
+  order.map((room, index) => {
+    const allowed = order.slice(0, index + 1);
+    return {
+      name: `room-${layer}/${room}`,
+      comment: `src/${layer}/${room} may import from src/${layer} only: ${allowed.join(', ')} (see scripts/layers.cjs).`,
+      severity: 'error',
+      from: { path: `^src/${layer}/${room}/` },
+      to: { path: `^src/${layer}/`, pathNot: `^src/${layer}/(${allowed.join('|')})/` },
+    };
+  }),
+);
+
 const packageRules = confinedPackages.map(({ name, package: packageName, importers }) => ({
   name: `package-${name}`,
   comment: `This package is confined to ${importers} (see scripts/layers.cjs).`,
@@ -27,6 +40,7 @@ const packageRules = confinedPackages.map(({ name, package: packageName, importe
 module.exports = {
   forbidden: [
     ...layerRules,
+    ...roomRules,
     ...packageRules,
     {
       name: 'layer-unnamed',

@@ -16,11 +16,13 @@ const behindPorts = [
   'src/partition/**/*.ts',
   'src/transport/**/*.ts',
   // What the profile `cluster` runs of the server: `ServingNode`, with all that it is made of.
-  'src/server/cluster/**/*.ts',
-  'src/server/config/{*contradictions,setting,settings,suggest,units}.ts',
-  'src/server/forwarding/**/*.ts',
-  'src/server/services/**/*.ts',
-  'src/server/{admission,cluster-around,data-directory,disk-watch,health,member-node,partition-options,replicas,sealed-json,serving-node,stop-sequence}.ts',
+  'src/retention/**/*.ts',
+  'src/cluster/**/*.ts',
+  'src/api/**/*.ts',
+  'src/config/{*validation,violation,setting,settings,suggest,units}.ts',
+  'src/platform/checksummed-json.ts',
+  'src/protocols/grpc/{append-session,calls,services}.ts',
+  'src/node/{cluster-access,free-space-monitor,health,member-node,serving-node,stop-sequence}.ts',
   // And of the client, all but its own ports.
   'src/client/!(credentials|ports|zstd).ts',
 ];
@@ -137,6 +139,7 @@ export default defineConfig(
   },
   {
     files: behindPorts,
+    ignores: ['src/api/wire/definitions.ts'],
     rules: {
       'no-restricted-globals': restrictGlobals(nondeterministicGlobals, usePort),
       'no-restricted-properties': restrictProperties(usePort),

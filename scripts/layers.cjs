@@ -1,5 +1,9 @@
 'use strict';
 
+const core = ['base', 'raft', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'snapshot', 'partition', 'retention'];
+/** Nodes forward requests to one another over the same connections as clients. */
+const nodeChannels = ['client/channels.ts', 'client/pings.ts'];
+
 /**
  * The layers of src/, from the bottom up, and what each may import: imports go down only. The rules of
  * .dependency-cruiser.cjs are generated from this table, and test/tooling/tidy.test.ts fails on a folder of src/ that it
@@ -16,25 +20,31 @@ const layers = {
   'state-store': ['base'],
   'object-store': ['base'],
   snapshot: ['base', 'raft/types.ts', 'object-store', 'state-store'],
-  partition: ['base', 'raft', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'snapshot'],
+  partition: ['base', 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
+  retention: ['base', 'streams', 'state-store', 'partition'],
   transport: ['base', 'raft'],
   client: ['base'],
-  server: [
-    'base',
-    'raft',
-    'streams',
-    'metadata',
-    'wal',
-    'state-store',
-    'object-store',
-    'snapshot',
-    'partition',
-    'transport',
-    // Nodes forward requests to one another over the same connections as clients.
-    'client/channels.ts',
-    'client/pings.ts',
-  ],
-  cli: ['base', 'server', 'client'],
+  config: ['base', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'partition'],
+  platform: ['base'],
+  auth: ['base', 'transport', 'config'],
+  cluster: [...core, 'transport', 'config', 'platform', 'auth'],
+  api: [...core, ...nodeChannels, 'config', 'auth', 'cluster'],
+  protocols: ['base', 'client/pings.ts', 'config', 'platform', 'auth', 'cluster', 'api'],
+  restore: [...core, 'config', 'platform', 'cluster'],
+  node: [...core, ...nodeChannels, 'transport', 'config', 'platform', 'auth', 'cluster', 'api', 'protocols', 'restore'],
+  cli: ['base', 'client', 'config', 'auth', 'node'],
+};
+
+/**
+ * The sub-folders of a layer, from the bottom up. Each may import those before it. The files beside them are on top.
+ *
+ * @type {Readonly<Record<string, readonly string[]>>}
+ */
+const rooms = {
+  partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
+  cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
+  api: ['wire', 'common', 'forwarding', 'streams', 'admin'],
+  protocols: ['grpc', 'http'],
 };
 
 /**
@@ -44,13 +54,13 @@ const layers = {
  * @type {ReadonlyArray<{ name: string, package: string, importers: string }>}
  */
 const confinedPackages = [
-  { name: 'leveldb', package: 'classic-level', importers: '^src/(state-store/leveldb|server/adapters/node-disk)' },
-  { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/(object-store/s3|server/)' },
-  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/(server|client|cli)/' },
-  { name: 'grpc', package: '(@grpc/[^/]+|grpc-health-check)', importers: '^src/(server|client|cli)/' },
-  { name: 'logging', package: 'pino', importers: '^src/(server|cli)/' },
-  { name: 'metrics', package: 'prom-client', importers: '^src/server/' },
+  { name: 'leveldb', package: 'classic-level', importers: '^src/(state-store/leveldb|platform/node-disk)' },
+  { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/object-store/s3' },
+  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/(platform|client)/' },
+  { name: 'grpc', package: '(@grpc/[^/]+|grpc-health-check)', importers: '^src/(api|auth|protocols/grpc|node|client)/' },
+  { name: 'logging', package: 'pino', importers: '^src/platform/' },
+  { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },
 ];
 
-module.exports = { layers, confinedPackages };
+module.exports = { layers, rooms, confinedPackages };

@@ -1,4 +1,4 @@
-/** In the place of `src/server/services`, where the simulator wires replicas together: checks, routes, proposes, reads. */
+/** In the place of `src/api`, where the simulator wires replicas together: checks, routes, proposes, reads. */
 import { crc32 } from 'node:zlib';
 import { asLsn, asPartitionId } from '../../src/base/ids.js';
 import { nextIdentity } from '../../src/base/ports/random.js';

@@ -39,12 +39,12 @@ import type { MakeLinks, NodeAddress } from '../transport/index.js';
 import type { Configuration, ListedNode } from '../config/index.js';
 import type { DataDirectory } from './common/data-directory.js';
 import type { MetadataReplica, NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
-import type { MembershipDesk } from '../api/admin/membership-methods.js';
-import type { Partitions } from '../api/common/routing.js';
 import type { LinkSecurity } from './peers/cluster-links.js';
 import type { FormationRecord, MetadataSeat } from './common/formation-record.js';
 import type { FormationState } from './formation/formation-verdict.js';
 import type { RegistrationParts } from './membership/registration.js';
+import type { Partitions } from './common/partitions.js';
+import type { MembershipDesk } from './membership/membership.js';
 
 /** Transfers take milliseconds; beyond this, an election is as good. */
 const handOverMs = 2000;

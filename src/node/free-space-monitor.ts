@@ -2,20 +2,13 @@
 import type { Environment } from '../base/ports/environment.js';
 import { Rounds } from '../base/rounds.js';
 import type { AppendAdmission } from '../api/common/admission.js';
+import { resumeMarkBytes } from '../cluster/common/partition-options.js';
 
 export interface DiskWatchOptions {
   readonly directory: string;
   /** 0: the space is only reported. */
   readonly lowWaterMarkBytes: number;
   readonly checkIntervalMs: number;
-}
-
-/**
- * Free space at which a refused node accepts appends again: a quarter above the mark, so that it does not turn on and off
- * with every file that a compaction writes and deletes.
- */
-export function resumeMarkBytes(lowWaterMarkBytes: number): number {
-  return Math.ceil(lowWaterMarkBytes * 1.25);
 }
 
 export class DiskWatch {

@@ -2,6 +2,7 @@
 import type { Lsn, NodeId, PartitionId } from '../base/ids.js';
 import type { Clock } from '../base/ports/clock.js';
 import { Rounds } from '../base/rounds.js';
+import type { HealthReport } from '../protocols/http/monitoring-server.js';
 
 /** Longer than any apply, flush or compaction keeps a healthy partition from moving. */
 const stalledAfterMs = 30_000;
@@ -18,12 +19,6 @@ export interface ObservedReplica {
   readonly fault: string | undefined;
   /** Its disk is full: it serves reads, and goes on by itself. A restart would need space too, and end them. */
   readonly waitsForSpace: boolean;
-}
-
-export interface HealthReport {
-  readonly healthy: boolean;
-  /** Empty when healthy; otherwise constant beginnings, details behind a colon. */
-  readonly reasons: readonly string[];
 }
 
 /** Partitions that have committed entries and apply none of them. Pure: time comes with the observations. */

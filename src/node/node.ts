@@ -64,7 +64,7 @@ export interface RunningNode {
 const version = readVersion();
 
 function readVersion(): string {
-  // The same from src/server and dist/server.
+  // The same from src/ and dist/.
   const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
   return (JSON.parse(text) as { version: string }).version;
 }

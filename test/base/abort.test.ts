@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { orAborted } from '../../src/protocols/grpc/calls.js';
+import { orAborted } from '../../src/base/abort.js';
 
 const unhandled: unknown[] = [];
 const onUnhandled = (reason: unknown): void => void unhandled.push(reason);

@@ -7,12 +7,13 @@ import { noMetrics } from '../../src/base/ports/metrics.js';
 import { DiskError } from '../../src/base/ports/disk.js';
 import type { Environment } from '../../src/base/ports/environment.js';
 import { AppendAdmission } from '../../src/api/common/admission.js';
-import { DiskWatch, resumeMarkBytes } from '../../src/node/free-space-monitor.js';
+import { DiskWatch } from '../../src/node/free-space-monitor.js';
 import { ApplyProgress, Health } from '../../src/node/health.js';
 import type { ObservedReplica } from '../../src/node/health.js';
 import { HttpServer } from '../../src/protocols/http/monitoring-server.js';
 import { formatAddress } from '../../src/platform/listen.js';
 import { ManualClock } from '../support/manual-clock.js';
+import { resumeMarkBytes } from '../../src/cluster/common/partition-options.js';
 
 const replica = (over: Partial<ObservedReplica> = {}): ObservedReplica => ({
   partitionId: asPartitionId(1),

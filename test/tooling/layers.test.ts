@@ -14,11 +14,14 @@ const allowed: Readonly<Record<string, string>> = {
   'src/wal/wal.ts': "import type { Entry } from '../raft/types.js';\nexport const wal: Entry = { lsn: 1 };\n",
   'src/state-store/leveldb-store.ts': "import { ClassicLevel } from 'classic-level';\nexport { ClassicLevel };\n",
   'src/node/node.ts': "import { raft } from '../raft/raft.js';\nexport const node = raft;\n",
+  'src/partition/index.ts': "import './replica/replica.js';\n",
+  'src/partition/replica/replica.ts': "import '../common/types.js';\n",
+  'src/partition/common/types.ts': 'export type Role = string;\n',
   // The other halves of cycles: one report a cycle.
   'src/streams/b.ts': "import { a } from './a.js';\nexport const b = (): unknown => a;\n",
   'src/metadata/d.ts': "import type { C } from './c.js';\nexport interface D { c?: C }\n",
-  'src/cli/main.ts': "import { node } from '../server/node.js';\nconsole.log(node);\n",
-  'cluster-sim/main.ts': "import { node } from '../src/server/node.js';\nconsole.log(node);\n",
+  'src/cli/main.ts': "import { node } from '../node/node.js';\nconsole.log(node);\n",
+  'cluster-sim/main.ts': "import { node } from '../src/node/node.js';\nconsole.log(node);\n",
 };
 
 const forbidden: readonly { readonly rule: string; readonly file: string; readonly text: string }[] = [
@@ -29,19 +32,21 @@ const forbidden: readonly { readonly rule: string; readonly file: string; readon
     text: "import type { Entry } from '../raft/types.js';\nexport type E = Entry;\n",
   },
   { rule: 'layer-wal', file: 'src/wal/core.ts', text: "export { raft } from '../raft/raft.js';\n" },
-  { rule: 'layer-client', file: 'src/client/up.ts', text: "export { node } from '../server/node.js';\n" },
+  { rule: 'layer-client', file: 'src/client/up.ts', text: "export { node } from '../node/node.js';\n" },
   {
     rule: 'layer-streams',
     file: 'src/streams/up.ts',
-    text: "export const late = () => import('../server/node.js');\n",
+    text: "export const late = () => import('../node/node.js');\n",
   },
+  { rule: 'room-partition/common', file: 'src/partition/common/up.ts', text: "import '../replica/replica.js';\n" },
+  { rule: 'room-partition/apply', file: 'src/partition/apply/up.ts', text: "import '../index.js';\n" },
   { rule: 'layer-unnamed', file: 'src/elsewhere/a.ts', text: "export type { Lsn } from '../base/ids.js';\n" },
   { rule: 'base-imports-nothing', file: 'src/base/disk.ts', text: "export { readFile } from 'node:fs/promises';\n" },
   { rule: 'package-leveldb', file: 'src/partition/store.ts', text: "export { ClassicLevel } from 'classic-level';\n" },
   { rule: 'package-grpc', file: 'src/transport/grpc.ts', text: "export { Server } from '@grpc/grpc-js';\n" },
-  { rule: 'src-stands-alone', file: 'src/server/sim.ts', text: "import '../../cluster-sim/main.js';\n" },
+  { rule: 'src-stands-alone', file: 'src/node/sim.ts', text: "import '../../cluster-sim/main.js';\n" },
   { rule: 'simulator-without-cli', file: 'cluster-sim/cli.ts', text: "import '../src/cli/main.js';\n" },
-  { rule: 'no-dev-package', file: 'src/server/property.ts', text: "export { property } from 'fast-check';\n" },
+  { rule: 'no-dev-package', file: 'src/node/property.ts', text: "export { property } from 'fast-check';\n" },
   { rule: 'no-unresolvable', file: 'src/raft/missing.ts', text: "export { gone } from './gone.js';\n" },
   {
     rule: 'no-cycle',

@@ -59,16 +59,16 @@ const cases: readonly { readonly file: string; readonly code: string; readonly r
   },
   { file: 'cluster-sim/cli/clock.ts', code: 'export const a = performance.now();', rule: undefined },
   // Where ports meet adapters, anything goes.
-  { file: 'src/server/clock.ts', code: 'export const a = Date.now();', rule: undefined },
-  { file: 'src/server/fs.ts', code: "export { openSync } from 'node:fs';", rule: undefined },
+  { file: 'src/node/clock.ts', code: 'export const a = Date.now();', rule: undefined },
+  { file: 'src/node/fs.ts', code: "export { openSync } from 'node:fs';", rule: undefined },
   // Rules for all code.
   {
-    file: 'src/server/floating.ts',
+    file: 'src/node/floating.ts',
     code: 'const f = async (): Promise<void> => {};\nf();\nexport { f };',
     rule: '@typescript-eslint/no-floating-promises',
   },
   {
-    file: 'src/server/switch.ts',
+    file: 'src/node/switch.ts',
     code: "export function f(a: 'x' | 'y'): void {\n  switch (a) {\n    case 'x':\n      return;\n  }\n}",
     rule: '@typescript-eslint/switch-exhaustiveness-check',
   },
@@ -83,7 +83,7 @@ const cases: readonly { readonly file: string; readonly code: string; readonly r
     rule: '@typescript-eslint/no-explicit-any',
   },
   {
-    file: 'src/server/assertion.ts',
+    file: 'src/node/assertion.ts',
     code: 'export const f = (a: number[]): number => a[0]!;',
     rule: '@typescript-eslint/no-non-null-assertion',
   },

@@ -7,8 +7,8 @@ import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { ClusterState, NodeView, PartitionView } from '../../metadata/index.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
+import type { CallContext } from '../common/context.js';
 
 /** A node that is well answers within milliseconds; who asks wants to see the others meanwhile. */
 const answerMs = 1000;

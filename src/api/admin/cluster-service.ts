@@ -13,9 +13,10 @@ import type { Leaders } from '../../cluster/leadership/leaders.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import { encodeClusterDescription } from '../wire/cluster-description.js';
 import type { NodeView } from '../../metadata/index.js';
-import type { CallContext, MessageSink } from '../../protocols/grpc/calls.js';
 import type { ClusterNodes, NodeAnswer } from './cluster-nodes.js';
-import type { Partitions, Router, ShownReplica, StreamsReplica } from '../common/routing.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext, MessageSink } from '../common/context.js';
+import type { Partitions, ShownReplica, StreamsReplica } from '../../cluster/common/partitions.js';
 
 /** What the node says of itself, at the moment of the question. */
 export interface NodeFacts {

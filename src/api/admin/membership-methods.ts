@@ -5,27 +5,8 @@ import { clusterSettings, isMissedWithout, settingRules } from '../../metadata/i
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
-import type { AppliedResult, ClusterState, MetadataCommand, NodeView, PartitionView } from '../../metadata/index.js';
-
-/** The cluster's own view of its members, on the node that leads the metadata. */
-export interface MembershipDesk {
-  /** @throws LogboomError NOT_LEADER */
-  readonly state: () => ClusterState;
-  /** Nodes that have asked to join and are not let in. */
-  readonly pending: () => readonly PendingSketch[];
-  /** What holds up a group on its way to its placement, in a word; empty when nothing does. */
-  readonly waitReason: (partitionId: PartitionId) => string;
-  /** @throws LogboomError the reason of a refusal */
-  readonly propose: (command: MetadataCommand) => Promise<AppliedResult>;
-  readonly approve: (nodeId: NodeId) => Promise<void>;
-  readonly replace: (nodeId: NodeId) => Promise<void>;
-}
-
-interface PendingSketch {
-  readonly node: Pick<NodeView, 'id' | 'name' | 'linkAddress' | 'incarnation'>;
-  readonly kind: 'add' | 'replace' | 'none';
-  readonly because: string;
-}
+import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../metadata/index.js';
+import type { MembershipDesk } from '../../cluster/membership/membership.js';
 
 interface NodeRequest {
   readonly node: number;

@@ -1,9 +1,9 @@
 /** The methods of ClusterService that have to do with snapshots and trimming. */
 import { asPartitionId, type PartitionId } from '../../base/ids.js';
 import { noRepository } from '../../partition/index.js';
-import { orAborted } from '../../protocols/grpc/calls.js';
 import type { PartitionReplica, RepositoryAccess } from '../../partition/index.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
+import type { CallContext } from '../common/context.js';
+import { orAborted } from '../../base/abort.js';
 
 type SnapshottedReplica = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' | 'status'>;
 

@@ -6,7 +6,7 @@ import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { RaftStatus } from '../../raft/types.js';
 import type { TransferOptions } from '../../partition/index.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
+import type { CallContext } from '../common/context.js';
 
 /** What is used of a replica; `Replica` is one. */
 export interface TransferredReplica {

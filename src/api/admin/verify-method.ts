@@ -6,8 +6,8 @@ import { authorizationOf } from '../forwarding/remote-calls.js';
 import { callerOf } from '../wire/definitions.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { ForwardedCall, RemoteCalls } from '../forwarding/remote-calls.js';
-import type { CallContext, MessageSink, StreamMethod } from '../../protocols/grpc/calls.js';
 import type { ClusterNodes } from './cluster-nodes.js';
+import type { CallContext, MessageSink, StreamMethod } from '../common/context.js';
 
 export interface VerifyRequest {
   readonly partition: number;

@@ -1,6 +1,6 @@
 /** Waits that end early enough for the caller to hear why, and to ask somebody else. */
 import type { Clock } from '../../base/ports/clock.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
+import type { CallContext } from './context.js';
 
 /** As long as for a leader. */
 const patienceMsMax = 3000;

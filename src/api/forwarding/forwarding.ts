@@ -12,10 +12,10 @@ import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { AppendAdmission } from '../common/admission.js';
-import type { CallContext, StreamMethod, UnaryMethod } from '../../protocols/grpc/calls.js';
 import type { SessionAppends } from '../common/session-appends.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { ForwardedCall, RemoteCalls } from './remote-calls.js';
+import type { CallContext, StreamMethod, UnaryMethod } from '../common/context.js';
 
 export interface ForwardingParts {
   readonly leaders: Leaders;

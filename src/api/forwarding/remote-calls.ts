@@ -12,9 +12,9 @@ import { lateAnswerMs } from '../../cluster/leadership/leaders.js';
 import type { CallOptions, Client, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
-import type { CallContext, MessageSink } from '../../protocols/grpc/calls.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { Channels } from '../../client/channels.js';
+import type { CallContext, MessageSink } from '../common/context.js';
 
 /** Says that another node sent the call, and which one. */
 export const forwardedHeader = 'logboom-forwarded-by';

@@ -9,8 +9,8 @@ import type { PartitionId } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
-import type { CallContext, UnaryMethod } from '../../protocols/grpc/calls.js';
 import type { ListStreamsRequest } from './list-streams.js';
+import type { CallContext, UnaryMethod } from '../common/context.js';
 
 /** As in the answer; only the name is looked at here. */
 export interface ListedStream {

@@ -9,7 +9,6 @@ import {
   requireStream,
   verifyBatch,
 } from '../../streams/index.js';
-import { orAborted } from '../../protocols/grpc/calls.js';
 import { decodeAppendRequest } from '../wire/requests.js';
 import { fromNewestState } from './newest-state.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
@@ -19,6 +18,7 @@ import type { AppendCommand, AppendedResult, StreamsLimits } from '../../streams
 import type { AppendAdmission } from '../common/admission.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
 import type { Router } from '../common/routing.js';
+import { orAborted } from '../../base/abort.js';
 
 export interface AppenderParts {
   readonly environment: Environment;

@@ -3,7 +3,7 @@ import { LogboomError } from '../../base/errors.js';
 import { listStreams, readLimits } from '../../streams/index.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import type { StreamView } from '../../streams/index.js';
-import type { StreamsReplica } from '../common/routing.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 export interface ListStreamsRequest {
   readonly prefix: string;

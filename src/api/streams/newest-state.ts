@@ -1,6 +1,6 @@
 /** What is refused because of the state that a replica shows, and may be owed to its age alone. */
 import { isLogboomError, type Reason } from '../../base/errors.js';
-import type { StreamsReplica } from '../common/routing.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 /** Refusals for good that a newer state may lift. */
 const liftedByNews: ReadonlySet<Reason> = new Set([

@@ -10,10 +10,10 @@ import { LogboomError } from '../../base/errors.js';
 import { asLsn } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import { withPatience } from '../common/timeout.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import { mayBeLiftedByNews } from './newest-state.js';
-import type { StreamsReplica } from '../common/routing.js';
+import type { CallContext } from '../common/context.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 export interface ReadBoundsParts {
   readonly clock: Clock;

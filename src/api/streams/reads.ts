@@ -1,16 +1,17 @@
 /** Read and GetContext: one page each, from the applied state. */
 import { PageReader, readLimits, requireStream } from '../../streams/index.js';
-import { orAborted } from '../../protocols/grpc/calls.js';
 import { decodeGetContextRequest, decodeReadRequest } from '../wire/requests.js';
 import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter } from '../../base/ports/metrics.js';
 import type { PageSlice } from '../../streams/index.js';
 import type { ReadBudget } from '../common/admission.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import type { ReadBounds } from './read-bounds.js';
-import type { Router, StreamsReplica } from '../common/routing.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext } from '../common/context.js';
+import { orAborted } from '../../base/abort.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 export interface ReaderParts {
   readonly environment: Environment;

@@ -15,12 +15,13 @@ import type { StreamView, StreamsCommand, StreamsLimits, StreamsResult } from '.
 import type { AppendAdmission } from '../common/admission.js';
 import { listAllStreams } from './list-streams.js';
 import { streamRights } from '../../auth/permissions.js';
-import type { CallContext } from '../../protocols/grpc/calls.js';
 import type { ListedStream, StreamsPage } from './all-streams.js';
 import type { ListStreamsRequest } from './list-streams.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
-import type { Router, StreamsReplica } from '../common/routing.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext } from '../common/context.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 /** Messages as proto-loader decodes them: 64-bit numbers as text, fields that are not set and have no default left out. */
 export interface CreateStreamRequest {

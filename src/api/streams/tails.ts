@@ -7,16 +7,17 @@
  */
 import { LogboomError } from '../../base/errors.js';
 import { readLimits } from '../../streams/index.js';
-import { orAborted } from '../../protocols/grpc/calls.js';
 import { decodeTailRequest } from '../wire/requests.js';
 import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Gauge, Metrics } from '../../base/ports/metrics.js';
 import type { Page } from '../../streams/index.js';
-import type { CallContext, MessageSink } from '../../protocols/grpc/calls.js';
 import type { Pages } from './reads.js';
 import type { ReadBounds } from './read-bounds.js';
-import type { Router, StreamsReplica } from '../common/routing.js';
+import type { Router } from '../common/routing.js';
+import type { CallContext, MessageSink } from '../common/context.js';
+import { orAborted } from '../../base/abort.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 export interface TailsParts {
   readonly clock: Clock;

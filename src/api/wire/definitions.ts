@@ -12,7 +12,7 @@ import { ProtobufReader } from '../../base/protobuf.js';
 import { messageCheck } from './well-formed.js';
 import type { MethodDefinition, PackageDefinition, ServiceDefinition } from '@grpc/proto-loader';
 
-/** The same from src/server/rpc and dist/server/rpc. */
+/** The same from src/ and dist/. */
 const protoDirectory = fileURLToPath(new URL('../../../proto', import.meta.url));
 
 const hotMethods = new Set(['Append', 'AppendSession', 'Read', 'Tail', 'GetContext']);

@@ -5,7 +5,6 @@ import { defaultStateStoreSizes } from '../../state-store/index.js';
 import { defaultStreamsLimits } from '../../streams/index.js';
 import { defaultWalOptions } from '../../wal/index.js';
 import { entryOverheadBytes, trimModeOf } from '../../config/validation.js';
-import { resumeMarkBytes } from '../../node/free-space-monitor.js';
 import { createMachine } from './replicas.js';
 import type { NodeId } from '../../base/ids.js';
 import type { MetadataMachine, MetadataResult } from '../../metadata/index.js';
@@ -124,4 +123,13 @@ export function partitionManagerOptions(
       },
     },
   };
+}
+
+
+/**
+ * Free space at which a refused node accepts appends again: a quarter above the mark, so that it does not turn on and off
+ * with every file that a compaction writes and deletes.
+ */
+export function resumeMarkBytes(lowWaterMarkBytes: number): number {
+  return Math.ceil(lowWaterMarkBytes * 1.25);
 }

@@ -15,7 +15,7 @@ import { joinFormation } from './formation.js';
 import { InitDesk } from './init-handler.js';
 import type { NodeId } from '../../base/ids.js';
 import type { ListedNode } from '../../config/index.js';
-import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { NodeLinks } from '../../transport/index.js';
 import type { FormationParts } from './formation.js';
 import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationState } from './formation-verdict.js';
@@ -24,7 +24,10 @@ import type { InitOutcome } from './init-handler.js';
 export interface FormationHostParts extends Pick<FormationParts, 'environment' | 'directory'> {
   /** What this node is while it belongs to no cluster. */
   readonly own: () => FormationState;
-  readonly links: Pick<ClusterLinks, 'handle' | 'askFormation' | 'callAt'>;
+  readonly links: Pick<NodeLinks, 'handle'> & {
+    askFormation(node: ListedNode): Promise<FormationState>;
+    callAt(address: string, method: string, request: Uint8Array): Promise<Uint8Array>;
+  };
 }
 
 export class FormationHost {

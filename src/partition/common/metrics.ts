@@ -3,9 +3,9 @@ import type { PartitionId } from '../../base/ids.js';
 import type { StorageFault } from '../../raft/types.js';
 import { latencyBoundsSeconds, type Metrics } from '../../base/ports/metrics.js';
 import type { Leadership } from '../../raft/types.js';
-import { isHeldUp } from '../archive/trim.js';
 import type { ReplicaStatus } from './types.js';
 import type { WatermarkValues } from './watermarks.js';
+import { isHeldUp } from './trim-holds.js';
 
 /** What changes with none of the watermarks, such as why trimming is held, is reported once in so many samples at the least. */
 const fullSampleEvery = 10;

@@ -22,10 +22,10 @@ import { LeadershipTransfer, type TransferOptions } from './leadership-transfer.
 import { LoadingLog } from './loading-log.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import { partitionStopped, refused, shuttingDown } from '../common/errors.js';
-import { makeCore, type CoreSurroundings, type StartState } from '../replica/replica-start.js';
 import { StorageFaults } from './storage-faults.js';
 import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import { Watchers } from '../common/watchers.js';
+import { makeCore, type CoreSurroundings, type StartState } from './core-start.js';
 
 /** What it needs of the replica that it is part of. */
 export interface ReplicaGroupParts extends Pick<

@@ -4,9 +4,9 @@ import type { Logger } from '../../base/ports/logger.js';
 import { isQuorum, type RaftCore } from '../../raft/index.js';
 import type { RaftStatus, StorageFault } from '../../raft/types.js';
 import { ApplyWatch } from './apply-watch.js';
-import type { ReplicaHost } from '../replica/replica-options.js';
 import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import type { WatermarkValues } from '../common/watermarks.js';
+import type { ReplicaHost } from '../common/replica-host.js';
 
 export interface StorageFaultsParts {
   readonly core: Pick<

@@ -24,17 +24,13 @@ import { Replica } from '../replica/replica.js';
 import { ReplicaLooks } from './active-replicas.js';
 import { shuttingDown } from '../common/errors.js';
 import { isFencing } from '../common/state-errors.js';
-import {
-  defaultReplicaOptions,
-  type ReplicaHost,
-  type ReplicaOptions,
-  type ReplicaPresence,
-} from '../replica/replica-options.js';
+import { defaultReplicaOptions, type ReplicaOptions } from '../replica/replica-options.js';
 import { SnapshotPace } from '../archive/snapshot-throttle.js';
 import { Ticker } from './ticker.js';
 import { isHeldByPersistence } from '../archive/trim.js';
 import { TrimWarnings } from './trim-warnings.js';
 import { TurnQueue } from './turn-queue.js';
+import type { ReplicaHost, ReplicaPresence } from '../common/replica-host.js';
 
 /** A replica whose log was found, and which the options do not name, was added while the node ran. */
 function withRecovered(replicas: readonly ReplicaPlacement[], wal: WriteAheadLog): readonly ReplicaPlacement[] {

@@ -2,7 +2,7 @@
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
-import { standingHold, type StandingHold } from '../archive/trim.js';
+import { standingHold, type StandingHold } from '../common/trim-holds.js';
 
 export interface TrimmedReplica {
   readonly partitionId: PartitionId;

@@ -1,10 +1,9 @@
 /** What a replica is made of, and what it needs of the node around it. */
-import type { LogboomError } from '../../base/errors.js';
-import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
+import type { NodeId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { LogicalView, StateMachine, StateScan } from '../../base/state-machine.js';
 import type { Slots } from '../../base/slots.js';
-import type { WireMessage, RaftLimits, RaftOptions, StorageFault } from '../../raft/types.js';
+import type { RaftOptions } from '../../raft/types.js';
 import type { ChunkSource, Manifest, SnapshotProgress, SnapshotSizes } from '../../snapshot/index.js';
 import type { StateStore, StateStoreOptions } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -14,16 +13,11 @@ import type { RepositoryAccess } from '../archive/repository-access.js';
 import { defaultArchivingOptions, type ArchivingOptions } from '../common/snapshot-options.js';
 import type { ImportPlaces } from '../install/import-permits.js';
 import type { SnapshotPace } from '../archive/snapshot-throttle.js';
-import type { ReplicaTransport, TrimMode } from '../common/types.js';
+import type { CoreOptions } from '../consensus/core-start.js';
+import type { TrimMode } from '../common/types.js';
+import type { ReplicaHost } from '../common/replica-host.js';
 
-export interface ReplicaOptions {
-  readonly electionTicks: number;
-  readonly heartbeatTicks: number;
-  /** A group in which nothing is to be done for so many ticks falls quiet. */
-  readonly quietAfterTicks: number;
-  readonly raftLimits: Partial<RaftLimits>;
-  /** How reads are confirmed; the core's defaults where nothing is set. */
-  readonly reads: Pick<RaftOptions, 'readMode' | 'clockDriftBound' | 'leaseClock'>;
+export interface ReplicaOptions extends CoreOptions {
   readonly processor: ProcessorOptions;
   /** Proposals that are not applied yet. */
   readonly proposalsMax: number;
@@ -47,40 +41,6 @@ export const defaultReplicaOptions: ReplicaOptions = {
   trimMode: 'persisted',
   archiving: defaultArchivingOptions,
 };
-
-/** What a replica needs from the node around it. */
-export interface ReplicaHost {
-  /** Sends to the replicas named in the messages; may drop. */
-  send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
-  ask: ReplicaTransport['ask'];
-  /** Calls back once, in this turn of the event loop, after those that were given before. */
-  atEndOfTurn(work: () => void): void;
-  /** Waits until the node's memory for unflushed state has room. */
-  awaitRoom(): Promise<void> | undefined;
-  nodesKnown(): number;
-  /** Why appends are refused now; undefined when they are not. */
-  appendsRefused(): LogboomError | undefined;
-  /** What is wrong with the disk of the node's log. */
-  storageFault(): StorageFault | undefined;
-  /** Whether the node takes no appends, to keep the space that is left for what frees some. */
-  isShortOfSpace(): boolean;
-  /** Neither of the two before: nothing is wrong with the disk. */
-  isSound(): boolean;
-  /** Of this node; undefined where groups do not fall quiet. */
-  readonly presence: ReplicaPresence | undefined;
-  /** The replica has fallen quiet, and needs no ticks, or has woken. One that starts is awake. */
-  onQuiet(partitionId: PartitionId, isQuiet: boolean): void;
-  onFault(partitionId: PartitionId, error: Error): void;
-}
-
-/** What a replica knows of the nodes that the others of its group are on. */
-export interface ReplicaPresence {
-  readonly epoch: number;
-  /** What the node promises with its epoch cannot be kept: it takes another. */
-  withdraw(): void;
-  nodeOf(replicaId: ReplicaId): NodeId | undefined;
-  epochOf(nodeId: NodeId): number | undefined;
-}
 
 export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly environment: Environment;

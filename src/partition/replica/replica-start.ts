@@ -1,15 +1,13 @@
 /** What a replica starts from: its log's and its store's, which must fit each other. */
 import { LogboomError } from '../../base/errors.js';
-import { asLsn, type ReplicaId } from '../../base/ids.js';
+import { asLsn } from '../../base/ids.js';
 import type { StateMachine } from '../../base/state-machine.js';
-import { RaftCore } from '../../raft/index.js';
-import type { ConfState, HardState, QuietOptions, RaftOptions } from '../../raft/types.js';
 import type { StateStore } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
-import { confStateKey, decodeConfState } from '../common/conf-state.js';
 import type { ReplicaObserver } from '../common/observer.js';
-import type { ReplicaParts, ReplicaPresence, StoreEvents } from './replica-options.js';
+import type { ReplicaParts, StoreEvents } from './replica-options.js';
 import { Watermarks } from '../common/watermarks.js';
+import type { StartState } from '../consensus/core-start.js';
 
 /** Opens one store after another; what a store that was given up still reports is not listened to. */
 export class StoreGenerations {
@@ -34,63 +32,6 @@ export class StoreGenerations {
       },
     });
   }
-}
-
-export interface StartState {
-  readonly replicaId: ReplicaId;
-  readonly hardState: HardState;
-  readonly confState: ConfState;
-}
-
-export function startState(log: PartitionLog, store: StateStore): StartState {
-  const { recovered } = log;
-  const stored = store.getIndex(confStateKey);
-  return {
-    replicaId: recovered.replicaId,
-    hardState: recovered.hardState,
-    // Without a configuration entry above the trim point, the one at the trim point still holds.
-    confState: stored === undefined ? recovered.confState : decodeConfState(stored),
-  };
-}
-
-/** What a consensus core needs to know of the node around it, and its own log. */
-export type CoreSurroundings = Pick<
-  ReplicaParts<unknown, StateMachine<unknown>>,
-  'environment' | 'host' | 'log' | 'mutant' | 'options'
->;
-
-/** What decides a core's behaviour, of the replica's options; what it starts from is given. */
-export function makeCore(
-  { options, environment, mutant, host }: CoreSurroundings,
-  start: StartState & Pick<RaftOptions, 'log' | 'applied'>,
-  isIdle: () => boolean,
-): RaftCore {
-  const { replicaId: id, ...rest } = start;
-  const { presence } = host;
-  const quiet = presence && quietOptions(presence, options.quietAfterTicks, isIdle);
-  return new RaftCore({
-    id,
-    ...rest,
-    electionTicks: options.electionTicks,
-    heartbeatTicks: options.heartbeatTicks,
-    random: environment.random,
-    limits: options.raftLimits,
-    ...options.reads,
-    ...(quiet === undefined ? {} : { quiet }),
-    ...(mutant === undefined ? {} : { mutant }),
-  });
-}
-
-function quietOptions(presence: ReplicaPresence, afterTicks: number, isIdle: () => boolean): QuietOptions {
-  return {
-    afterTicks,
-    epoch: () => presence.epoch,
-    epochOf: (replicaId) => {
-      const nodeId = presence.nodeOf(replicaId);
-      return nodeId === undefined ? undefined : presence.epochOf(nodeId);
-    },
-    isIdle,
-  };
 }
 
 /** A store is never ahead of its own log, and what it has applied was committed. */

@@ -18,15 +18,17 @@ import { Processor } from '../apply/processor.js';
 import type { PendingProposals } from '../apply/proposals.js';
 import { leadershipLost, notApplied, notLeader, partitionStopped, shuttingDown } from '../common/errors.js';
 import { ReplicaGroup } from '../consensus/replica-group.js';
-import type { ReplicaHost, ReplicaOptions, ReplicaParts } from './replica-options.js';
+import type { ReplicaOptions, ReplicaParts } from './replica-options.js';
 import { ReplicaProposals } from './replica-proposals.js';
 import { ReplicaReads } from './replica-reads.js';
 import { ReplicaSnapshots } from './replica-snapshots.js';
-import { checkFit, observeStart, startState, startWatermarks, StoreGenerations } from './replica-start.js';
+import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
 import { SnapshottedReplica } from './snapshot-host.js';
 import type { Applied, PartitionReplica, ReplicaStatus, TrimOutcome } from '../common/types.js';
 import { Watchers } from '../common/watchers.js';
 import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
+import type { ReplicaHost } from '../common/replica-host.js';
+import { startState } from '../consensus/core-start.js';
 
 /**
  * Puts the parts together, and is what the node and its services see of them. What happens to the store and to snapshots

@@ -6,9 +6,9 @@ import type { PartitionLog } from '../../wal/types.js';
 import type { ReplicaObserver } from '../common/observer.js';
 import type { Processor } from '../apply/processor.js';
 import type { ReplicaGroup } from '../consensus/replica-group.js';
-import type { ReplicaHost } from './replica-options.js';
 import type { ReplicaProposals } from './replica-proposals.js';
 import type { WatermarkValues } from '../common/watermarks.js';
+import type { ReplicaHost } from '../common/replica-host.js';
 
 export interface SnapshottedReplicaParts {
   readonly replicaId: ReplicaId;

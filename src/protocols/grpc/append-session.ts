@@ -12,8 +12,8 @@ import { isForwarded } from '../../api/forwarding/forwarding.js';
 import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../../api/wire/requests.js';
 import { encodeAppendSessionAnswers, withAppendsMax } from '../../api/wire/responses.js';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import type { CallContext } from './calls.js';
 import type { SessionAppends, SessionRequest } from '../../api/common/session-appends.js';
+import type { CallContext } from '../../api/common/context.js';
 
 export interface AppendSessionOptions {
   readonly inFlightBytesMax: number;

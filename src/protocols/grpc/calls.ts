@@ -21,35 +21,7 @@ import type { CallGate, Caller } from '../../auth/authenticator.js';
 import type { MethodName, Requirement } from '../../auth/permissions.js';
 import type { Decoded } from '../../api/wire/definitions.js';
 import type { ErrorReporter } from './errors.js';
-
-export interface CallContext {
-  /** Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. Also after the call ended. */
-  readonly signal: AbortSignal;
-  /**
-   * Calls back once when nothing of the call is left in the node: the answer was sent, or the caller is gone. To be called with the
-   * answer at hand: from then on the caller has a limited time to take it while others wait for the memory.
-   */
-  readonly onFinished: (callback: () => void) => void;
-  /** Milliseconds since the Unix epoch; Infinity when the caller gave none. */
-  readonly deadlineUnixMs: number;
-  /** What the caller sent along under a name; undefined when there is none. */
-  readonly header: (name: string) => string | undefined;
-  /** Who calls. That they may call the method, and on its stream, was checked; what a session's messages name was not. */
-  readonly caller: Caller;
-}
-
-/** Messages of a server stream. */
-export interface MessageSink<Message> {
-  /** Resolves when the message left for the network, so that at most one is held; rejects when the caller is gone. */
-  write(message: Message): Promise<void>;
-}
-
-export type UnaryMethod<Request, Response> = (request: Request, context: CallContext) => Promise<Response>;
-export type StreamMethod<Request, Message> = (
-  request: Request,
-  sink: MessageSink<Message>,
-  context: CallContext,
-) => Promise<void>;
+import type { CallContext, MessageSink, UnaryMethod, StreamMethod } from '../../api/common/context.js';
 export type SessionMethod = (call: ServerDuplexStream<Buffer, Buffer>, context: CallContext) => Promise<void>;
 
 export interface CallsParts {
@@ -307,17 +279,6 @@ function sinkOf<Message>(
         });
       }),
   };
-}
-
-/** Waits for `promise`, but not beyond the signal. What `promise` does goes on. */
-export function orAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error);
-    // Nobody else listens to `promise`: without a handler, its rejection would end the process, also when it comes late.
-    if (signal.aborted) onAbort();
-    else signal.addEventListener('abort', onAbort, { once: true });
-    promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
-  });
 }
 
 function abortedByStop(): LogboomError {

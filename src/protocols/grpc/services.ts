@@ -10,7 +10,7 @@ import { allStreams, type StreamsPage } from '../../api/streams/all-streams.js';
 import { Appender, LocalAppends } from '../../api/streams/appends.js';
 import { runAppendSession } from './append-session.js';
 import { ClusterMethods } from '../../api/admin/cluster-service.js';
-import { MembershipMethods, type MembershipDesk } from '../../api/admin/membership-methods.js';
+import { MembershipMethods } from '../../api/admin/membership-methods.js';
 import { ReadBounds } from '../../api/streams/read-bounds.js';
 import { Pages, pageBytes, Reads } from '../../api/streams/reads.js';
 import { Router } from '../../api/common/routing.js';
@@ -26,7 +26,6 @@ import type { Configuration } from '../../config/index.js';
 import type { NodeSecurity } from '../../auth/node-security.js';
 import { decodeGetContextRequest, decodeReadRequest } from '../../api/wire/requests.js';
 import { LogboomError } from '../../base/errors.js';
-import type { CallContext, MessageSink, UnaryMethod } from './calls.js';
 import type { MakeGrpcServer, ServesGrpc } from './grpc-server.js';
 import type { MethodName } from '../../auth/permissions.js';
 import type { Forward } from '../../api/forwarding/forwarding.js';
@@ -35,7 +34,6 @@ import type { RemoteCalls } from '../../api/forwarding/remote-calls.js';
 import type { ClusterNodes } from '../../api/admin/cluster-nodes.js';
 import type { NodeFacts } from '../../api/admin/cluster-service.js';
 import type { ListStreamsRequest } from '../../api/streams/list-streams.js';
-import type { Partitions, StreamsReplica } from '../../api/common/routing.js';
 import type {
   CreateStreamRequest,
   DeleteStreamRequest,
@@ -43,6 +41,9 @@ import type {
   GetStreamRequest,
   UpdateStreamRequest,
 } from '../../api/streams/stream-service.js';
+import type { CallContext, MessageSink, UnaryMethod } from '../../api/common/context.js';
+import type { Partitions, StreamsReplica } from '../../cluster/common/partitions.js';
+import type { MembershipDesk } from '../../cluster/membership/membership.js';
 
 /** What a request has around its batch: names, tokens, tags. */
 const requestOverheadBytes = 64 * 1024;

@@ -3,12 +3,11 @@ import { createServer } from 'node:http';
 import { formatAddress, listenError } from '../../platform/listen.js';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Logger } from '../../base/ports/logger.js';
-import type { Health } from '../../node/health.js';
 
 export interface HttpServerParts {
   readonly host: string;
   readonly port: number;
-  readonly health: Health;
+  readonly health: { readonly liveness: HealthReport; readonly readiness: HealthReport; readonly degraded: readonly string[] };
   readonly logger: Logger;
   /** The Prometheus text format. */
   readonly metricsText: () => Promise<string>;
@@ -102,4 +101,11 @@ function text(status: number, message: string): Answer {
 
 function json(status: number, value: unknown): Answer {
   return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
+}
+
+
+export interface HealthReport {
+  readonly healthy: boolean;
+  /** Empty when healthy; otherwise constant beginnings, details behind a colon. */
+  readonly reasons: readonly string[];
 }

@@ -17,7 +17,7 @@ import { makeNodeChannels } from '../../../src/api/forwarding/node-channels.js';
 import { RemoteCalls } from '../../../src/api/forwarding/remote-calls.js';
 import type { Carriers, Leaders } from '../../../src/cluster/leadership/leaders.js';
 import type { ForwardingParts } from '../../../src/api/forwarding/forwarding.js';
-import type { CallContext } from '../../../src/protocols/grpc/calls.js';
+import type { CallContext } from '../../../src/api/common/context.js';
 
 test('an append that was passed on counted as in flight until its client took the answer', async () => {
   const held = new Set<string>();

@@ -15,10 +15,11 @@ import { TestPartition } from '../../streams/support/partition.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { streamCodecs } from '../../support/proto-codecs.js';
 import type { Environment } from '../../../src/base/ports/environment.js';
-import type { CallContext } from '../../../src/protocols/grpc/calls.js';
 import type { Leaders, Route } from '../../../src/cluster/leadership/leaders.js';
-import type { Router, StreamsReplica } from '../../../src/api/common/routing.js';
+import type { Router } from '../../../src/api/common/routing.js';
 import type { RemoteCalls } from '../../../src/api/forwarding/remote-calls.js';
+import type { CallContext } from '../../../src/api/common/context.js';
+import type { StreamsReplica } from '../../../src/cluster/common/partitions.js';
 
 const partitionId = asPartitionId(3);
 const clock = new ManualClock();

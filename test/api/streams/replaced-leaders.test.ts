@@ -11,8 +11,8 @@ import { crc, testCompressor, textRecord } from '../../streams/support/records.j
 import { ManualClock } from '../../support/manual-clock.js';
 import { streamCodecs } from '../../support/proto-codecs.js';
 import type { Environment } from '../../../src/base/ports/environment.js';
-import type { CallContext } from '../../../src/protocols/grpc/calls.js';
 import type { Router } from '../../../src/api/common/routing.js';
+import type { CallContext } from '../../../src/api/common/context.js';
 
 const clock = new ManualClock();
 const environment = { clock, crc32: crc, compressor: testCompressor, metrics: noMetrics } as unknown as Environment;

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { clearInterval, setInterval } from 'node:timers';
 import { DiskError } from '../../../dist/base/ports/disk.js';
-import { nodeDisk } from '../../../dist/server/adapters/node-disk.js';
-import { loadConfiguration, startNode } from '../../../dist/server/index.js';
+import { nodeDisk } from '../../../dist/platform/node-disk.js';
+import { loadConfiguration, startNode } from '../../../dist/node/index.js';
 
 let broken = false;
 process.on('SIGUSR2', () => {

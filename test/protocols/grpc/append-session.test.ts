@@ -10,10 +10,10 @@ import { decodeAppendRequest } from '../../../src/api/wire/requests.js';
 import { encodeAppendSessionError, encodeAppendSessionOk } from '../../../src/api/wire/responses.js';
 import { streamCodecs } from '../../support/proto-codecs.js';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
-import type { CallContext } from '../../../src/protocols/grpc/calls.js';
 import type { Caller } from '../../../src/auth/authenticator.js';
 import type { AppendTurn, SessionRequest } from '../../../src/api/common/session-appends.js';
 import type { Message } from '../../support/proto-codecs.js';
+import type { CallContext } from '../../../src/api/common/context.js';
 
 const { encodeRequest, decodeResponse } = streamCodecs('AppendSession');
 const one = (stream: string): Buffer => encodeRequest({ requestId: 1, append: { stream } });

@@ -1,0 +1,32 @@
+/** The context of a call, and the shapes of methods. */
+import type { Caller } from '../../auth/authenticator.js';
+
+
+export interface CallContext {
+  /** Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. Also after the call ended. */
+  readonly signal: AbortSignal;
+  /**
+   * Calls back once when nothing of the call is left in the node: the answer was sent, or the caller is gone. To be called with the
+   * answer at hand: from then on the caller has a limited time to take it while others wait for the memory.
+   */
+  readonly onFinished: (callback: () => void) => void;
+  /** Milliseconds since the Unix epoch; Infinity when the caller gave none. */
+  readonly deadlineUnixMs: number;
+  /** What the caller sent along under a name; undefined when there is none. */
+  readonly header: (name: string) => string | undefined;
+  /** Who calls. That they may call the method, and on its stream, was checked; what a session's messages name was not. */
+  readonly caller: Caller;
+}
+
+/** Messages of a server stream. */
+export interface MessageSink<Message> {
+  /** Resolves when the message left for the network, so that at most one is held; rejects when the caller is gone. */
+  write(message: Message): Promise<void>;
+}
+
+export type UnaryMethod<Request, Response> = (request: Request, context: CallContext) => Promise<Response>;
+export type StreamMethod<Request, Message> = (
+  request: Request,
+  sink: MessageSink<Message>,
+  context: CallContext,
+) => Promise<void>;

@@ -1,0 +1,80 @@
+/** Starts the Raft core of a replica from its log and its state store. */
+import type { ReplicaId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import { RaftCore } from '../../raft/index.js';
+import type { ConfState, HardState, QuietOptions, RaftLimits, RaftOptions } from '../../raft/types.js';
+import type { StateStore } from '../../state-store/index.js';
+import type { PartitionLog } from '../../wal/types.js';
+import { confStateKey, decodeConfState } from '../common/conf-state.js';
+import type { ReplicaHost, ReplicaPresence } from '../common/replica-host.js';
+
+
+export interface StartState {
+  readonly replicaId: ReplicaId;
+  readonly hardState: HardState;
+  readonly confState: ConfState;
+}
+
+export function startState(log: PartitionLog, store: StateStore): StartState {
+  const { recovered } = log;
+  const stored = store.getIndex(confStateKey);
+  return {
+    replicaId: recovered.replicaId,
+    hardState: recovered.hardState,
+    // Without a configuration entry above the trim point, the one at the trim point still holds.
+    confState: stored === undefined ? recovered.confState : decodeConfState(stored),
+  };
+}
+
+/** What a consensus core needs to know of the node around it, and its own log. */
+export interface CoreSurroundings {
+  readonly environment: Environment;
+  readonly host: ReplicaHost;
+  readonly log: PartitionLog;
+  readonly mutant?: RaftOptions['mutant'];
+  readonly options: CoreOptions;
+}
+
+export interface CoreOptions {
+  readonly electionTicks: number;
+  readonly heartbeatTicks: number;
+  /** A group with nothing to do for this many ticks quiesces. */
+  readonly quietAfterTicks: number;
+  readonly raftLimits: Partial<RaftLimits>;
+  /** How reads are confirmed; the core's defaults where nothing is set. */
+  readonly reads: Pick<RaftOptions, 'readMode' | 'clockDriftBound' | 'leaseClock'>;
+}
+
+/** What decides a core's behaviour, of the replica's options; what it starts from is given. */
+export function makeCore(
+  { options, environment, mutant, host }: CoreSurroundings,
+  start: StartState & Pick<RaftOptions, 'log' | 'applied'>,
+  isIdle: () => boolean,
+): RaftCore {
+  const { replicaId: id, ...rest } = start;
+  const { presence } = host;
+  const quiet = presence && quietOptions(presence, options.quietAfterTicks, isIdle);
+  return new RaftCore({
+    id,
+    ...rest,
+    electionTicks: options.electionTicks,
+    heartbeatTicks: options.heartbeatTicks,
+    random: environment.random,
+    limits: options.raftLimits,
+    ...options.reads,
+    ...(quiet === undefined ? {} : { quiet }),
+    ...(mutant === undefined ? {} : { mutant }),
+  });
+}
+
+function quietOptions(presence: ReplicaPresence, afterTicks: number, isIdle: () => boolean): QuietOptions {
+  return {
+    afterTicks,
+    epoch: () => presence.epoch,
+    epochOf: (replicaId) => {
+      const nodeId = presence.nodeOf(replicaId);
+      return nodeId === undefined ? undefined : presence.epochOf(nodeId);
+    },
+    isIdle,
+  };
+}
