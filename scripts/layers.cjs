@@ -1,6 +1,17 @@
 'use strict';
 
-const core = ['base', 'raft', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'snapshot', 'partition', 'retention'];
+const core = [
+  'base',
+  'raft',
+  'streams',
+  'metadata',
+  'wal',
+  'state-store',
+  'object-store',
+  'snapshot',
+  'partition',
+  'retention',
+];
 /** Nodes forward requests to one another over the same connections as clients. */
 const nodeChannels = ['client/channels.ts', 'client/pings.ts'];
 
@@ -57,7 +68,11 @@ const confinedPackages = [
   { name: 'leveldb', package: 'classic-level', importers: '^src/(state-store/leveldb|platform/node-disk)' },
   { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/object-store/s3' },
   { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/(platform|client)/' },
-  { name: 'grpc', package: '(@grpc/[^/]+|grpc-health-check)', importers: '^src/(api|auth|protocols/grpc|node|client)/' },
+  {
+    name: 'grpc',
+    package: '(@grpc/[^/]+|grpc-health-check)',
+    importers: '^src/(api|auth|protocols/grpc|node|client)/',
+  },
   { name: 'logging', package: 'pino', importers: '^src/platform/' },
   { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },

@@ -22,7 +22,7 @@ export interface Caller {
   leave(): void;
 }
 
-export interface CallGate {
+export interface Authenticator {
   /** Tokens are off. */
   readonly isOpen: boolean;
   /** Why whoever shows this is not let in at all; undefined when they are. */
@@ -44,7 +44,7 @@ const anyone: Caller = {
 };
 
 /** Tokens are off: everybody may do everything. */
-export const openGate: CallGate = { isOpen: true, refusalOf: () => undefined, enter: () => anyone };
+export const openGate: Authenticator = { isOpen: true, refusalOf: () => undefined, enter: () => anyone };
 
 /** A refusal of the same reason is logged at most this often. */
 const logIntervalMs = 10_000;
@@ -53,7 +53,7 @@ const rememberedStreamsMax = 1000;
 /** Of a name that nobody has checked yet, in messages. */
 const shownNameMax = 300;
 
-export class TokenGate implements CallGate {
+export class TokenGate implements Authenticator {
   readonly isOpen = false;
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #refused: Counter;

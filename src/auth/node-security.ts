@@ -17,7 +17,7 @@ import type { LinkTls } from '../transport/index.js';
 import { advertisedLinkAddress, isListed } from '../config/index.js';
 import type { Configuration, ListedNode } from '../config/index.js';
 import type { OwnCertificate } from './certificates.js';
-import type { CallGate } from './authenticator.js';
+import type { Authenticator } from './authenticator.js';
 import type { NamedFile } from './watched-files.js';
 
 /** What is withdrawn is out at the latest this long, and a moment, after the file was replaced. */
@@ -96,7 +96,7 @@ export class NodeSecurity {
     return this.#rounds.stop();
   }
 
-  get gate(): CallGate {
+  get gate(): Authenticator {
     return this.#gate ?? openGate;
   }
 

@@ -1,6 +1,5 @@
 /** Helpers for abort signals. */
 
-
 /** Waits for `promise`, but not beyond the signal. What `promise` does goes on. */
 export function orAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Promise<Value> {
   return new Promise((resolve, reject) => {

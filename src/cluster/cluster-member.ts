@@ -11,10 +11,10 @@ import { ClusterLinks } from './peers/cluster-links.js';
 import { initializeMetadata } from './formation/cluster-start.js';
 import { FormationHost } from './formation/formation-host.js';
 import { readFormationRecord, writeFormationRecord } from './common/formation-record.js';
-import { Growth } from './membership/scale-out.js';
+import { ScaleOut } from './membership/scale-out.js';
 import { handOverLeaderships } from './leadership/shutdown-transfers.js';
 import { joinForwardedMethod, joinMethod } from './membership/join-call.js';
-import { JoinDesk } from './membership/join-handler.js';
+import { JoinHandler } from './membership/join-handler.js';
 import { joinCluster } from './membership/join-client.js';
 import { LeaderGossip, leadersMethod } from './leadership/leader-gossip.js';
 import { LedPartitions } from './leadership/led-partitions.js';
@@ -23,11 +23,11 @@ import { adoptNodeAlone } from './formation/single-node.js';
 import { settledOn } from './common/own-replicas.js';
 import { PlacementController } from './placement/placement-controller.js';
 import { Rebuilder } from './placement/rebuilder.js';
-import { Reconciler } from './placement/group-reconciler.js';
+import { GroupReconciler } from './placement/group-reconciler.js';
 import { registerSelf, registrationHandler, registrationMethod } from './membership/registration.js';
 import { metadataPlacement } from './common/replica-directory.js';
-import { ReplicaKeeper } from './placement/replica-reconciler.js';
-import { keepRepositoryProof } from './membership/repository-verification.js';
+import { ReplicaReconciler } from './placement/replica-reconciler.js';
+import { keepRepositoryVerified } from './membership/repository-verification.js';
 import { TableExchange, tableHandler, tableMethod } from './membership/table-exchange.js';
 import { handOverHere, encodeTransferRequest, transferHandler, transferMethod } from './leadership/transfer-call.js';
 import { firstFeatureLevel } from '../base/feature-level.js';
@@ -44,7 +44,7 @@ import type { FormationRecord, MetadataSeat } from './common/formation-record.js
 import type { FormationState } from './formation/formation-verdict.js';
 import type { RegistrationParts } from './membership/registration.js';
 import type { Partitions } from './common/partitions.js';
-import type { MembershipDesk } from './membership/membership.js';
+import type { Membership } from './membership/membership.js';
 
 /** Transfers take milliseconds; beyond this, an election is as good. */
 const handOverMs = 2000;
@@ -82,10 +82,10 @@ export class ClusterMember {
   readonly #gossip: LeaderGossip;
   readonly #exchange: TableExchange;
   readonly #proposals: MetadataProposals;
-  readonly #reconciler: Reconciler;
+  readonly #reconciler: GroupReconciler;
   readonly #rebuilder: Rebuilder;
-  readonly #desk: JoinDesk;
-  readonly #growth: Growth;
+  readonly #desk: JoinHandler;
+  readonly #growth: ScaleOut;
   readonly #controller: PlacementController;
   readonly #stopping = new AbortController();
   /** Which node leads a partition, as far as known here. */
@@ -100,7 +100,7 @@ export class ClusterMember {
   #slotPartitions: readonly PartitionId[] = [];
   #settled: ReadonlySet<PartitionId> = new Set();
   #manager: NodeManager | undefined;
-  #keeper: ReplicaKeeper | undefined;
+  #keeper: ReplicaReconciler | undefined;
   #loops: Promise<void>[] = [];
   #unwatch: (() => void) | undefined;
   #removed: LogboomError | undefined;
@@ -150,14 +150,14 @@ export class ClusterMember {
       leader: () => this.#metadataLeader,
       call: (to, request) => links.call(to, reportMethod, request),
     });
-    this.#reconciler = new Reconciler({
+    this.#reconciler = new GroupReconciler({
       environment,
       electionTimeoutMs: configuration.cluster.electionTimeoutMs,
       replicas: () => this.#replicas,
       desired: (partitionId) => this.#state?.partitions.get(partitionId),
       report: (reports) => this.#proposals.report(reports),
     });
-    this.#desk = new JoinDesk({
+    this.#desk = new JoinHandler({
       clock,
       nodeId,
       proposals: this.#proposals,
@@ -169,7 +169,7 @@ export class ClusterMember {
       call: (to, request) => links.call(to, joinForwardedMethod, request),
       prepare: () => this.#growth.prepare(),
     });
-    this.#growth = new Growth({
+    this.#growth = new ScaleOut({
       clock,
       logger: environment.logger,
       replicas: () => this.#replicas,
@@ -281,7 +281,7 @@ export class ClusterMember {
     if (record === undefined) return;
     this.#self = { ...this.#self, advertisedAddresses };
     const registration = { ...this.#registration(record), self: this.#self, known: () => this.#state };
-    const registered = registerSelf(registration).then(() => keepRepositoryProof(registration, repository));
+    const registered = registerSelf(registration).then(() => keepRepositoryVerified(registration, repository));
     this.#loops.push(registered.catch((error: Error) => this.#parts.onFatal(error)));
   }
 
@@ -312,7 +312,7 @@ export class ClusterMember {
   async attach(manager: NodeManager, record: FormationRecord): Promise<void> {
     this.#manager = manager;
     this.#links.attach(manager);
-    this.#keeper = new ReplicaKeeper({
+    this.#keeper = new ReplicaReconciler({
       environment: this.#parts.environment,
       nodeId: this.#self.id,
       manager,
@@ -451,7 +451,7 @@ export class ClusterMember {
   }
 
   /** Who belongs to the cluster, and where replicas are; to be changed on the node that leads the metadata. */
-  get membership(): MembershipDesk {
+  get membership(): Membership {
     return {
       state: () => {
         const state = this.#leaderState;

@@ -1,7 +1,7 @@
 /** Settings of a cluster that are right by themselves and wrong together. */
 import { isLoopback } from '../base/loopback.js';
 import type { Configuration } from './settings.js';
-import type { Contradiction } from './violation.js';
+import type { Violation } from './violation.js';
 
 /** All founders vote in the metadata group, and a group of more voters is slower without being safer. */
 const nodesMax = 7;
@@ -56,18 +56,18 @@ export function replicationFactorOf({ cluster }: Configuration): number {
   return replicationFactor ?? Math.min(replicationFactorDefault, nodes.length === 0 ? Infinity : nodes.length);
 }
 
-export function clusterContradictions(configuration: Configuration): Contradiction[] {
+export function clusterViolations(configuration: Configuration): Violation[] {
   const isAlone = configuration.cluster.nodes.length === 0;
   return [
-    ...(isAlone ? [] : listContradictions(configuration)),
-    ...portContradictions(configuration),
-    ...timeContradictions(configuration),
+    ...(isAlone ? [] : listViolations(configuration)),
+    ...portViolations(configuration),
+    ...timeViolations(configuration),
   ];
 }
 
-function listContradictions({ cluster, nodeId }: Configuration): Contradiction[] {
+function listViolations({ cluster, nodeId }: Configuration): Violation[] {
   const { nodes, replicationFactor } = cluster;
-  const found: Contradiction[] = [];
+  const found: Violation[] = [];
   const complain = (message: string, ...more: string[]): void => {
     found.push({ keys: ['cluster.nodes', ...more], message });
   };
@@ -91,9 +91,9 @@ function listContradictions({ cluster, nodeId }: Configuration): Contradiction[]
   return found;
 }
 
-function portContradictions(configuration: Configuration): Contradiction[] {
+function portViolations(configuration: Configuration): Violation[] {
   const { port, httpPort, cluster } = configuration;
-  const found: Contradiction[] = [];
+  const found: Violation[] = [];
   if (port === 0) {
     if (!isListed(configuration)) return found;
     found.push({
@@ -123,7 +123,7 @@ function portContradictions(configuration: Configuration): Contradiction[] {
   return found;
 }
 
-function timeContradictions({ cluster }: Configuration): Contradiction[] {
+function timeViolations({ cluster }: Configuration): Violation[] {
   const { heartbeatMs, electionTimeoutMs } = cluster;
   if (electionTimeoutMs >= heartbeatsPerElectionMin * heartbeatMs) return [];
   return [

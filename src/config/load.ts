@@ -1,7 +1,7 @@
 /** Puts a configuration together: a flag wins over a variable, a variable over the file, the file over the default. */
 import { parseDocument } from 'yaml';
 import { LogboomError } from '../base/errors.js';
-import { findContradictions } from './validation.js';
+import { findViolations } from './validation.js';
 import { settingEntries } from './settings.js';
 import { nearestName } from './suggest.js';
 import type { Configuration, SettingEntry } from './settings.js';
@@ -61,7 +61,7 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
   refuse(problems);
   const configuration = nest(values);
   refuse(
-    findContradictions(configuration).map(({ keys, message }) => {
+    findViolations(configuration).map(({ keys, message }) => {
       const origins = keys.map((key) => `${key} ${given.has(key) ? `by ${given.get(key)?.origin}` : 'is the default'}`);
       return `${message} (${origins.join(', ')})`;
     }),

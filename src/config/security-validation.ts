@@ -1,22 +1,22 @@
 /** What may listen where: a listener that other machines reach is secured, or the configuration says that it need not be. */
 import { isLoopback } from '../base/loopback.js';
 import { linkListenAddress } from './cluster-validation.js';
-import type { Contradiction } from './violation.js';
+import type { Violation } from './violation.js';
 import type { Configuration } from './settings.js';
 
-export function securityContradictions(configuration: Configuration): Contradiction[] {
+export function securityViolations(configuration: Configuration): Violation[] {
   return [
     ...incompleteFiles(configuration),
-    ...grpcContradictions(configuration),
-    ...httpContradictions(configuration),
-    ...linkContradictions(configuration),
+    ...grpcViolations(configuration),
+    ...httpViolations(configuration),
+    ...linkViolations(configuration),
   ];
 }
 
 /** Whether links are mutual TLS. */
 export const hasLinkTls = ({ cluster }: Configuration): boolean => cluster.linkCertificateFile !== '';
 
-function incompleteFiles({ tls, cluster }: Configuration): Contradiction[] {
+function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
   const groups: readonly (readonly (readonly [key: string, path: string])[])[] = [
     [
       ['tls.certificateFile', tls.certificateFile],
@@ -28,7 +28,7 @@ function incompleteFiles({ tls, cluster }: Configuration): Contradiction[] {
       ['cluster.linkCaFile', cluster.linkCaFile],
     ],
   ];
-  const found = groups.flatMap((group): Contradiction[] => {
+  const found = groups.flatMap((group): Violation[] => {
     const set = group.filter(([, path]) => path !== '').map(([key]) => key);
     const missing = group.filter(([, path]) => path === '').map(([key]) => key);
     if (set.length === 0 || missing.length === 0) return [];
@@ -45,7 +45,7 @@ function incompleteFiles({ tls, cluster }: Configuration): Contradiction[] {
   return found;
 }
 
-function grpcContradictions({ host, security, tls }: Configuration): Contradiction[] {
+function grpcViolations({ host, security, tls }: Configuration): Violation[] {
   if (isLoopback(host) || security.allowInsecureListen.includes('grpc')) return [];
   const isEncrypted = tls.certificateFile !== '';
   const knowsCallers = security.tokensFile !== '' || (isEncrypted && tls.clientCaFile !== '');
@@ -68,7 +68,7 @@ function grpcContradictions({ host, security, tls }: Configuration): Contradicti
   ];
 }
 
-function httpContradictions({ httpHost, security }: Configuration): Contradiction[] {
+function httpViolations({ httpHost, security }: Configuration): Violation[] {
   if (isLoopback(httpHost) || security.allowInsecureListen.includes('http')) return [];
   return [
     {
@@ -80,7 +80,7 @@ function httpContradictions({ httpHost, security }: Configuration): Contradictio
   ];
 }
 
-function linkContradictions(configuration: Configuration): Contradiction[] {
+function linkViolations(configuration: Configuration): Violation[] {
   if (hasLinkTls(configuration)) return [];
   const host = linkListenAddress(configuration)?.host;
   if (host === undefined || isLoopback(host) || configuration.security.allowInsecureListen.includes('links')) return [];

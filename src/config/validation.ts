@@ -1,9 +1,9 @@
 /** Settings that are right by themselves and wrong together. */
 import { parseObjectStoreLocation } from '../object-store/index.js';
-import { clusterContradictions, isListed } from './cluster-validation.js';
-import { securityContradictions } from './security-validation.js';
+import { clusterViolations, isListed } from './cluster-validation.js';
+import { securityViolations } from './security-validation.js';
 import { formatBytes } from './units.js';
-import type { Contradiction } from './violation.js';
+import type { Violation } from './violation.js';
 import type { Configuration } from './settings.js';
 
 /** What an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit group. */
@@ -57,8 +57,8 @@ const quantityRules: readonly {
 ];
 
 /** Everything that contradicts; empty when the configuration holds together. */
-export function findContradictions(configuration: Configuration): Contradiction[] {
-  const found: Contradiction[] = [];
+export function findViolations(configuration: Configuration): Violation[] {
+  const found: Violation[] = [];
   for (const { smaller, larger, slackBytes = 0, share = 1, because } of quantityRules) {
     const [smallerKey, smallerOf] = smaller;
     const [largerKey, largerOf] = larger;
@@ -73,16 +73,16 @@ export function findContradictions(configuration: Configuration): Contradiction[
   }
   return [
     ...found,
-    ...listenContradictions(configuration),
-    ...securityContradictions(configuration),
-    ...diskContradictions(configuration),
-    ...snapshotContradictions(configuration),
-    ...clusterContradictions(configuration),
+    ...listenViolations(configuration),
+    ...securityViolations(configuration),
+    ...diskViolations(configuration),
+    ...snapshotViolations(configuration),
+    ...clusterViolations(configuration),
   ];
 }
 
-function listenContradictions({ port, httpPort }: Configuration): Contradiction[] {
-  const found: Contradiction[] = [];
+function listenViolations({ port, httpPort }: Configuration): Violation[] {
+  const found: Violation[] = [];
   if (httpPort !== undefined && port !== 0 && httpPort === port) {
     found.push({
       keys: ['port', 'httpPort'],
@@ -98,7 +98,7 @@ function listenContradictions({ port, httpPort }: Configuration): Contradiction[
   return found;
 }
 
-function diskContradictions({ disk, stateStore }: Configuration): Contradiction[] {
+function diskViolations({ disk, stateStore }: Configuration): Violation[] {
   const least = stateStore.dirtyBudgetBytes;
   if (disk.lowWaterMarkBytes === 0 || disk.lowWaterMarkBytes >= least) return [];
   return [
@@ -117,8 +117,8 @@ export function trimModeOf({ trim, cluster, snapshots }: Configuration): 'archiv
   return isListed({ cluster }) || snapshots.repository !== '' ? 'archived' : 'persisted';
 }
 
-function snapshotContradictions({ trim, cluster, snapshots }: Configuration): Contradiction[] {
-  const found: Contradiction[] = [];
+function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violation[] {
+  const found: Violation[] = [];
   if (trim.mode === 'persisted' && isListed({ cluster })) {
     found.push({
       keys: ['trim.mode', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],

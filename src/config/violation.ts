@@ -1,4 +1,4 @@
-export interface Contradiction {
+export interface Violation {
   /** Keys of the settings, all of which the message names. */
   readonly keys: readonly string[];
   readonly message: string;

@@ -45,6 +45,6 @@ export { nextMove } from './placement/next-move.js';
 export type { Move } from './placement/move.js';
 
 export { nextStep, placementReports } from './reconcile.js';
-export type { ActualConfiguration, GroupFacts, ReconcileStep } from './reconcile.js';
+export type { ActualConfiguration, GroupStatus, ReconcileStep } from './reconcile.js';
 
 export { decodePartitionTable, encodePartitionTable, routeOf } from './routing.js';

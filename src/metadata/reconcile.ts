@@ -19,7 +19,7 @@ export interface ActualConfiguration {
 }
 
 /** What only the leader knows. */
-export interface GroupFacts {
+export interface GroupStatus {
   /** Itself. */
   readonly leader: ReplicaId;
   /**
@@ -79,7 +79,7 @@ export type ReconcileStep =
  * - A single voter that is to be one of three or more stays alone until two others have caught up: of two voters, each stops
  *   the group when it is lost, and the copy to the third may take hours.
  */
-export function nextStep(desired: PartitionView, actual: ActualConfiguration, facts: GroupFacts): ReconcileStep {
+export function nextStep(desired: PartitionView, actual: ActualConfiguration, facts: GroupStatus): ReconcileStep {
   if (facts.changePending) return wait('change-pending');
   if (actual.votersOutgoing.length > 0) return actual.autoLeave ? wait('change-pending') : { type: 'leave-joint' };
   const outdated = [...actual.voters, ...actual.learners].find((id) => id >= desired.nextReplicaId);
@@ -100,7 +100,7 @@ export interface PlacementReport {
 export function placementReports(
   desired: PartitionView,
   actual: ActualConfiguration,
-  { changePending }: Pick<GroupFacts, 'changePending'>,
+  { changePending }: Pick<GroupStatus, 'changePending'>,
 ): readonly PlacementReport[] {
   if (changePending || actual.votersOutgoing.length > 0) return [];
   const reports: PlacementReport[] = [];
@@ -131,9 +131,9 @@ class Plan {
   readonly #leaving: readonly ReplicaId[];
   readonly #nodeOf: ReadonlyMap<ReplicaId, NodeId>;
   readonly #actual: ActualConfiguration;
-  readonly #facts: GroupFacts;
+  readonly #facts: GroupStatus;
 
-  constructor(desired: PartitionView, actual: ActualConfiguration, facts: GroupFacts) {
+  constructor(desired: PartitionView, actual: ActualConfiguration, facts: GroupStatus) {
     this.#wanted = desired.replicas.filter(({ state }) => state === 'joining' || state === 'settled');
     this.#leaving = desired.replicas
       .filter(({ state }) => state === 'leaving' || state === 'lost')

@@ -7,9 +7,9 @@ import type { Clock } from '../base/ports/clock.js';
 import type { MakeGrpcClient } from '../client/channels.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { NodeSecurity } from '../auth/node-security.js';
-import type { ClusterAround } from '../protocols/grpc/services.js';
+import type { ClusterAccess } from '../protocols/grpc/services.js';
 
-export interface ClusterAroundParts {
+export interface ClusterAccessParts {
   readonly nodeId: NodeId;
   readonly clock: Clock;
   readonly member: ClusterMember;
@@ -18,8 +18,8 @@ export interface ClusterAroundParts {
 }
 
 /** Connections are made when they are needed; `close` ends them. */
-export function openAround({ nodeId, clock, member, security, makeGrpcClient }: ClusterAroundParts): {
-  readonly around: ClusterAround;
+export function openClusterAccess({ nodeId, clock, member, security, makeGrpcClient }: ClusterAccessParts): {
+  readonly around: ClusterAccess;
   close(): void;
 } {
   const channels = makeNodeChannels(() => security.channelCredentials(), { clock, makeGrpcClient });

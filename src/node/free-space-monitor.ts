@@ -4,22 +4,26 @@ import { Rounds } from '../base/rounds.js';
 import type { AppendAdmission } from '../api/common/admission.js';
 import { resumeMarkBytes } from '../cluster/common/partition-options.js';
 
-export interface DiskWatchOptions {
+export interface FreeSpaceMonitorOptions {
   readonly directory: string;
   /** 0: the space is only reported. */
   readonly lowWaterMarkBytes: number;
   readonly checkIntervalMs: number;
 }
 
-export class DiskWatch {
+export class FreeSpaceMonitor {
   readonly #environment: Environment;
-  readonly #options: DiskWatchOptions;
+  readonly #options: FreeSpaceMonitorOptions;
   readonly #admission: Pick<AppendAdmission, 'setDiskFull'>;
   readonly #rounds: Rounds;
   #freeBytes = 0;
   #full = false;
 
-  constructor(environment: Environment, admission: Pick<AppendAdmission, 'setDiskFull'>, options: DiskWatchOptions) {
+  constructor(
+    environment: Environment,
+    admission: Pick<AppendAdmission, 'setDiskFull'>,
+    options: FreeSpaceMonitorOptions,
+  ) {
     this.#environment = environment;
     this.#admission = admission;
     this.#options = options;

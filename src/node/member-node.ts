@@ -7,7 +7,7 @@ import { firstFeatureLevel } from '../base/feature-level.js';
 import { asNodeId } from '../base/ids.js';
 import { isDiskError } from '../base/ports/disk.js';
 import { PartitionManager } from '../partition/index.js';
-import { RetentionRounds } from '../retention/retention-schedule.js';
+import { RetentionSchedule } from '../retention/retention-schedule.js';
 import { RetentionTask } from '../retention/retention-task.js';
 import { ClusterMember } from '../cluster/cluster-member.js';
 import { openDataDirectory } from '../cluster/common/data-directory.js';
@@ -53,7 +53,7 @@ export interface MemberNodeParts {
 export class MemberNode {
   readonly #parts: MemberNodeParts;
   readonly #stops: StopSequence;
-  readonly #retention: RetentionRounds;
+  readonly #retention: RetentionSchedule;
   #directory: DataDirectory | undefined;
   #member: ClusterMember | undefined;
   #manager: NodeManager | undefined;
@@ -62,7 +62,7 @@ export class MemberNode {
   constructor(parts: MemberNodeParts) {
     this.#parts = parts;
     this.#stops = new StopSequence(parts.environment.logger);
-    this.#retention = new RetentionRounds(parts.environment.clock, parts.configuration.retention.checkIntervalMs);
+    this.#retention = new RetentionSchedule(parts.environment.clock, parts.configuration.retention.checkIntervalMs);
   }
 
   get directory(): DataDirectory {

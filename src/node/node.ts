@@ -9,7 +9,7 @@ import { makeLogger } from '../platform/pino-logger.js';
 import { nodeEnvironmentParts } from '../platform/node-environment.js';
 import { PromMetrics } from '../platform/prom-metrics.js';
 import { ZstdCompressor } from '../platform/zstd-compressor.js';
-import { HttpServer } from '../protocols/http/monitoring-server.js';
+import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
@@ -217,7 +217,7 @@ class Node implements RunningNode {
   async #startHttp(): Promise<void> {
     const { port, httpHost, httpPort } = this.#configuration;
     const { logger } = this.#environment;
-    const http = new HttpServer({
+    const http = new MonitoringServer({
       host: httpHost,
       port: httpPort ?? (port === 0 ? 0 : port + 1),
       health: this.#started.health,

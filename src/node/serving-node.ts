@@ -5,9 +5,9 @@
 import { setMaxListeners } from 'node:events';
 import { sleep } from '../base/ports/clock.js';
 import { shuttingDown } from '../api/common/admission.js';
-import { openAround } from './cluster-access.js';
+import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../config/index.js';
-import { DiskWatch } from './free-space-monitor.js';
+import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../platform/listen.js';
 import { MemberNode } from './member-node.js';
@@ -43,7 +43,7 @@ export class ServingNode {
   readonly #drain = new AbortController();
   readonly #startedUnixMs: number;
   #services: NodeServices | undefined;
-  #diskWatch: DiskWatch | undefined;
+  #diskWatch: FreeSpaceMonitor | undefined;
   #advertised: readonly string[] = [];
   #draining: Promise<void> | undefined;
 
@@ -122,7 +122,7 @@ export class ServingNode {
     const { environment, configuration, security, dataDirectory, makeGrpcServer, makeGrpcClient } = this.#parts;
     const { clock } = environment;
     const { nodeId } = this.#member.directory.identity;
-    const opened = openAround({ nodeId, clock, member, security, makeGrpcClient });
+    const opened = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
     this.#stops.push(() => opened.close());
     const services = new NodeServices({
       environment,
@@ -142,7 +142,7 @@ export class ServingNode {
       this.#openedManager().isShortOfSpace = state !== undefined;
     };
     const { disk } = configuration;
-    const diskWatch = new DiskWatch(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
+    const diskWatch = new FreeSpaceMonitor(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
     this.#diskWatch = diskWatch;
     await diskWatch.run();
     this.#stops.push(() => diskWatch.stop());

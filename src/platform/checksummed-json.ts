@@ -20,7 +20,7 @@ export interface SealedFormat {
  *
  * @throws LogboomError DATA_CORRUPT, or DATA_DIRECTORY_MISMATCH for a newer format
  */
-export async function readSealedJson(
+export async function readChecksummedJson(
   { disk, crc32 }: Parts,
   file: string,
   { versionMax, advice }: SealedFormat,
@@ -49,7 +49,7 @@ export async function readSealedJson(
 }
 
 /** Replaces the file as a whole; durable when it resolves. */
-export async function writeSealedJson({ disk, crc32 }: Parts, file: string, fields: SealedFields): Promise<void> {
+export async function writeChecksummedJson({ disk, crc32 }: Parts, file: string, fields: SealedFields): Promise<void> {
   await replaceFile(disk, file, encodeJson({ ...fields, crc32: checksum(crc32, fields) }));
 }
 

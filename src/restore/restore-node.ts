@@ -35,7 +35,7 @@ import { confStateOf } from '../cluster/common/own-replicas.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions } from '../cluster/common/partition-options.js';
-import { damaged, readSealedJson, writeSealedJson } from '../platform/checksummed-json.js';
+import { damaged, readChecksummedJson, writeChecksummedJson } from '../platform/checksummed-json.js';
 import { makePlan, nodesOf, type PlanOptions } from './make-plan.js';
 import { claimName, encodePlan, parsePlan, planName, planSchema, recordOf } from './plan.js';
 import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
@@ -119,7 +119,7 @@ export async function restoreNode(
 
 async function readHeld(environment: Environment, directory: string): Promise<Held | undefined> {
   const file = `${directory}/${restoredFile}`;
-  const fields = await readSealedJson(environment, file, { versionMax: formatVersion, advice });
+  const fields = await readChecksummedJson(environment, file, { versionMax: formatVersion, advice });
   if (fields === undefined) return undefined;
   const plan = planSchema.safeParse(fields['plan']);
   const { nodeId, mark } = fields;
@@ -141,7 +141,7 @@ async function begin(
   const held = { plan, nodeId: asNodeId(configuration.nodeId), mark };
   // A node that has been restored by this plan needs no terabyte to be told so.
   await checkClaim(repository, held, options.signal);
-  await writeSealedJson(environment, `${directory}/${restoredFile}`, { formatVersion, ...held });
+  await writeChecksummedJson(environment, `${directory}/${restoredFile}`, { formatVersion, ...held });
   return held;
 }
 

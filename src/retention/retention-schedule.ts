@@ -4,7 +4,7 @@ import { sleep } from '../base/ports/clock.js';
 import type { Clock } from '../base/ports/clock.js';
 import { streamsPerTurn, type RetentionTask } from './retention-task.js';
 
-export class RetentionRounds {
+export class RetentionSchedule {
   readonly #clock: Clock;
   readonly #rounds: Rounds;
   readonly #tasks = new Set<RetentionTask>();

@@ -6,7 +6,7 @@ import type { ReplicaId } from '../../src/base/ids.js';
 import { nextStep, placementReports } from '../../src/metadata/index.js';
 import type {
   ActualConfiguration,
-  GroupFacts,
+  GroupStatus,
   PartitionView,
   ReconcileStep,
   ReplicaRole,
@@ -43,7 +43,7 @@ function configuration(voters: readonly number[], learners: readonly number[] = 
   };
 }
 
-function facts(leader: number, healthy: readonly number[], caughtUp: readonly number[] = healthy): GroupFacts {
+function facts(leader: number, healthy: readonly number[], caughtUp: readonly number[] = healthy): GroupStatus {
   return {
     leader: asReplicaId(leader),
     changePending: false,
@@ -113,7 +113,7 @@ const isServing = (conf: ActualConfiguration, healthy: ReadonlySet<ReplicaId>): 
 describe('the next step', () => {
   const swap = partition([replica(1), replica(2), replica(4, 'joining'), replica(3, 'leaving')]);
 
-  test.each<[string, PartitionView, ActualConfiguration, GroupFacts, string]>([
+  test.each<[string, PartitionView, ActualConfiguration, GroupStatus, string]>([
     ['a new replica begins as a learner', swap, configuration([1, 2, 3]), facts(1, [1, 2, 3]), 'add-learner 4'],
     ['and catches up', swap, configuration([1, 2, 3], [4]), facts(1, [1, 2, 3, 4], [1, 2, 3]), 'wait: catching-up 4'],
     ['or does not answer', swap, configuration([1, 2, 3], [4]), facts(1, [1, 2, 3]), 'wait: unreachable 4'],
@@ -209,7 +209,7 @@ describe('the next step', () => {
 
   test('a single voter stays alone until two others have the log: two voters would stop with either of them', () => {
     const grown = partition([replica(1), replica(2, 'joining'), replica(3, 'joining')]);
-    const next = (actual: ActualConfiguration, known: GroupFacts): string => textOf(nextStep(grown, actual, known));
+    const next = (actual: ActualConfiguration, known: GroupStatus): string => textOf(nextStep(grown, actual, known));
     expect(next(configuration([1], [2]), facts(1, [1, 2], [1]))).toBe('add-learner 3');
     expect(next(configuration([1], [2]), facts(1, [1, 2]))).toBe('add-learner 3');
     expect(next(configuration([1], [2, 3]), facts(1, [1, 2, 3], [1, 2]))).toBe('wait: catching-up 3');

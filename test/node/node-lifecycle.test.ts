@@ -8,7 +8,7 @@ import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { noLogger, type Logger } from '../../src/base/ports/logger.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
-import { writeSealedJson } from '../../src/platform/checksummed-json.js';
+import { writeChecksummedJson } from '../../src/platform/checksummed-json.js';
 import type { StreamResponses } from '../support/messages.js';
 import { healthClient } from '../support/standard-clients.js';
 import { batchOf, streamClient, collect, detailsOf, startTestNode, unary, valuesOf } from '../support/test-node.js';
@@ -72,7 +72,7 @@ test('a directory of a node that was alone for good is taken over, under its clu
   const layout1 = { formatVersion: 1, ...identity, clusterId };
   for (const isCutShort of [false, true]) {
     // Layout 1: the cluster id is in node.json, and there is no cluster.json; cut short, there is one already.
-    await writeSealedJson(nodeEnvironmentParts, files[0], layout1);
+    await writeChecksummedJson(nodeEnvironmentParts, files[0], layout1);
     if (!isCutShort) await rm(files[1]);
     const node = await startTestNode({ directory: first.directory });
     expect(node.node.clusterId).toBe(clusterId);

@@ -7,10 +7,10 @@ import { noMetrics } from '../../src/base/ports/metrics.js';
 import { DiskError } from '../../src/base/ports/disk.js';
 import type { Environment } from '../../src/base/ports/environment.js';
 import { AppendAdmission } from '../../src/api/common/admission.js';
-import { DiskWatch } from '../../src/node/free-space-monitor.js';
+import { FreeSpaceMonitor } from '../../src/node/free-space-monitor.js';
 import { ApplyProgress, Health } from '../../src/node/health.js';
 import type { ObservedReplica } from '../../src/node/health.js';
-import { HttpServer } from '../../src/protocols/http/monitoring-server.js';
+import { MonitoringServer } from '../../src/protocols/http/monitoring-server.js';
 import { formatAddress } from '../../src/platform/listen.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { resumeMarkBytes } from '../../src/cluster/common/partition-options.js';
@@ -105,7 +105,11 @@ test('a full disk asked for a restart that the node could not survive, and took 
 });
 
 describe('disk watch', () => {
-  function make(freeBytes: () => number | Error): { watch: DiskWatch; admission: AppendAdmission; clock: ManualClock } {
+  function make(freeBytes: () => number | Error): {
+    watch: FreeSpaceMonitor;
+    admission: AppendAdmission;
+    clock: ManualClock;
+  } {
     const clock = new ManualClock();
     const admission = new AppendAdmission({ inFlightBytesMax: 10, inFlightItemsMax: 10 });
     const disk = {
@@ -117,7 +121,7 @@ describe('disk watch', () => {
     };
     const environment = { clock, disk, logger: noLogger, metrics: noMetrics } as unknown as Environment;
     const options = { directory: '/data', lowWaterMarkBytes: 1000, checkIntervalMs: 100 };
-    return { watch: new DiskWatch(environment, admission, options), admission, clock };
+    return { watch: new FreeSpaceMonitor(environment, admission, options), admission, clock };
   }
 
   test('refuses below the mark, and recovers by itself a quarter above it', async () => {
@@ -150,7 +154,7 @@ describe('disk watch', () => {
 describe('http', () => {
   async function start(replicas: () => ObservedReplica[]): Promise<{ url: string; health: Health }> {
     const { health } = makeHealth(replicas);
-    const server = new HttpServer({
+    const server = new MonitoringServer({
       host: '127.0.0.1',
       port: 0,
       health,
@@ -191,7 +195,13 @@ describe('http', () => {
     await new Promise((resolve) => other.once('listening', resolve));
     const { port } = other.address() as AddressInfo;
     const { health } = makeHealth(() => []);
-    const server = new HttpServer({ host: '127.0.0.1', port, health, logger: noLogger, metricsText: async () => '' });
+    const server = new MonitoringServer({
+      host: '127.0.0.1',
+      port,
+      health,
+      logger: noLogger,
+      metricsText: async () => '',
+    });
     await expect(server.run()).rejects.toMatchObject({
       reason: 'ADDRESS_IN_USE',
       facts: { address: `127.0.0.1:${port}`, setting: 'httpPort' },

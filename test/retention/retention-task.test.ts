@@ -6,7 +6,7 @@ import { noLogger } from '../../src/base/ports/logger.js';
 import type { LogFields } from '../../src/base/ports/logger.js';
 import { noMetrics } from '../../src/base/ports/metrics.js';
 import type { Environment } from '../../src/base/ports/environment.js';
-import { RetentionRounds } from '../../src/retention/retention-schedule.js';
+import { RetentionSchedule } from '../../src/retention/retention-schedule.js';
 import { RetentionTask } from '../../src/retention/retention-task.js';
 import type { RetainedReplica } from '../../src/retention/retention-task.js';
 import { getProducer } from '../../src/streams/index.js';
@@ -78,7 +78,7 @@ function makeTask(producerIdleMs = 1000): RetentionTask {
 }
 
 function running(task: RetentionTask): { stop: () => Promise<void> } {
-  const rounds = new RetentionRounds(clock, 100);
+  const rounds = new RetentionSchedule(clock, 100);
   rounds.run();
   const end = rounds.add(task);
   return {

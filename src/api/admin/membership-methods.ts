@@ -6,17 +6,17 @@ import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
 import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../metadata/index.js';
-import type { MembershipDesk } from '../../cluster/membership/membership.js';
+import type { Membership } from '../../cluster/membership/membership.js';
 
 interface NodeRequest {
   readonly node: number;
 }
 
 export class MembershipMethods {
-  readonly #desk: MembershipDesk;
+  readonly #desk: Membership;
   readonly #random: Random;
 
-  constructor(desk: MembershipDesk, random: Random) {
+  constructor(desk: Membership, random: Random) {
     this.#desk = desk;
     this.#random = random;
   }

@@ -5,13 +5,13 @@ import type { PartitionReplica, RepositoryAccess } from '../../partition/index.j
 import type { CallContext } from '../common/context.js';
 import { orAborted } from '../../base/abort.js';
 
-type SnapshottedReplica = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' | 'status'>;
+type SnapshotHost = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' | 'status'>;
 
 type CallEnd = Pick<CallContext, 'signal'>;
 
 export interface SnapshotParts {
   /** Any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
-  readonly replicaOf: (id: PartitionId) => SnapshottedReplica;
+  readonly replicaOf: (id: PartitionId) => SnapshotHost;
   /** Undefined: no repository is configured. */
   readonly repository: RepositoryAccess | undefined;
 }

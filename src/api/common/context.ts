@@ -1,7 +1,6 @@
 /** The context of a call, and the shapes of methods. */
 import type { Caller } from '../../auth/authenticator.js';
 
-
 export interface CallContext {
   /** Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. Also after the call ended. */
   readonly signal: AbortSignal;

@@ -11,7 +11,7 @@ const patienceMsMax = 3000;
  *
  * @param onOver gets the milliseconds that were waited
  */
-export async function withPatience<Answer>(
+export async function withTimeout<Answer>(
   clock: Clock,
   { signal, deadlineUnixMs }: Pick<CallContext, 'signal' | 'deadlineUnixMs'>,
   onOver: (waitedMs: number) => unknown,

@@ -6,7 +6,7 @@ import { authorizationOf, forwardedHeader } from './remote-calls.js';
 import { ArrivedAppends } from './arrived-appends.js';
 import { RoutedAppends } from './routed-appends.js';
 import { streamNameOf } from '../wire/stream-name.js';
-import { withPatience } from '../common/timeout.js';
+import { withTimeout } from '../common/timeout.js';
 import { readBoundOf } from '../wire/read-bound.js';
 import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
@@ -191,7 +191,7 @@ export class Forwarding implements Forward {
       const isLast = isForwarded(context) || leaders.routeOf(partitionId)?.type !== 'remote';
       if (isLast || !replicaIsUnfit(error)) throw error;
       try {
-        return await withPatience(clock, context, () => error, atLeader);
+        return await withTimeout(clock, context, () => error, atLeader);
       } catch (refusal) {
         throw isLogboomError(refusal, 'NOT_LEADER') ? error : refusal;
       }

@@ -9,7 +9,7 @@
 import { LogboomError } from '../../base/errors.js';
 import { asLsn } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
-import { withPatience } from '../common/timeout.js';
+import { withTimeout } from '../common/timeout.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import { mayBeLiftedByNews } from './newest-state.js';
 import type { CallContext } from '../common/context.js';
@@ -41,7 +41,7 @@ export class ReadBounds {
     const lsn = asLsn(minLsn);
     if (lsn <= replica.lsns.applied) return replica.awaitApplied(lsn, signal);
     const onOver = (waitedMs: number): LogboomError => lagging(replica, minLsn, waitedMs);
-    await withPatience(this.#parts.clock, context, onOver, (patience) => replica.awaitApplied(lsn, patience));
+    await withTimeout(this.#parts.clock, context, onOver, (patience) => replica.awaitApplied(lsn, patience));
   }
 
   /**
@@ -72,7 +72,7 @@ export class ReadBounds {
       if (!mayBeLiftedByNews(error)) throw error;
       const { clock, confirm } = this.#parts;
       const onOver = (waitedMs: number): LogboomError => unconfirmed(replica, error, waitedMs);
-      await withPatience(clock, context, onOver, (patience) => confirm(replica, patience));
+      await withTimeout(clock, context, onOver, (patience) => confirm(replica, patience));
       return read();
     }
   }

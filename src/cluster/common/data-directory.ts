@@ -20,7 +20,13 @@ import { LogboomError } from '../../base/errors.js';
 import { asNodeId } from '../../base/ids.js';
 import { isDiskError, replaceFile } from '../../base/ports/disk.js';
 import { nextIdentity } from '../../base/ports/random.js';
-import { damaged, encodeJson, parseObject, readSealedJson, writeSealedJson } from '../../platform/checksummed-json.js';
+import {
+  damaged,
+  encodeJson,
+  parseObject,
+  readChecksummedJson,
+  writeChecksummedJson,
+} from '../../platform/checksummed-json.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Disk, DiskLock } from '../../base/ports/disk.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -206,7 +212,7 @@ function checkEmpty(names: readonly string[], path: string, more: readonly strin
 
 async function readIdentity(environment: Parts, path: string): Promise<NodeIdentity | undefined> {
   const file = `${path}/node.json`;
-  const fields = await readSealedJson(environment, file, { versionMax: formatVersions.member, advice });
+  const fields = await readChecksummedJson(environment, file, { versionMax: formatVersions.member, advice });
   if (fields === undefined) return undefined;
   const { formatVersion, clusterId, nodeId, incarnation, partitionCount, createdUnixMs } = fields;
   if (
@@ -286,5 +292,5 @@ async function newIdentity(environment: Parts, options: DataDirectoryOptions): P
  */
 export async function writeIdentity(environment: Parts, path: string, identity: NodeIdentity): Promise<void> {
   const { clusterId: _, ...fields } = identity;
-  await writeSealedJson(environment, `${path}/node.json`, { formatVersion: formatVersions.member, ...fields });
+  await writeChecksummedJson(environment, `${path}/node.json`, { formatVersion: formatVersions.member, ...fields });
 }

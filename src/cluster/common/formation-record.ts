@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import { asNodeId, asReplicaId } from '../../base/ids.js';
-import { damaged, readSealedJson, writeSealedJson } from '../../platform/checksummed-json.js';
+import { damaged, readChecksummedJson, writeChecksummedJson } from '../../platform/checksummed-json.js';
 import type { NodeId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import { metadataPartition } from './replicas.js';
@@ -95,7 +95,7 @@ export function hasFormationRecord({ disk }: Pick<Parts, 'disk'>, directory: str
  */
 export async function readFormationRecord(parts: Parts, directory: string): Promise<FormationRecord | undefined> {
   const file = fileOf(directory);
-  const fields = await readSealedJson(parts, file, { versionMax: formatVersions.seat, advice });
+  const fields = await readChecksummedJson(parts, file, { versionMax: formatVersions.seat, advice });
   if (fields !== undefined) return parseRecord(file, fields);
   const { disk } = parts;
   for (const name of ['wal', 'partitions']) {
@@ -119,7 +119,7 @@ function parseRecord(file: string, fields: unknown): FormationRecord {
 /** Durable when it resolves. */
 export async function writeFormationRecord(parts: Parts, directory: string, record: FormationRecord): Promise<void> {
   const formatVersion = record.seat === undefined ? formatVersions.founder : formatVersions.seat;
-  await writeSealedJson(parts, fileOf(directory), { formatVersion, ...record });
+  await writeChecksummedJson(parts, fileOf(directory), { formatVersion, ...record });
 }
 
 /** The nodes that are known without the metadata. */

@@ -125,7 +125,6 @@ export function partitionManagerOptions(
   };
 }
 
-
 /**
  * Free space at which a refused node accepts appends again: a quarter above the mark, so that it does not turn on and off
  * with every file that a compaction writes and deletes.

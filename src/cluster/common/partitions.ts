@@ -3,7 +3,6 @@ import type { PartitionId } from '../../base/ids.js';
 import type { PartitionReplica } from '../../partition/common/types.js';
 import type { StreamsResult, StreamsStateMachine } from '../../streams/index.js';
 
-
 export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine>;
 
 /** What operators are shown, whatever a partition holds. */

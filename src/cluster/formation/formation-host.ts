@@ -12,7 +12,7 @@ import {
 import { FormationPromise } from './formation-promise.js';
 import { choiceProblem, listText } from './formation-verdict.js';
 import { joinFormation } from './formation.js';
-import { InitDesk } from './init-handler.js';
+import { InitHandler } from './init-handler.js';
 import type { NodeId } from '../../base/ids.js';
 import type { ListedNode } from '../../config/index.js';
 import type { NodeLinks } from '../../transport/index.js';
@@ -32,7 +32,7 @@ export interface FormationHostParts extends Pick<FormationParts, 'environment' |
 
 export class FormationHost {
   readonly #parts: FormationHostParts;
-  readonly #inits = new InitDesk();
+  readonly #inits = new InitHandler();
   #promise: FormationPromise | undefined;
   #isMember = false;
 

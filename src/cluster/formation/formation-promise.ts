@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import { asNodeId } from '../../base/ids.js';
-import { damaged, readSealedJson, writeSealedJson } from '../../platform/checksummed-json.js';
+import { damaged, readChecksummedJson, writeChecksummedJson } from '../../platform/checksummed-json.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { ListedNode } from '../../config/index.js';
@@ -64,7 +64,7 @@ export class FormationPromise {
   /** @throws LogboomError DATA_CORRUPT, DATA_DIRECTORY_MISMATCH (a newer format) */
   static async open(parts: FormationPromiseParts): Promise<FormationPromise> {
     const file = fileOf(parts.directory);
-    const found = await readSealedJson(parts.environment, file, { versionMax: formatVersion, advice });
+    const found = await readChecksummedJson(parts.environment, file, { versionMax: formatVersion, advice });
     if (found === undefined) return new FormationPromise(parts, undefined);
     const parsed = fields.safeParse(found);
     if (!parsed.success) throw damaged(file, 'founder is not the id of a node', advice);
@@ -97,7 +97,7 @@ export class FormationPromise {
     if (problem !== undefined || before === founder) return problem;
     this.#isChanging = true;
     try {
-      await writeSealedJson(environment, fileOf(directory), { formatVersion, founder });
+      await writeChecksummedJson(environment, fileOf(directory), { formatVersion, founder });
       this.#promisedTo = founder;
     } finally {
       this.#isChanging = false;

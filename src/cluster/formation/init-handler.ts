@@ -11,7 +11,7 @@ interface Init {
 }
 
 /** Each wish is tried once: who asks hears what came of it, and nothing is formed later that nobody waits for. */
-export class InitDesk {
+export class InitHandler {
   readonly #waiting = new Set<Init>();
   #final: InitOutcome | undefined;
 

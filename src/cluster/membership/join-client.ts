@@ -23,7 +23,7 @@ const finalReasons: readonly Reason[] = [
   'NODE_REMOVED',
 ];
 
-export interface JoiningParts {
+export interface JoinClientParts {
   readonly environment: Pick<Environment, 'clock' | 'disk' | 'crc32' | 'logger'>;
   /** Absolute; locked by this node, with node.json. */
   readonly directory: string;
@@ -39,7 +39,7 @@ export interface JoiningParts {
  *
  * @throws LogboomError why the cluster does not take the node; SHUTTING_DOWN
  */
-export async function joinCluster(parts: JoiningParts): Promise<FormationRecord> {
+export async function joinCluster(parts: JoinClientParts): Promise<FormationRecord> {
   const { environment, directory, self, signal } = parts;
   const { clock, logger } = environment;
   const startedMs = clock.monotonicMs();
@@ -61,7 +61,7 @@ export async function joinCluster(parts: JoiningParts): Promise<FormationRecord>
 }
 
 /** The record; or why there is none yet. */
-async function askAny({ addresses, ask, self }: JoiningParts, sinceMs: number): Promise<FormationRecord | string> {
+async function askAny({ addresses, ask, self }: JoinClientParts, sinceMs: number): Promise<FormationRecord | string> {
   let because = 'no address of a member is given';
   for (const address of addresses) {
     try {

@@ -43,7 +43,7 @@ export interface PendingNode {
   readonly because: string;
 }
 
-export interface JoinDeskParts {
+export interface JoinHandlerParts {
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly proposals: MetadataProposals;
@@ -60,15 +60,15 @@ export interface JoinDeskParts {
   readonly prepare: () => string | undefined;
 }
 
-export class JoinDesk {
-  readonly #parts: JoinDeskParts;
+export class JoinHandler {
+  readonly #parts: JoinHandlerParts;
   /** By data directory: two nodes that ask for one id are told apart. */
   readonly #pending = new Map<string, PendingNode & { readonly seenMs: number }>();
 
   /** When each was last heard. */
   readonly #arriving = new Map<NodeId, number>();
 
-  constructor(parts: JoinDeskParts) {
+  constructor(parts: JoinHandlerParts) {
     this.#parts = parts;
   }
 

@@ -2,9 +2,8 @@
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { AppliedResult, ClusterState, MetadataCommand, NodeView } from '../../metadata/index.js';
 
-
 /** The cluster's own view of its members, on the node that leads the metadata. */
-export interface MembershipDesk {
+export interface Membership {
   /** @throws LogboomError NOT_LEADER */
   readonly state: () => ClusterState;
   /** Nodes that have asked to join and are not let in. */

@@ -33,7 +33,7 @@ export function provenRepository({ recorded, seen, blindForMs }: Sight): string 
 }
 
 /** Ends when `parts.signal` aborts. */
-export async function keepRepositoryProof(
+export async function keepRepositoryVerified(
   parts: RegistrationParts,
   repository: Pick<RepositoryAccess, 'recordableId'> | undefined,
 ): Promise<void> {

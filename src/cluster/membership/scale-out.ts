@@ -27,7 +27,7 @@ export interface GrowingReplica {
   snapshot(): Promise<unknown>;
 }
 
-export interface GrowthParts {
+export interface ScaleOutParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly replicas: () => readonly GrowingReplica[];
@@ -36,12 +36,12 @@ export interface GrowthParts {
   readonly isAlone: () => boolean;
 }
 
-export class Growth {
-  readonly #parts: GrowthParts;
+export class ScaleOut {
+  readonly #parts: ScaleOutParts;
   readonly #underWay = new Set<PartitionId>();
   #askedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: GrowthParts) {
+  constructor(parts: ScaleOutParts) {
     this.#parts = parts;
   }
 

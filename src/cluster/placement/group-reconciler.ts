@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../base/errors.js';
 import { Rounds } from '../../base/rounds.js';
 import { nextStep, placementReports } from '../../metadata/index.js';
-import { actualConfiguration, groupFacts, MemberActivity } from './group-status.js';
+import { actualConfiguration, groupStatus, MemberActivity } from './group-status.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { PartitionId, ReplicaId, Term } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -18,7 +18,7 @@ const lookAtRestEveryMs = 500;
 const reportAgainMs = 1000;
 const transferPauseMsMax = 60_000;
 
-export interface ReconcilerParts {
+export interface GroupReconcilerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly electionTimeoutMs: number;
   readonly replicas: () => readonly NodeReplica[];
@@ -46,15 +46,15 @@ interface Settled {
 }
 
 /** Every step is decided anew from what is applied, so another leader may take up the work at any point. */
-export class Reconciler {
-  readonly #parts: ReconcilerParts;
+export class GroupReconciler {
+  readonly #parts: GroupReconcilerParts;
   readonly #rounds: Rounds;
   readonly #pauses: TransferPauses;
   readonly #groups = new Map<PartitionId, LedGroup>();
   readonly #reportedMs = new Map<string, number>();
   #isSettled = false;
 
-  constructor(parts: ReconcilerParts) {
+  constructor(parts: GroupReconcilerParts) {
     this.#parts = parts;
     this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
     this.#rounds = new Rounds(
@@ -119,7 +119,7 @@ export class Reconciler {
     group.activity.observe(raftStatus, nowMs);
     if (desired === undefined) return false;
     const actual = actualConfiguration(raftStatus, replica.highestReplicaId);
-    const facts = { ...groupFacts(raftStatus, group.activity, nowMs), declined: this.#pauses.of(partitionId) };
+    const facts = { ...groupStatus(raftStatus, group.activity, nowMs), declined: this.#pauses.of(partitionId) };
     const step = nextStep(desired, actual, facts);
     group.waitsFor = step.type === 'wait' ? step : undefined;
     this.#carryOut(replica, group, step, nowMs);

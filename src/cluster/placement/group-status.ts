@@ -1,6 +1,6 @@
 /** What the leader of a group knows of its members, from what its core says at one moment after another. */
 import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
-import type { ActualConfiguration, GroupFacts } from '../../metadata/index.js';
+import type { ActualConfiguration, GroupStatus } from '../../metadata/index.js';
 import type { ProgressStatus, RaftStatus } from '../../raft/types.js';
 
 /** Entries by which a replica may be behind and still not hold up a commit that waits for it. */
@@ -69,7 +69,11 @@ export class MemberActivity {
  * As of what the leader has applied. A replica whose disk is full or hangs answers heartbeats all the same: what a voter has stored says
  * whether it is of use to the group.
  */
-export function groupFacts(status: RaftStatus, activity: MemberActivity, nowMs: number): Omit<GroupFacts, 'declined'> {
+export function groupStatus(
+  status: RaftStatus,
+  activity: MemberActivity,
+  nowMs: number,
+): Omit<GroupStatus, 'declined'> {
   const { id, progress, lastLsn, confChangePending } = status;
   const active = activity.active(nowMs);
   const others = progress.filter(({ replica }) => replica !== id);

@@ -14,7 +14,7 @@ import type { FormationRecord, MetadataSeat } from '../common/formation-record.j
 
 const tryAgainMs = 5000;
 
-export interface ReplicaKeeperParts {
+export interface ReplicaReconcilerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly manager: NodeManager;
@@ -28,8 +28,8 @@ export interface ReplicaKeeperParts {
   readonly onFatal: (error: Error) => void;
 }
 
-export class ReplicaKeeper {
-  readonly #parts: ReplicaKeeperParts;
+export class ReplicaReconciler {
+  readonly #parts: ReplicaReconcilerParts;
   readonly #stopping = new AbortController();
   /** Of a table that waits for the one before to be carried out; older ones that waited are left out. */
   #next: ClusterState | undefined;
@@ -38,7 +38,7 @@ export class ReplicaKeeper {
   #onSettled: () => void = () => {};
   #isWorking = false;
 
-  constructor(parts: ReplicaKeeperParts) {
+  constructor(parts: ReplicaReconcilerParts) {
     this.#parts = parts;
   }
 

@@ -19,17 +19,17 @@ import type { ConfState, RaftStatus } from '../../raft/types.js';
 import type { ManifestEntry, SnapshotFacts } from '../../snapshot/index.js';
 import { equalStateHashes } from '../../state-store/index.js';
 import type { StateSnapshot } from '../../state-store/types.js';
-import { ArchiveCollection } from './garbage-collection.js';
+import { GarbageCollection } from './garbage-collection.js';
 import { archiveKey, decodeArchive, type ArchiveState } from '../common/archive-state.js';
 import { BootstrapHolds } from './bootstrap-holds.js';
 import { decodeCheckpointMessage, type CheckpointRequest } from '../checkpoint/checkpoint-messages.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import type { RepositoryAccess } from './repository-access.js';
-import { RepositorySight } from './repository-probe.js';
+import { RepositoryProbe } from './repository-probe.js';
 import { askEveryMs, type StateAgreement } from '../checkpoint/state-agreement.js';
 import { diverged, isFencing, noMajority } from '../common/state-errors.js';
 import type { ArchivingOptions } from '../common/snapshot-options.js';
-import type { SnapshotPace } from './snapshot-throttle.js';
+import type { SnapshotThrottle } from './snapshot-throttle.js';
 import { isTrimmedToMargin, proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
 import type { SnapshotUnderWay } from '../common/types.js';
 
@@ -63,7 +63,7 @@ export interface ArchiverParts {
   readonly options: ArchivingOptions;
   /** Undefined: no repository is configured. */
   readonly repository: RepositoryAccess | undefined;
-  readonly pace: SnapshotPace;
+  readonly pace: SnapshotThrottle;
   /** Of the node of another replica, as recorded; empty: nothing. */
   readonly recordedRepository: (replica: ReplicaId) => string;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
@@ -88,9 +88,9 @@ interface HeardOf {
 const silenceMs = 5000;
 export class Archiver {
   readonly #parts: ArchiverParts;
-  readonly #collection: ArchiveCollection;
+  readonly #collection: GarbageCollection;
   readonly #stopping = new AbortController();
-  readonly #sight: RepositorySight;
+  readonly #sight: RepositoryProbe;
   /** Applied bytes at the newest checkpoints, by LSN. */
   readonly #bytesAt = new Map<Lsn, number>();
   #archive: ArchiveState;
@@ -117,7 +117,7 @@ export class Archiver {
     this.#parts = parts;
     const { clock, random } = parts.environment;
     this.#archive = decodeArchive(reader.getIndex(archiveKey));
-    this.#sight = new RepositorySight(
+    this.#sight = new RepositoryProbe(
       parts.partitionId,
       parts.repository,
       parts.environment.clock,
@@ -128,7 +128,7 @@ export class Archiver {
     this.#lastArchivedMs = clock.monotonicMs();
     this.#leadershipMs = this.#lastArchivedMs;
     this.#jitter = 0.8 + nextInteger(random, 400) / 1000;
-    this.#collection = new ArchiveCollection({
+    this.#collection = new GarbageCollection({
       partitionId: parts.partitionId,
       environment: parts.environment,
       options: parts.options,

@@ -9,7 +9,7 @@ import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
 import type { RepositoryAccess } from './repository-access.js';
 import type { ArchivingOptions } from '../common/snapshot-options.js';
 
-export interface ArchiveCollectionParts {
+export interface GarbageCollectionParts {
   readonly partitionId: PartitionId;
   readonly environment: Environment;
   readonly options: Pick<ArchivingOptions, 'collectEveryMs' | 'graceMs' | 'manifestsKept'>;
@@ -22,8 +22,8 @@ export interface ArchiveCollectionParts {
   readonly signal: AbortSignal;
 }
 
-export class ArchiveCollection {
-  readonly #parts: ArchiveCollectionParts;
+export class GarbageCollection {
+  readonly #parts: GarbageCollectionParts;
   readonly #memory = new CollectionMemory();
   /** Where nothing is deleted: seldom, for all manifests are read, but well within half the grace period. */
   readonly #lookEveryMs: number;
@@ -32,7 +32,7 @@ export class ArchiveCollection {
   #nextLookMs: number;
   #underWay: Promise<void> | undefined;
 
-  constructor(parts: ArchiveCollectionParts) {
+  constructor(parts: GarbageCollectionParts) {
     this.#parts = parts;
     const { environment, options, jitter } = parts;
     this.#lookEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);

@@ -22,7 +22,7 @@ const retryMsMax = 30_000;
  */
 export type SnapshotUse = 'none' | 'archived' | 'trimmed';
 
-interface Sighting {
+interface ProbeResult {
   readonly repositoryId: string;
   readonly lsn: Lsn;
   readonly atMs: number;
@@ -30,13 +30,13 @@ interface Sighting {
   readonly wholeAtMs: number;
 }
 
-export class RepositorySight {
+export class RepositoryProbe {
   readonly #partitionId: PartitionId;
   readonly #repository: RepositoryAccess | undefined;
   readonly #clock: Clock;
   readonly #signal: AbortSignal;
   readonly #onBug: (error: unknown) => void;
-  #seen: Sighting | undefined;
+  #seen: ProbeResult | undefined;
   #missed: { readonly lsn: Lsn; readonly retryMs: number; readonly untilMs: number } | undefined;
   #looking: Promise<void> | undefined;
 
@@ -77,7 +77,7 @@ export class RepositorySight {
     return '';
   }
 
-  #seenOf(repositoryId: string, lsn: Lsn): Sighting | undefined {
+  #seenOf(repositoryId: string, lsn: Lsn): ProbeResult | undefined {
     return this.#seen?.repositoryId === repositoryId && this.#seen.lsn === lsn ? this.#seen : undefined;
   }
 

@@ -30,7 +30,7 @@ export function snapshotShare(owedBytes: number, bytesPerSecond: number, options
 }
 
 /** Of all replicas of a node: they share its processors and disks. */
-export class SnapshotPace {
+export class SnapshotThrottle {
   readonly #clock: Clock;
   readonly #options: PaceOptions;
   readonly #moved = new Set<() => number>();

@@ -4,7 +4,6 @@ import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { WireMessage, StorageFault } from '../../raft/types.js';
 import type { ReplicaTransport } from './types.js';
 
-
 /** What a replica needs from the node around it. */
 export interface ReplicaHost {
   /** Sends to the replicas named in the messages; may drop. */

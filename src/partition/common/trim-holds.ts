@@ -1,6 +1,5 @@
 /** Why a log is not trimmed. */
 
-
 /** What stays until a person changes something. */
 export const standingHolds = {
   noRepository: 'no snapshot repository is configured: set snapshots.repository on every node',

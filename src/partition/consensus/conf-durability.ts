@@ -13,7 +13,7 @@ import type { RaftStatus } from '../../raft/types.js';
 
 const noData = new Uint8Array(0);
 
-export class ConfSeal {
+export class ConfDurability {
   readonly #core: () => RaftCore;
   /** The first entry that seals it; 0 when nothing is to be sealed. */
   #fromLsn: Lsn = asLsn(0);

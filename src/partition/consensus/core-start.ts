@@ -8,7 +8,6 @@ import type { PartitionLog } from '../../wal/types.js';
 import { confStateKey, decodeConfState } from '../common/conf-state.js';
 import type { ReplicaHost, ReplicaPresence } from '../common/replica-host.js';
 
-
 export interface StartState {
   readonly replicaId: ReplicaId;
   readonly hardState: HardState;

@@ -16,7 +16,7 @@ import type {
   RequestResult,
 } from '../../raft/types.js';
 import { ConfHistory } from './conf-history.js';
-import { ConfSeal } from './conf-durability.js';
+import { ConfDurability } from './conf-durability.js';
 import { CoreDriver, type CoreDriverParts } from './core-driver.js';
 import { LeadershipTransfer, type TransferOptions } from './leadership-transfer.js';
 import { LoadingLog } from './loading-log.js';
@@ -59,7 +59,7 @@ export class ReplicaGroup {
   readonly #driver: CoreDriver;
   readonly #storageFaults: StorageFaults;
   readonly #transfer: LeadershipTransfer;
-  readonly #confSeal = new ConfSeal(() => this.#core);
+  readonly #confSeal = new ConfDurability(() => this.#core);
   readonly #leadershipWatchers = new Watchers();
   #confHistory: ConfHistory;
   #leadership: Leadership;

@@ -4,7 +4,7 @@ import type { Logger } from '../../base/ports/logger.js';
 import type { StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 
-export interface DiskWatchParts {
+export interface WalStallDetectorParts {
   readonly wal: Pick<WriteAheadLog, 'space' | 'writeAgeMs'>;
   /** A disk that is at one write of the log for longer hangs, as long as it has not shown that it is only slow. */
   readonly hangMs: number;
@@ -23,14 +23,14 @@ const calmTicks = 1200;
  * all nodes are slow, under others' load for one, leaders that always gave up after the same time handed their leaderships around for
  * as long as it lasted, and nobody got anything written.
  */
-export class DiskWatch {
-  readonly #parts: DiskWatchParts;
+export class WalStallDetector {
+  readonly #parts: WalStallDetectorParts;
   #patience = 1;
   #calmTicks = 0;
   #lateTicks = 0;
   #fault: StorageFault | undefined;
 
-  constructor(parts: DiskWatchParts) {
+  constructor(parts: WalStallDetectorParts) {
     this.#parts = parts;
   }
 

@@ -12,9 +12,9 @@ import type { LogStart } from '../../raft/types.js';
 import type { ChunkSource, Manifest, PartitionArchive, SnapshotProgress } from '../../snapshot/index.js';
 import { noRepository } from '../archive/archiver.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
-import type { ImportPlaces } from './import-permits.js';
+import type { ImportPermits } from './import-permits.js';
 import type { ImportedStart } from './installation.js';
-import type { PeerSnapshot } from './snapshot-receiver.js';
+import type { SnapshotReceiver } from './snapshot-receiver.js';
 import type { RepositoryAccess } from '../archive/repository-access.js';
 import type { BootstrapStatus } from '../common/types.js';
 
@@ -24,7 +24,7 @@ export interface BootstrapParts {
   readonly repository: RepositoryAccess | undefined;
   readonly metrics: ArchivingMetrics;
   /** Of the node; one is taken for as long as something is imported. */
-  readonly places: ImportPlaces;
+  readonly places: ImportPermits;
   readonly retryMsMin: number;
   readonly retryMsMax: number;
   /** Builds a complete, closed, durable store of the snapshot in the staging directory, going on where it was interrupted. */
@@ -38,7 +38,7 @@ export interface BootstrapParts {
   readonly stagedLsn: () => Promise<Lsn | undefined>;
   /** Who leads the group, as far as it is known here. */
   readonly leader: () => ReplicaId | undefined;
-  /** What another replica offers of its own state, at `minLsn` or above. @throws LogboomError as `PeerSnapshot.open` does */
+  /** What another replica offers of its own state, at `minLsn` or above. @throws LogboomError as `SnapshotReceiver.open` does */
   readonly openPeer: (
     replica: ReplicaId,
     minLsn: Lsn,
@@ -46,7 +46,7 @@ export interface BootstrapParts {
       readonly signal: AbortSignal;
       readonly onPreparing: (lsn: Lsn, progress: SnapshotProgress) => void;
     },
-  ) => Promise<PeerSnapshot>;
+  ) => Promise<SnapshotReceiver>;
   /** Whether the log still lacks what the leader has trimmed. When it does not, the core is told. */
   readonly isNeeded: (start: LogStart) => boolean;
   /** Puts the staged store in place. False: the log has it all by now. `from`: whose state it was; undefined: a repository's. */
@@ -322,7 +322,7 @@ export class Bootstrap {
   }
 
   /** Rejects also when the other side has let go of it meanwhile. */
-  async #placeFor(peer: PeerSnapshot, signal: AbortSignal): Promise<() => void> {
+  async #placeFor(peer: SnapshotReceiver, signal: AbortSignal): Promise<() => void> {
     const lost = new AbortController();
     const taken = new AbortController();
     peer.keep(AbortSignal.any([signal, taken.signal])).catch((error: unknown) => lost.abort(error));

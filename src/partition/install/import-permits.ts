@@ -6,7 +6,7 @@ import { Slots } from '../../base/slots.js';
  * A place is given back whenever an import has to wait before it tries again, so that no partition waits for a source that only
  * another one needs. What it has written stays; where that keeps others from finishing, `isInTheWay` says so.
  */
-export class ImportPlaces {
+export class ImportPermits {
   readonly #slots: Slots;
   /** Those that have written something and are not done. */
   readonly #begun = new Set<PartitionId>();

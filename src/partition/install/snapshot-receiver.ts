@@ -21,7 +21,7 @@ import {
 } from './peer-messages.js';
 import type { ReplicaTransport } from '../common/types.js';
 
-export interface PeerSnapshotParts {
+export interface SnapshotReceiverParts {
   readonly partitionId: PartitionId;
   readonly clusterId: string;
   readonly environment: Pick<Environment, 'clock' | 'compressor' | 'sha256'>;
@@ -43,18 +43,18 @@ const keepEveryMs = 30_000;
 
 const passing: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'DEADLINE_EXCEEDED', 'QUEUE_FULL'];
 
-export class PeerSnapshot implements ChunkSource {
+export class SnapshotReceiver implements ChunkSource {
   readonly clusterId: string;
   readonly partitionId: PartitionId;
   readonly tools: ChunkSource['tools'];
   readonly manifest: Manifest;
   readonly replica: ReplicaId;
-  readonly #parts: PeerSnapshotParts;
+  readonly #parts: SnapshotReceiverParts;
   readonly #id: string;
   readonly #manifestBytes: number;
 
   private constructor(
-    parts: PeerSnapshotParts,
+    parts: SnapshotReceiverParts,
     replica: ReplicaId,
     { id, manifest, manifestBytes }: { id: string; manifest: Manifest; manifestBytes: number },
   ) {
@@ -77,14 +77,14 @@ export class PeerSnapshot implements ChunkSource {
    * DEADLINE_EXCEEDED; SNAPSHOT_CORRUPT when what it offers is not what was asked for
    */
   static async open(
-    parts: PeerSnapshotParts,
+    parts: SnapshotReceiverParts,
     replica: ReplicaId,
     minLsn: Lsn,
     {
       signal,
       onPreparing,
     }: { readonly signal: AbortSignal; readonly onPreparing: (lsn: Lsn, progress: SnapshotProgress) => void },
-  ): Promise<PeerSnapshot> {
+  ): Promise<SnapshotReceiver> {
     const { partitionId, clusterId, environment } = parts;
     const ask = (request: PeerRequest, bytesMax: number): Promise<Uint8Array> =>
       askAgain(parts, replica, request, { signal, bytesMax });
@@ -115,7 +115,7 @@ export class PeerSnapshot implements ChunkSource {
       }
       if (manifest.lsn < minLsn) throw notAsked(object, `is of LSN ${manifest.lsn}, below LSN ${minLsn}`);
       if (manifestSha256(manifest) !== id) throw notAsked(object, `is not the one that it offered as ${id}`);
-      return new PeerSnapshot(parts, replica, { id, manifest, manifestBytes });
+      return new SnapshotReceiver(parts, replica, { id, manifest, manifestBytes });
     }
   }
 
@@ -154,7 +154,7 @@ export class PeerSnapshot implements ChunkSource {
 }
 
 async function askAgain(
-  { ask, partitionId, environment }: PeerSnapshotParts,
+  { ask, partitionId, environment }: SnapshotReceiverParts,
   replica: ReplicaId,
   request: PeerRequest,
   { signal, bytesMax }: { readonly signal: AbortSignal; readonly bytesMax: number },

@@ -17,7 +17,7 @@ import type { SnapshotFacts } from '../../snapshot/types.js';
 import type { Checkpoint } from '../archive/archiver.js';
 import { decodePeerRequest, encodeOpenAnswer, manifestPartBytes } from './peer-messages.js';
 
-export interface SnapshotSupplierParts {
+export interface SnapshotSenderParts {
   readonly partitionId: PartitionId;
   readonly clusterId: string;
   readonly environment: Environment;
@@ -59,8 +59,8 @@ interface Offered {
   readonly sinceMs: number;
 }
 
-export class SnapshotSupplier {
-  readonly #parts: SnapshotSupplierParts;
+export class SnapshotSender {
+  readonly #parts: SnapshotSenderParts;
   readonly #stopping = new AbortController();
   #preparing: Preparing | undefined;
   #offered: Offered | undefined;
@@ -70,7 +70,7 @@ export class SnapshotSupplier {
   #failure: Error | undefined;
   #usedMs = 0;
 
-  constructor(parts: SnapshotSupplierParts) {
+  constructor(parts: SnapshotSenderParts) {
     this.#parts = parts;
   }
 

@@ -4,7 +4,7 @@ import type { PartitionId } from '../../base/ids.js';
 /** Of a quiet replica only what comes with time can change: the age of a snapshot, what a repository answers. */
 const quietLooksEvery = 30;
 
-export class ReplicaLooks<Replica> {
+export class ActiveReplicas<Replica> {
   readonly #replicas: ReadonlyMap<PartitionId, Replica>;
   readonly #awake = new Map<PartitionId, Replica>();
   /** To be looked at once more, though they may be quiet by now. */

@@ -2,7 +2,7 @@
 import type { NodeId } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
 
-export interface NodePresenceParts {
+export interface NodeHeartbeatsParts {
   readonly random: Random;
   /** A node of which nothing is heard for more ticks than these is silent. */
   readonly silentAfterTicks: number;
@@ -20,13 +20,13 @@ interface Heard {
 /** How often a process may change its epoch without meeting one that another process of the node may have had. */
 const epochsOfOneProcess = 2 ** 20;
 
-export class NodePresence {
-  readonly #parts: NodePresenceParts;
+export class NodeHeartbeats {
+  readonly #parts: NodeHeartbeatsParts;
   readonly #heard = new Map<NodeId, Heard>();
   #ticks = 0;
   #epoch: number;
 
-  constructor(parts: NodePresenceParts) {
+  constructor(parts: NodeHeartbeatsParts) {
     this.#parts = parts;
     this.#epoch = 1 + parts.random.nextUint32() * epochsOfOneProcess;
   }

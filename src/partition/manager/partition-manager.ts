@@ -12,20 +12,20 @@ import { FlushScheduler, openStateStore } from '../../state-store/index.js';
 import { Wal } from '../../wal/index.js';
 import type { PartitionLog, WalStats, WriteAheadLog } from '../../wal/types.js';
 import { defaultSnapshotSizes, restoreSnapshot } from '../../snapshot/index.js';
-import { DiskWatch } from '../consensus/wal-stall-detector.js';
+import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 import { managerMetrics, type ManagerMetrics } from '../common/metrics.js';
-import { NodePresence } from './node-heartbeats.js';
+import { NodeHeartbeats } from './node-heartbeats.js';
 import type { PartitionManagerOptions, ReplicaPlacement } from './partition-manager-options.js';
-import { ImportPlaces } from '../install/import-permits.js';
+import { ImportPermits } from '../install/import-permits.js';
 import { finishInstallation, holdsState, removeState } from '../install/installation.js';
 import { FencedReplicas } from './fenced-replicas.js';
 import { RemovedReplicas } from './removed-replicas.js';
 import { Replica } from '../replica/replica.js';
-import { ReplicaLooks } from './active-replicas.js';
+import { ActiveReplicas } from './active-replicas.js';
 import { shuttingDown } from '../common/errors.js';
 import { isFencing } from '../common/state-errors.js';
 import { defaultReplicaOptions, type ReplicaOptions } from '../replica/replica-options.js';
-import { SnapshotPace } from '../archive/snapshot-throttle.js';
+import { SnapshotThrottle } from '../archive/snapshot-throttle.js';
 import { Ticker } from './ticker.js';
 import { isHeldByPersistence } from '../archive/trim.js';
 import { TrimWarnings } from './trim-warnings.js';
@@ -61,19 +61,19 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   readonly #replicaOptions: ReplicaOptions;
   readonly #wal: WriteAheadLog;
   readonly #flushScheduler: FlushScheduler;
-  readonly #diskWatch: DiskWatch;
-  readonly #presence: NodePresence;
+  readonly #diskWatch: WalStallDetector;
+  readonly #presence: NodeHeartbeats;
   readonly #metrics: ManagerMetrics;
   /** Set by the node while it refuses appends for lack of space: leaders hand over to nodes that may have some. */
   isShortOfSpace = false;
   readonly #directory: string;
   readonly #turnQueue = new TurnQueue();
   readonly #offerSlots: Slots;
-  readonly #importPlaces: ImportPlaces;
-  readonly #pace: SnapshotPace;
+  readonly #importPlaces: ImportPermits;
+  readonly #pace: SnapshotThrottle;
   readonly #trimWarnings: TrimWarnings;
   readonly #replicas = new Map<PartitionId, Replica<Result, Machine>>();
-  readonly #looks = new ReplicaLooks(this.#replicas);
+  readonly #looks = new ActiveReplicas(this.#replicas);
   readonly #removed: RemovedReplicas;
   readonly #fenced: FencedReplicas;
   /** Settles when the replica that is being added or removed, if any, is there or gone. */
@@ -113,8 +113,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     });
     this.#flushScheduler = flushScheduler;
     this.#offerSlots = new Slots(options.offersMax ?? 1);
-    this.#importPlaces = new ImportPlaces(options.importsMax ?? 1);
-    this.#pace = new SnapshotPace(environment.clock, this.#replicaOptions.archiving);
+    this.#importPlaces = new ImportPermits(options.importsMax ?? 1);
+    this.#pace = new SnapshotThrottle(environment.clock, this.#replicaOptions.archiving);
     this.#trimWarnings = new TrimWarnings(environment.clock, environment.logger);
     const { electionTicks, heartbeatTicks } = this.#replicaOptions;
     // Just before an election can be due; the timer goes on from the last sign of life.
@@ -129,13 +129,13 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       isAtRest: () => this.#isAtRest,
       onTicks: (count) => this.#onTicks(count),
     });
-    this.#presence = new NodePresence({
+    this.#presence = new NodeHeartbeats({
       random: environment.random,
       silentAfterTicks,
       onSilence: (nodeId, ticks) => this.#onSilence(nodeId, ticks),
       ...(options.mutant === undefined ? {} : { mutant: options.mutant }),
     });
-    this.#diskWatch = new DiskWatch({
+    this.#diskWatch = new WalStallDetector({
       wal,
       // As patient as followers are with a leader.
       hangMs: electionTicks * this.#tickMs,
@@ -458,7 +458,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       clusterId: options.clusterId,
       snapshotSizes: { ...defaultSnapshotSizes, ...options.snapshotSizes },
       offerSlots: this.#offerSlots,
-      importPlaces: options.importsAtOnce?.(id) === true ? new ImportPlaces(1) : this.#importPlaces,
+      importPlaces: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPlaces,
       pace: this.#pace,
       restoreSnapshot: (source, manifest, restoreOptions) =>
         restoreSnapshot({

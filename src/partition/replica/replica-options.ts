@@ -11,8 +11,8 @@ import type { ReplicaObserver, ReplicaStart } from '../common/observer.js';
 import { defaultProcessorOptions, type ProcessorOptions } from '../apply/processor.js';
 import type { RepositoryAccess } from '../archive/repository-access.js';
 import { defaultArchivingOptions, type ArchivingOptions } from '../common/snapshot-options.js';
-import type { ImportPlaces } from '../install/import-permits.js';
-import type { SnapshotPace } from '../archive/snapshot-throttle.js';
+import type { ImportPermits } from '../install/import-permits.js';
+import type { SnapshotThrottle } from '../archive/snapshot-throttle.js';
 import type { CoreOptions } from '../consensus/core-start.js';
 import type { TrimMode } from '../common/types.js';
 import type { ReplicaHost } from '../common/replica-host.js';
@@ -74,9 +74,9 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly snapshotSizes: SnapshotSizes;
   /** The node's places for states that its replicas offer. */
   readonly offerSlots: Slots;
-  readonly importPlaces: ImportPlaces;
+  readonly importPlaces: ImportPermits;
   /** Of the snapshots of all replicas of the node. */
-  readonly pace: SnapshotPace;
+  readonly pace: SnapshotThrottle;
   readonly softwareVersion: string;
   /** Of the file system that the store is on. */
   readonly freeBytes: () => Promise<number>;

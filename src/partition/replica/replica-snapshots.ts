@@ -20,12 +20,12 @@ import {
   type ImportedStart,
 } from '../install/installation.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
-import { PeerSnapshot } from '../install/snapshot-receiver.js';
+import { SnapshotReceiver } from '../install/snapshot-receiver.js';
 import { PendingProposals } from '../apply/proposals.js';
 import { leadershipLost } from '../common/errors.js';
 import type { ReplicaParts } from './replica-options.js';
-import { SnapshotSupplier } from '../install/snapshot-sender.js';
-import type { SnapshottedReplica } from './snapshot-host.js';
+import { SnapshotSender } from '../install/snapshot-sender.js';
+import type { SnapshotHost } from './snapshot-host.js';
 import { StateAgreement } from '../checkpoint/state-agreement.js';
 import { StateComparison } from '../checkpoint/state-comparison.js';
 import { isFencing } from '../common/state-errors.js';
@@ -34,11 +34,11 @@ import type { ReplicaStatus } from '../common/types.js';
 
 export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #parts: ReplicaParts<Result, Machine>;
-  readonly #replica: SnapshottedReplica;
+  readonly #replica: SnapshotHost;
   readonly #agreement: StateAgreement;
   readonly #archiver: Archiver;
   readonly #bootstrap: Bootstrap;
-  readonly #supplier: SnapshotSupplier;
+  readonly #supplier: SnapshotSender;
   readonly #comparison: StateComparison;
   readonly #checkpoints = new PendingProposals<Checkpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
   readonly #archives = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
@@ -48,7 +48,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   /** Sent to readers so far. */
   servedBytes = 0;
 
-  constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshottedReplica, reader: StateReader) {
+  constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshotHost, reader: StateReader) {
     this.#parts = parts;
     this.#replica = replica;
     const { environment, options, repository, log, machine } = parts;
@@ -115,7 +115,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
         return leader === noReplica || leader === replica.replicaId ? undefined : leader;
       },
       openPeer: (from, minLsn, openOptions) =>
-        PeerSnapshot.open(
+        SnapshotReceiver.open(
           {
             partitionId: log.partitionId,
             clusterId: parts.clusterId,
@@ -130,7 +130,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       isNeeded: (start) => this.#isNeeded(start),
       install: (start, from) => this.#install(start, from),
     });
-    this.#supplier = new SnapshotSupplier({
+    this.#supplier = new SnapshotSender({
       partitionId: log.partitionId,
       clusterId: parts.clusterId,
       environment,
@@ -216,7 +216,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (this.#replica.lastLsn > this.#lastLsnAtStart) this.#bootstrap.discardLeftovers();
   }
 
-  /** What another replica asks for of this one's state. @throws LogboomError as `SnapshotSupplier.answer` does */
+  /** What another replica asks for of this one's state. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#supplier.answer(from, request, signal);
   }

@@ -23,7 +23,7 @@ import { ReplicaProposals } from './replica-proposals.js';
 import { ReplicaReads } from './replica-reads.js';
 import { ReplicaSnapshots } from './replica-snapshots.js';
 import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
-import { SnapshottedReplica } from './snapshot-host.js';
+import { SnapshotHost } from './snapshot-host.js';
 import type { Applied, PartitionReplica, ReplicaStatus, TrimOutcome } from '../common/types.js';
 import { Watchers } from '../common/watchers.js';
 import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
@@ -142,7 +142,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
         onFault: (error) => this.fail(error),
       },
     });
-    const snapshotted = new SnapshottedReplica({
+    const snapshotted = new SnapshotHost({
       replicaId: this.replicaId,
       host: parts.host,
       log: parts.log,
@@ -415,7 +415,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#snapshots.unarchivedBytes;
   }
 
-  /** What another replica of the group asks for of this one's state. @throws LogboomError of `SnapshotSupplier.answer` */
+  /** What another replica of the group asks for of this one's state. @throws LogboomError of `SnapshotSender.answer` */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#snapshots.answerPeer(from, request, signal);
   }

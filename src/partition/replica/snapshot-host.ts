@@ -10,7 +10,7 @@ import type { ReplicaProposals } from './replica-proposals.js';
 import type { WatermarkValues } from '../common/watermarks.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 
-export interface SnapshottedReplicaParts {
+export interface SnapshotHostParts {
   readonly replicaId: ReplicaId;
   readonly host: Pick<ReplicaHost, 'send'>;
   readonly log: PartitionLog;
@@ -27,12 +27,12 @@ export interface SnapshottedReplicaParts {
   readonly fail: (error: unknown) => void;
 }
 
-export class SnapshottedReplica {
+export class SnapshotHost {
   readonly replicaId: ReplicaId;
   readonly observer: ReplicaObserver | undefined;
-  readonly #parts: SnapshottedReplicaParts;
+  readonly #parts: SnapshotHostParts;
 
-  constructor(parts: SnapshottedReplicaParts) {
+  constructor(parts: SnapshotHostParts) {
     this.#parts = parts;
     this.replicaId = parts.replicaId;
     this.observer = parts.observer;

@@ -1,6 +1,6 @@
 import { toServiceError } from './errors.js';
 import type { ServerInterceptor, ServerInterceptingCallInterface as ServerCall } from '@grpc/grpc-js';
-import type { CallGate } from '../../auth/authenticator.js';
+import type { Authenticator } from '../../auth/authenticator.js';
 
 /** Of load balancers and supervisors, which have no token; it tells whether the node serves, and nothing else. */
 const openService = '/grpc.health.v1.Health/';
@@ -11,7 +11,7 @@ const openRequestBytesMax = 1024;
  * Turns away calls without a valid token before anything of their requests is read: what strangers send must not fill the
  * memory of the node. Reflection, which has no rights of its own, is for everybody who passes here.
  */
-export function turnAwayStrangers(gate: CallGate): ServerInterceptor {
+export function rejectUnauthenticated(gate: Authenticator): ServerInterceptor {
   const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
     if (path.startsWith(openService)) {
       // The limit of the server is one for appends, and a connection has thousands of calls.

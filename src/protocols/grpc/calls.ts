@@ -17,7 +17,7 @@ import type {
 } from '@grpc/grpc-js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Counter, Gauge, Histogram, Metrics } from '../../base/ports/metrics.js';
-import type { CallGate, Caller } from '../../auth/authenticator.js';
+import type { Authenticator, Caller } from '../../auth/authenticator.js';
 import type { MethodName, Requirement } from '../../auth/permissions.js';
 import type { Decoded } from '../../api/wire/definitions.js';
 import type { ErrorReporter } from './errors.js';
@@ -28,7 +28,7 @@ export interface CallsParts {
   readonly errors: ErrorReporter;
   readonly clock: Clock;
   readonly metrics: Metrics;
-  readonly gate: CallGate;
+  readonly gate: Authenticator;
   /** How long an answer that holds memory may be on its way while others wait for memory. */
   readonly sendTimeoutMs: number;
   readonly isMemoryAwaited: () => boolean;
@@ -45,7 +45,7 @@ export class Calls {
   readonly #parts: CallsParts;
   readonly #errors: ErrorReporter;
   readonly #clock: Clock;
-  readonly #gate: CallGate;
+  readonly #gate: Authenticator;
   readonly #count: Counter;
   readonly #seconds: Histogram;
   readonly #open: Gauge;

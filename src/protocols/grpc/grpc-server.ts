@@ -5,10 +5,10 @@ import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../client/pings.js';
 import { formatAddress, listenError } from '../../platform/listen.js';
 import { clusterService, reflectedDefinition, streamService } from '../../api/wire/definitions.js';
-import { turnAwayStrangers } from './auth-interceptor.js';
+import { rejectUnauthenticated } from './auth-interceptor.js';
 import { http2ServersOf, widenWindows } from './flow-control.js';
 import type { ServerCredentials, ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
-import type { CallGate } from '../../auth/authenticator.js';
+import type { Authenticator } from '../../auth/authenticator.js';
 
 export interface GrpcServerParts {
   readonly host: string;
@@ -19,7 +19,7 @@ export interface GrpcServerParts {
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly credentials: ServerCredentials;
-  readonly gate: CallGate;
+  readonly gate: Authenticator;
   readonly streamMethods: UntypedServiceImplementation;
   readonly clusterMethods: UntypedServiceImplementation;
 }
@@ -59,7 +59,7 @@ export class GrpcServer implements ServesGrpc {
       'grpc.keepalive_timeout_ms': parts.keepaliveTimeoutMs,
       // It would count and trace every call and message.
       'grpc.enable_channelz': 0,
-      ...(parts.gate.isOpen ? {} : { interceptors: [turnAwayStrangers(parts.gate)] }),
+      ...(parts.gate.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.gate)] }),
     });
     this.#server.addService(streamService as unknown as ServiceDefinition, parts.streamMethods);
     this.#server.addService(clusterService as unknown as ServiceDefinition, parts.clusterMethods);

@@ -43,7 +43,7 @@ import type {
 } from '../../api/streams/stream-service.js';
 import type { CallContext, MessageSink, UnaryMethod } from '../../api/common/context.js';
 import type { Partitions, StreamsReplica } from '../../cluster/common/partitions.js';
-import type { MembershipDesk } from '../../cluster/membership/membership.js';
+import type { Membership } from '../../cluster/membership/membership.js';
 
 /** What a request has around its batch: names, tokens, tags. */
 const requestOverheadBytes = 64 * 1024;
@@ -59,16 +59,16 @@ export interface NodeServicesParts {
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
   /** The other nodes, if there are any. */
-  readonly cluster: ClusterAround;
+  readonly cluster: ClusterAccess;
   readonly security: Pick<NodeSecurity, 'gate' | 'serverCredentials'>;
   readonly makeGrpcServer: MakeGrpcServer;
 }
 
-export interface ClusterAround {
+export interface ClusterAccess {
   readonly leaders: Leaders;
   readonly remote: RemoteCalls;
   readonly nodes: ClusterNodes;
-  readonly membership: MembershipDesk;
+  readonly membership: Membership;
   readonly featureLevel: () => number;
 }
 

@@ -4,10 +4,14 @@ import { formatAddress, listenError } from '../../platform/listen.js';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Logger } from '../../base/ports/logger.js';
 
-export interface HttpServerParts {
+export interface MonitoringServerParts {
   readonly host: string;
   readonly port: number;
-  readonly health: { readonly liveness: HealthReport; readonly readiness: HealthReport; readonly degraded: readonly string[] };
+  readonly health: {
+    readonly liveness: HealthReport;
+    readonly readiness: HealthReport;
+    readonly degraded: readonly string[];
+  };
   readonly logger: Logger;
   /** The Prometheus text format. */
   readonly metricsText: () => Promise<string>;
@@ -19,11 +23,11 @@ interface Answer {
   readonly body: string;
 }
 
-export class HttpServer {
-  readonly #parts: HttpServerParts;
+export class MonitoringServer {
+  readonly #parts: MonitoringServerParts;
   readonly #server: Server;
 
-  constructor(parts: HttpServerParts) {
+  constructor(parts: MonitoringServerParts) {
     this.#parts = parts;
     this.#server = createServer(
       { requestTimeout: 10_000, headersTimeout: 10_000, keepAliveTimeout: 5000 },
@@ -102,7 +106,6 @@ function text(status: number, message: string): Answer {
 function json(status: number, value: unknown): Answer {
   return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
 }
-
 
 export interface HealthReport {
   readonly healthy: boolean;

@@ -166,15 +166,15 @@ export class LinkServer {
     });
     session.on('error', () => {});
     state.watch.run();
-    this.#limitStranger(session, state);
+    this.#limitUnauthenticated(session, state);
   }
 
   /** Who shows no credentials, and has no call under way, does not stay. */
-  #limitStranger(session: ServerHttp2Session, state: IncomingSession): void {
+  #limitUnauthenticated(session: ServerHttp2Session, state: IncomingSession): void {
     const { environment, options } = this.#parts;
     state.handshakeTimer = environment.clock.setTimer(options.handshakeTimeoutMs, () => {
       if (state.isAdmitted) return;
-      if (state.calls > 0) this.#limitStranger(session, state);
+      if (state.calls > 0) this.#limitUnauthenticated(session, state);
       else session.destroy();
     });
   }

@@ -4,11 +4,11 @@ import { LogboomError } from '../../../src/base/errors.js';
 import { asNodeId } from '../../../src/base/ids.js';
 import { expectApplied } from '../../../src/metadata/index.js';
 import { decodeJoinAnswer, encodeJoinRequest } from '../../../src/cluster/membership/join-call.js';
-import { JoinDesk } from '../../../src/cluster/membership/join-handler.js';
+import { JoinHandler } from '../../../src/cluster/membership/join-handler.js';
 import { Cluster, describeNode, initialize } from '../../metadata/support/cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import type { MetadataCommand } from '../../../src/metadata/index.js';
-import type { JoinDeskParts } from '../../../src/cluster/membership/join-handler.js';
+import type { JoinHandlerParts } from '../../../src/cluster/membership/join-handler.js';
 
 /**
  * @param leader when it is not the node itself: what that answers
@@ -20,7 +20,7 @@ function deskOf(
   nodes = 3,
   prepare: () => string | undefined = () => undefined,
 ): {
-  desk: JoinDesk;
+  desk: JoinHandler;
   proposed: string[];
   clock: ManualClock;
   lead: (isLeader: boolean) => void;
@@ -40,7 +40,7 @@ function deskOf(
   let isLeader = leader === undefined;
   let hasApplied = true;
   const clock = new ManualClock();
-  const desk = new JoinDesk({
+  const desk = new JoinHandler({
     clock,
     nodeId: asNodeId(1),
     proposals: {
@@ -52,9 +52,9 @@ function deskOf(
         await Promise.resolve();
         expectApplied(cluster.apply(command));
       },
-    } as unknown as JoinDeskParts['proposals'],
+    } as unknown as JoinHandlerParts['proposals'],
     state: () => (hasApplied ? cluster.state : undefined),
-    record: () => ({ clusterId: cluster.state.clusterId }) as ReturnType<JoinDeskParts['record']>,
+    record: () => ({ clusterId: cluster.state.clusterId }) as ReturnType<JoinHandlerParts['record']>,
     leader: () => asNodeId(leader === undefined ? 1 : 2),
     connected: () => [],
     sharedName,
@@ -66,7 +66,7 @@ function deskOf(
 
 /** @param certifiedFor names of the certificate that the node shows; undefined: links are plain */
 async function ask(
-  desk: JoinDesk,
+  desk: JoinHandler,
   id: number,
   certifiedFor: readonly string[] | undefined,
   incarnation = id.toString(16).padStart(14, '0'),

@@ -4,7 +4,11 @@ import { asNodeId } from '../../../src/base/ids.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
 import { expectApplied } from '../../../src/metadata/index.js';
 import { registrationHandler } from '../../../src/cluster/membership/registration.js';
-import { keepRepositoryProof, provenRepository, withdrawAfterMs } from '../../../src/cluster/membership/repository-verification.js';
+import {
+  keepRepositoryVerified,
+  provenRepository,
+  withdrawAfterMs,
+} from '../../../src/cluster/membership/repository-verification.js';
 import { Cluster, clusterId, describeNode, initialize } from '../../metadata/support/cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import type { MetadataCommand } from '../../../src/metadata/index.js';
@@ -59,7 +63,7 @@ describe('the record of which repository a node sees', () => {
     };
     const handler = registrationHandler(() => ({ ...common, proposals: leading }));
     const proposals = isLeader ? leading : ({ isLeader } as MetadataProposals);
-    const kept = keepRepositoryProof({ ...common, self, proposals, known: () => known }, { recordableId: shared });
+    const kept = keepRepositoryVerified({ ...common, self, proposals, known: () => known }, { recordableId: shared });
     await clock.advance(0);
     known = cluster.state;
     await clock.advance(1000);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { LogboomError } from '../../../src/base/errors.js';
 import { asPartitionId } from '../../../src/base/ids.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
-import { Growth, type GrowingReplica } from '../../../src/cluster/membership/scale-out.js';
+import { ScaleOut, type GrowingReplica } from '../../../src/cluster/membership/scale-out.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 class Partition implements GrowingReplica {
@@ -36,7 +36,7 @@ const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resol
 
 function growthOf(partitions: readonly Partition[], { hasRepository = true, isAlone = true } = {}) {
   const clock = new ManualClock();
-  const growth = new Growth({
+  const growth = new ScaleOut({
     clock,
     logger: noLogger,
     replicas: () => partitions,

@@ -2,7 +2,7 @@ import { afterEach, expect, test } from 'vitest';
 import { LogboomError } from '../../../src/base/errors.js';
 import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../../../src/base/ids.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
-import { Reconciler } from '../../../src/cluster/placement/group-reconciler.js';
+import { GroupReconciler } from '../../../src/cluster/placement/group-reconciler.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import type { PartitionView, ReplicaView } from '../../../src/metadata/index.js';
 import type { Lsn, ReplicaId } from '../../../src/base/ids.js';
@@ -77,12 +77,12 @@ function desiredOf(states: readonly ReplicaView['state'][]): PartitionView {
   return { id: partitionId, replicas, initialVoters: ids, nextReplicaId: 4, lastRequestId: 0, version: 1 };
 }
 
-let reconciler: Reconciler | undefined;
+let reconciler: GroupReconciler | undefined;
 afterEach(() => reconciler?.stop());
 
 function run(replica: Leading, desired: () => PartitionView): ManualClock {
   const clock = new ManualClock();
-  reconciler = new Reconciler({
+  reconciler = new GroupReconciler({
     environment: { clock, logger: noLogger },
     electionTimeoutMs: 1000,
     replicas: () => {

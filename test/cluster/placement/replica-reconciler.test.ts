@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { DiskError } from '../../../src/base/ports/disk.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
-import { ReplicaKeeper } from '../../../src/cluster/placement/replica-reconciler.js';
+import { ReplicaReconciler } from '../../../src/cluster/placement/replica-reconciler.js';
 import { asNodeId } from '../../../src/base/ids.js';
 import type { ReplicaPlacement } from '../../../src/partition/index.js';
-import type { ReplicaKeeperParts } from '../../../src/cluster/placement/replica-reconciler.js';
+import type { ReplicaReconcilerParts } from '../../../src/cluster/placement/replica-reconciler.js';
 import { Cluster, describeNode, initialize } from '../../metadata/support/cluster.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
@@ -15,7 +15,7 @@ test('a node whose disk is full lives on, and holds what it was given when there
   const added: ReplicaPlacement[] = [];
   const fatal: Error[] = [];
   let isFull = true;
-  const keeper = new ReplicaKeeper({
+  const keeper = new ReplicaReconciler({
     environment: { clock, logger: noLogger },
     nodeId: asNodeId(1),
     manager: {
@@ -32,7 +32,7 @@ test('a node whose disk is full lives on, and holds what it was given when there
     onAdded: () => {},
     onRemoving: () => {},
     onFatal: (error: Error) => void fatal.push(error),
-  } as unknown as ReplicaKeeperParts);
+  } as unknown as ReplicaReconcilerParts);
   keeper.follow(cluster.state);
   for (let passed = 0; passed < 20; passed++) await clock.advance(1000);
   // The node serves meanwhile.

@@ -7,7 +7,7 @@ import { nodeEnvironmentParts } from '../../../src/platform/node-environment.js'
 import { FormationPromise } from '../../../src/cluster/formation/formation-promise.js';
 import { joinFormation } from '../../../src/cluster/formation/formation.js';
 import { readFormationRecord } from '../../../src/cluster/common/formation-record.js';
-import { InitDesk } from '../../../src/cluster/formation/init-handler.js';
+import { InitHandler } from '../../../src/cluster/formation/init-handler.js';
 import type { Disk } from '../../../src/base/ports/disk.js';
 import type { FormationRecord } from '../../../src/cluster/common/formation-record.js';
 import type { FormationState } from '../../../src/cluster/formation/formation-verdict.js';
@@ -93,7 +93,7 @@ function mortalDisk(next: () => void): Disk {
 
 interface Running {
   readonly promise: FormationPromise;
-  readonly inits: InitDesk;
+  readonly inits: InitHandler;
   readonly end: AbortController;
 }
 
@@ -158,7 +158,7 @@ export class Formation {
       });
     const promise = await FormationPromise.open({ environment, directory, id: own.self.id, listed, ask });
     if (end.signal.aborted) throw new Killed();
-    const running = { promise, inits: new InitDesk(), end };
+    const running = { promise, inits: new InitHandler(), end };
     // As the node does it: whoever asks is answered only once it is known what is there.
     this.#running.set(id, running);
     this.alive.add(id);

@@ -33,6 +33,10 @@ export function editedBuild(edits: readonly Edit[]): readonly string[] {
 /** Collected is what was without use for this long: no setting allows less than a minute. */
 export const collectingAfter = (graceMs: number): readonly Edit[] => [
   { file: 'node/snapshots.js', from: 'const graceMs = snapshots.collectGraceMs;', to: `const graceMs = ${graceMs};` },
-  { file: 'cluster/common/partition-options.js', from: 'graceMs: snapshots.collectGraceMs,', to: `graceMs: ${graceMs},` },
+  {
+    file: 'cluster/common/partition-options.js',
+    from: 'graceMs: snapshots.collectGraceMs,',
+    to: `graceMs: ${graceMs},`,
+  },
   { file: 'cluster/common/partition-options.js', from: 'snapshots.collectGraceMs / 4', to: `${graceMs / 4}` },
 ];

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { asLsn, asPartitionId } from '../../../src/base/ids.js';
 import type { RepositoryAccess } from '../../../src/partition/index.js';
-import { RepositorySight, type SnapshotUse } from '../../../src/partition/archive/repository-probe.js';
+import { RepositoryProbe, type SnapshotUse } from '../../../src/partition/archive/repository-probe.js';
 import { appendMany, archived, three, trimmedTo } from '../support/archived-groups.js';
 import { sharedObjects } from '../support/nodes.js';
 
@@ -15,7 +15,7 @@ class Watched {
   isThere = true;
   lookMs = 0;
   readonly looks = { whole: 0, brief: 0 };
-  readonly #sight: RepositorySight;
+  readonly #sight: RepositoryProbe;
 
   constructor() {
     const look = (kind: 'whole' | 'brief') => (): Promise<boolean> => {
@@ -28,7 +28,7 @@ class Watched {
     const clock = { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs, setTimer: () => ({ cancel: () => {} }) };
     const { signal } = new AbortController();
     const onBug = (error: unknown): void => expect.unreachable(String(error));
-    this.#sight = new RepositorySight(
+    this.#sight = new RepositoryProbe(
       asPartitionId(1),
       repository as unknown as RepositoryAccess,
       clock,

@@ -9,7 +9,7 @@ import { noLogger } from '../../../src/base/ports/logger.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
 import { archivingMetrics } from '../../../src/partition/common/archiving-metrics.js';
 import { Bootstrap } from '../../../src/partition/install/bootstrap.js';
-import { ImportPlaces } from '../../../src/partition/install/import-permits.js';
+import { ImportPermits } from '../../../src/partition/install/import-permits.js';
 import { confState } from '../../wal/support/simulated.js';
 import { encodeCheckpointMessage } from '../../../src/partition/checkpoint/checkpoint-messages.js';
 import type { OrderedStoreProvider } from '../../../src/state-store/index.js';
@@ -21,7 +21,14 @@ import {
   three,
   trimmedTo,
 } from '../support/archived-groups.js';
-import { partitionId, sharedObjects, singleNode, TestGroup, type NodeOptions, type TestNode } from '../support/nodes.js';
+import {
+  partitionId,
+  sharedObjects,
+  singleNode,
+  TestGroup,
+  type NodeOptions,
+  type TestNode,
+} from '../support/nodes.js';
 
 /** A node of three that was down for so long that it needs a snapshot; it is not running. */
 function left(
@@ -351,7 +358,7 @@ describe('a bootstrap', () => {
       } as unknown as Environment,
       repository: undefined,
       metrics: archivingMetrics(noMetrics, partitionId),
-      places: new ImportPlaces(1),
+      places: new ImportPermits(1),
       retryMsMin: 1,
       retryMsMax: 1,
       restore: () => Promise.resolve(),
@@ -503,7 +510,7 @@ describe('a bootstrap', () => {
       environment: { clock, logger: noLogger } as unknown as Environment,
       repository: { archive: () => archive } as unknown as RepositoryConnection,
       metrics: archivingMetrics(noMetrics, partitionId),
-      places: new ImportPlaces(1),
+      places: new ImportPermits(1),
       retryMsMin: 1,
       retryMsMax: 1,
       restore: (_archive, _manifest, { signal }) =>

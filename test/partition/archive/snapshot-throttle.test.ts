@@ -1,6 +1,6 @@
 import { describe, expect, it, test } from 'vitest';
 import type { ArchivingOptions } from '../../../src/partition/index.js';
-import { SnapshotPace, snapshotShare, type PaceOptions } from '../../../src/partition/archive/snapshot-throttle.js';
+import { SnapshotThrottle, snapshotShare, type PaceOptions } from '../../../src/partition/archive/snapshot-throttle.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { archived } from '../support/archived-groups.js';
 import { sharedObjects, singleNode } from '../support/nodes.js';
@@ -21,7 +21,7 @@ test('all snapshots that are due count, those that wait for their turn as well, 
   const clock = new ManualClock();
   let [applied, ofOthers] = [5000, 0];
   let [first, second] = [6000, 7000];
-  const pace = new SnapshotPace(clock, options);
+  const pace = new SnapshotThrottle(clock, options);
   const endWatch = pace.watch(() => applied);
   pace.watch(() => ofOthers);
   const endFirst = pace.begin(() => first);
@@ -53,7 +53,7 @@ test('all snapshots that are due count, those that wait for their turn as well, 
 test('what was appended before a snapshot is no measure for it', () => {
   const clock = new ManualClock();
   let applied = 0;
-  const pace = new SnapshotPace(clock, options);
+  const pace = new SnapshotThrottle(clock, options);
   pace.watch(() => applied);
   pace.begin(() => 0)();
   expect(pace.share).toBe(1 / 8);

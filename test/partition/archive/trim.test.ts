@@ -2,7 +2,14 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asLsn, asReplicaId } from '../../../src/base/ids.js';
 import type { ArchiveState } from '../../../src/partition/common/archive-state.js';
-import { type ArchivedAt, decideTrim, proposeTrim, type TrimFacts, type TrimProposalFacts, withArchived } from '../../../src/partition/archive/trim.js';
+import {
+  type ArchivedAt,
+  decideTrim,
+  proposeTrim,
+  type TrimFacts,
+  type TrimProposalFacts,
+  withArchived,
+} from '../../../src/partition/archive/trim.js';
 import { isHeldUp } from '../../../src/partition/common/trim-holds.js';
 
 const archive = (archivedLsn: number, trimPoint: number): ArchiveState => ({

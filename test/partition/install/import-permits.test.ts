@@ -1,7 +1,7 @@
 /** A node that needs the states of several partitions imports one after the other. */
 import { describe, expect, it } from 'vitest';
 import { asPartitionId } from '../../../src/base/ids.js';
-import { ImportPlaces } from '../../../src/partition/install/import-permits.js';
+import { ImportPermits } from '../../../src/partition/install/import-permits.js';
 import type { ArchivingOptions, BootstrapStatus } from '../../../src/partition/index.js';
 import { ObjectStoreError } from '../../../src/object-store/types.js';
 import { archived } from '../support/archived-groups.js';
@@ -127,7 +127,7 @@ describe('a node that returns when the logs of its partitions were trimmed', () 
 });
 
 it('what an import has written is in the way when another one has begun as well', () => {
-  const places = new ImportPlaces(1);
+  const places = new ImportPermits(1);
   const [one, other] = [asPartitionId(1), asPartitionId(2)];
   places.begun(one);
   expect([one, other].map((partition) => places.isInTheWay(partition))).toEqual([false, true]);

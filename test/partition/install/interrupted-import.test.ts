@@ -6,9 +6,17 @@ import { noLogger } from '../../../src/base/ports/logger.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
 import { archivingMetrics } from '../../../src/partition/common/archiving-metrics.js';
 import { Bootstrap, type BootstrapParts } from '../../../src/partition/install/bootstrap.js';
-import { ImportPlaces } from '../../../src/partition/install/import-permits.js';
+import { ImportPermits } from '../../../src/partition/install/import-permits.js';
 import { readProgress, restoreSnapshot } from '../../../src/snapshot/index.js';
-import { append, confState, filled, partitionId, restoreParts, TestHost, TestRepository } from '../../snapshot/support.js';
+import {
+  append,
+  confState,
+  filled,
+  partitionId,
+  restoreParts,
+  TestHost,
+  TestRepository,
+} from '../../snapshot/support.js';
 import { crc32, realClock } from '../../state-store/support.js';
 import { changeMembers, expectEqualReplicas, newcomer } from '../support/archived-groups.js';
 import { sharedObjects } from '../support/nodes.js';
@@ -59,7 +67,7 @@ async function interrupted(meanwhile: {
     environment: { clock: realClock, logger: noLogger } as unknown as BootstrapParts['environment'],
     repository: { archive: () => archive } as unknown as BootstrapParts['repository'],
     metrics: archivingMetrics(noMetrics, partitionId),
-    places: new ImportPlaces(1),
+    places: new ImportPermits(1),
     retryMsMin: 300,
     retryMsMax: 300,
     restore: (_source, wanted, { signal, onProgress }) =>
@@ -93,7 +101,7 @@ it('not of a snapshot that the log was trimmed past meanwhile', async () => {
 });
 
 it('gives way where the disk is full and another partition has begun as well', async () => {
-  const places = new ImportPlaces(1);
+  const places = new ImportPermits(1);
   const removed: number[] = [];
   let attempts = 0;
   const bootstrap = new Bootstrap({

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { asPartitionId } from '../../../src/base/ids.js';
-import { ReplicaLooks } from '../../../src/partition/manager/active-replicas.js';
+import { ActiveReplicas } from '../../../src/partition/manager/active-replicas.js';
 import type { PartitionId } from '../../../src/base/ids.js';
 
 const count = 90;
 const ids = Array.from({ length: count }, (_, index) => asPartitionId(index + 1));
 
-function makeLooks(): ReplicaLooks<string> {
+function makeLooks(): ActiveReplicas<string> {
   const replicas = new Map<PartitionId, string>();
-  const looks = new ReplicaLooks(replicas);
+  const looks = new ActiveReplicas(replicas);
   for (const id of ids) {
     replicas.set(id, `replica ${id}`);
     looks.added(id, `replica ${id}`);

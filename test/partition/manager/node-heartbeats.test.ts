@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { asNodeId } from '../../../src/base/ids.js';
-import { NodePresence } from '../../../src/partition/manager/node-heartbeats.js';
+import { NodeHeartbeats } from '../../../src/partition/manager/node-heartbeats.js';
 
 const [one, two] = [asNodeId(1), asNodeId(2)];
 
 function presenceOf(silentAfterTicks = 3, seed = 5) {
   const silences: [number, number][] = [];
-  const presence = new NodePresence({
+  const presence = new NodeHeartbeats({
     random: { nextUint32: () => seed },
     silentAfterTicks,
     onSilence: (nodeId, ticks) => void silences.push([nodeId, ticks]),

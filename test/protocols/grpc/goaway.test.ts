@@ -9,7 +9,7 @@ import { errorOfCall } from '../../../src/client/status.js';
 import { unaryCall } from '../../../src/api/forwarding/remote-calls.js';
 import { GrpcServer } from '../../../src/protocols/grpc/grpc-server.js';
 import { startProxy } from '../../transport/support/proxy.js';
-import type { CallGate } from '../../../src/auth/authenticator.js';
+import type { Authenticator } from '../../../src/auth/authenticator.js';
 
 const neverMs = 3_600_000;
 const oftenMs = 10;
@@ -26,7 +26,7 @@ async function startServer(keepaliveMs = neverMs) {
     keepaliveMs,
     keepaliveTimeoutMs: neverMs,
     credentials: ServerCredentials.createInsecure(),
-    gate: { isOpen: true } as CallGate,
+    gate: { isOpen: true } as Authenticator,
     streamMethods: { Append: (_: unknown, respond: sendUnaryData<Buffer>) => void waiting.push(respond) },
     clusterMethods: {},
   });
