@@ -12,6 +12,7 @@ import { shrinkPlan } from './cli/shrink.js';
 import { makePlan } from './faults/make-plan.js';
 import { profiles, type Plan, type Profile } from './plan.js';
 import { timeLinePage } from './report/time-line-page.js';
+import { storedSeeds } from './seeds/seeds.js';
 
 const program = fileURLToPath(import.meta.url);
 const print = (line: string): void => console.log(line);
@@ -85,6 +86,20 @@ withSeedFlags(sim.command('run').description('runs a range of seeds'))
       program,
       print,
     });
+  });
+
+sim
+  .command('stored')
+  .description('runs the seeds that have found a bug')
+  .action(async () => {
+    let status = 0;
+    for (const { seed, profile, durationMs, found } of storedSeeds) {
+      const { report } = await inMacrotask(() => runPlan(makePlan(seed, profile, durationMs), {}));
+      print(`${profile}, --time ${durationMs / 1000}s, ${describeReport(report)}`);
+      if (report.outcome.type !== 'passed') print(`FAILED; the bug that this seed once found: ${found}`);
+      status = Math.max(status, statusOf(report.outcome));
+    }
+    process.exitCode = status;
   });
 
 withSeedFlags(sim.command('replay <seed>').description('runs one seed twice, and compares the traces'))

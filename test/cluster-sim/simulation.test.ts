@@ -1,4 +1,4 @@
-/** Short runs; the long ones are `npm run sim -- run`, in CI. */
+/** Short runs; CI runs the stored seeds, and the soak wide ranges. */
 import { describe, expect, test } from 'vitest';
 import { inMacrotask } from '../../cluster-sim/cli/run-range.js';
 import { describeOutcome, kindOf, mutantOptions, runPlan, type SeedReport } from '../../cluster-sim/cli/run-seed.js';
@@ -6,7 +6,6 @@ import { shrinkPlan } from '../../cluster-sim/cli/shrink.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import type { Plan, Profile } from '../../cluster-sim/plan.js';
 import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
-import { storedSeeds } from '../../cluster-sim/seeds/seeds.js';
 
 const run = (plan: Plan, mutant?: string): Promise<SeedReport> =>
   inMacrotask(() => runPlan(plan, mutantOptions(mutant)).report);
@@ -40,16 +39,6 @@ test.each([11, 12, 13, 14, 15, 16])('all faults, on replicas and on the whole se
   for (const profile of ['wired', 'swarm'] as const)
     expect(describeOutcome((await run(makePlan(seed, profile, 30_000))).outcome)).toBe('passed');
 });
-
-/** Longer ones are among the two hundred seeds of ten minutes that CI runs. */
-const shortSeeds = storedSeeds.filter(({ durationMs }) => durationMs <= 120_000);
-
-test.each(shortSeeds.map((stored) => [stored.profile, stored.seed, stored.found, stored] as const))(
-  'stored seed %s %i: %s',
-  async (_profile, _seed, _found, { seed, profile, durationMs }) => {
-    expect(describeOutcome((await run(makePlan(seed, profile, durationMs))).outcome)).toBe('passed');
-  },
-);
 
 test.each([
   ['vote-before-durable', 'promises-are-durable'],
