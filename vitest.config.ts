@@ -1,49 +1,67 @@
+// The projects of the test suite. CONTRIBUTING.md says what each holds, and which command runs it.
+import { readdirSync, readFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
+import path from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { patienceMs } from './test/support/patience.js';
+import { isSoak } from './test/support/rounds.js';
 
 // Workers inherit it, as a real node gets it from bin/logboom.cjs.
 process.env['UV_THREADPOOL_SIZE'] ??= '16';
 
 /** More than what a test waits for one thing, so that it is that wait which tells what did not come. */
 const testTimeout = 5 * patienceMs;
-/** What takes a minute or more: nodes that come, go and lose their disks, snapshots, trims and imports under load. */
-const longTests = ['test/integration/**/*.long.test.ts'];
 
-/** Real processes, ports and disks: one file at a time, after the rest, so that timings are their own. */
-const alone = { fileParallelism: false, maxWorkers: 1 };
+/** The test files that contain a pattern. */
+function filesWith(pattern: RegExp): string[] {
+  return readdirSync(path.join(import.meta.dirname, 'test'), { recursive: true, encoding: 'utf8' })
+    .filter((name) => name.endsWith('.test.ts'))
+    .map((name) => path.posix.join('test', name))
+    .filter((file) => pattern.test(readFileSync(path.join(import.meta.dirname, file), 'utf8')));
+}
+
+const unit = [
+  'test/{base,bench,config,metadata,partition,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
+];
+const mocked = filesWith(/\bvi\.(mock|doMock|resetModules)\(/);
+const integration = ['test/{integration,released}/**/*.test.ts'];
+const long = ['test/integration/**/*.long.test.ts'];
+const thirdParty = ['test/integration/{s3,python-client}.test.ts'];
+const upgrade = ['test/released/**/*.long.test.ts'];
+
+/** The soak leaves out the files that have neither rounds nor a seed: they would do just what they do in CI. */
+const varying = new Set(isSoak ? filesWith(/\/rounds\.js'|'fast-check'|\btestSeed\(/) : []);
+const sameAsInCi = isSoak ? filesWith(/^/).filter((file) => !varying.has(file)) : [];
+
+/**
+ * Files share their process and its modules: importing the sources takes longer than most files' tests. So a test must undo what it
+ * changes in the process.
+ */
+const shared = { isolate: false, restoreMocks: true, unstubEnvs: true, unstubGlobals: true };
+
+const project = (name: string, include: string[], exclude: string[], options = {}) => ({
+  extends: true as const,
+  test: { name, include, exclude, ...options },
+});
 
 export default defineConfig({
   test: {
     // Processes, not threads: native modules, and process-wide state such as signal handlers, stay apart.
     pool: 'forks',
+    // More than there are cores: many tests wait for a disk, a timer or an election.
+    maxWorkers: availableParallelism() + 2,
+    setupFiles: ['test/support/seed-fast-check.ts'],
     testTimeout,
     hookTimeout: testTimeout,
     expect: { poll: { timeout: patienceMs } },
     projects: [
-      {
-        extends: true,
-        test: {
-          name: 'unit',
-          include: ['test/**/*.test.ts'],
-          exclude: ['test/integration/**'],
-          maxWorkers: 2,
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'integration',
-          include: ['test/integration/**/*.test.ts'],
-          exclude: longTests,
-          sequence: { groupOrder: 1 },
-          ...alone,
-        },
-      },
-      {
-        extends: true,
-        test: { name: 'long', include: longTests, sequence: { groupOrder: 2 }, ...alone },
-      },
+      project('unit', unit, [...mocked, ...sameAsInCi], shared),
+      project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
+      project('mocked', mocked, sameAsInCi),
+      project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi]),
+      project('long', long, sameAsInCi),
+      project('third-party', thirdParty, []),
+      project('upgrade', upgrade, []),
     ],
   },
 });

@@ -2,11 +2,11 @@
 // container engine, tools for faults of networks and disks. All but Debian's packages goes into a cache directory outside of
 // the checkout; what is already done is not done again. A machine that cannot have one of them goes without, and is told why.
 //
-//   node scripts/ci-services.mjs              installs; exit code 0 also when something was left out
-//   node scripts/ci-services.mjs --required   exit code 1 when something was left out
-//   node scripts/ci-services.mjs --where s3|python|containers|faults
-//                                             prints where it is, or nothing when there is none
+//   node scripts/ci-services.mjs [SERVICE...]              installs these, or all; exit code 0 also when one was left out
+//   node scripts/ci-services.mjs --required [SERVICE...]   exit code 1 when one was left out
+//   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
+//   SERVICE         s3, python, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
@@ -20,16 +20,18 @@ const services = new Map([
   ['faults', faultTools],
 ]);
 
-const [mode, key, ...others] = process.argv.slice(2);
-const isValid = mode === '--where' ? services.has(key) : key === undefined && [undefined, '--required'].includes(mode);
-if (!isValid || others.length > 0) {
-  console.error(`usage: node scripts/ci-services.mjs [--required | --where ${[...services.keys()].join('|')}]`);
+const args = process.argv.slice(2);
+const mode = ['--where', '--required'].includes(args[0]) ? args.shift() : undefined;
+if (!args.every((key) => services.has(key)) || (mode === '--where' && args.length !== 1)) {
+  const service = [...services.keys()].join('|');
+  console.error(`usage: node scripts/ci-services.mjs [--required] [${service} ...], or --where ${service}`);
   process.exitCode = 2;
 } else if (mode === '--where') {
-  const place = services.get(key).where();
+  const place = services.get(args[0]).where();
   if (place !== undefined) console.log(place);
 } else {
-  for (const { name, consequence, install } of services.values()) {
+  for (const key of args.length > 0 ? args : services.keys()) {
+    const { name, consequence, install } = services.get(key);
     const problem = install();
     if (problem === undefined) continue;
     console.log(`${name}: LEFT OUT, so that ${consequence}: ${problem}.`);

@@ -1,6 +1,5 @@
 /**
  * Three nodes under load: leaders killed, a follower that stands still, all killed at once, one restarted after another.
- * LOGBOOM_TEST_LEADER_KILLS says how many leaders are killed.
  */
 import { expect, test } from 'vitest';
 import { ClusterHosts, pause } from './support/cluster-hosts.js';
@@ -12,8 +11,9 @@ import type { LogboomClient } from '../../src/client/index.js';
 import type { Settings } from './support/server-process.js';
 import type { WriterOptions } from './support/writers.js';
 import { patienceMs } from '../support/patience.js';
+import { rounds } from '../support/rounds.js';
 
-const leaderKills = Number(process.env['LOGBOOM_TEST_LEADER_KILLS'] ?? 5);
+const leaderKills = rounds(2, 10);
 
 const settings: Settings = { ...smallSettings, partitions: 3 };
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };

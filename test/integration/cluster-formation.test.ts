@@ -11,6 +11,7 @@ import { freePorts } from './support/free-ports.js';
 import { ServerHost } from './support/server-process.js';
 import type { Settings } from './support/server-process.js';
 import { patienceMs } from '../support/patience.js';
+import { rounds } from '../support/rounds.js';
 
 const settings: Settings = {
   partitions: 2,
@@ -185,9 +186,9 @@ test('a listed node that never comes: an operator forms the cluster without it, 
 
 test('killed at any moment of the formation, nodes form one cluster or none', async () => {
   const random = new SeededRandom(testSeed());
-  const rounds = Number(process.env['LOGBOOM_TEST_FORMATION_ROUNDS'] ?? 1);
+  const formations = rounds(1, 5);
   let withRecord = 0;
-  for (let round = 0; round < rounds; round++) {
+  for (let round = 0; round < formations; round++) {
     const cluster = await ClusterHosts.make(settings);
     const seen = new Set<string>();
     const look = (): void => {
@@ -214,7 +215,7 @@ test('killed at any moment of the formation, nodes form one cluster or none', as
     await cluster.killAll();
   }
   console.log(
-    `formation: ${rounds} rounds of 3 kills, seed ${random.seed}; ${withRecord} formed before the last start`,
+    `formation: ${formations} rounds of 3 kills, seed ${random.seed}; ${withRecord} formed before the last start`,
   );
 });
 

@@ -6,10 +6,11 @@ import { readStream } from './support/contents.js';
 import { S3Server, s3ServerBinary } from './support/s3-server.js';
 import { leftovers, patient, replicaOn, settingsWith, until } from './support/written-cluster.js';
 import { patienceMs } from '../support/patience.js';
+import { rounds } from '../support/rounds.js';
 
 const mib = 2 ** 20;
 const node = 3;
-const awayMs = Number(process.env['LOGBOOM_TEST_S3_AWAY_MS'] ?? 5000);
+const awayMs = rounds(5000, 180_000);
 
 test.skipIf(s3ServerBinary === undefined)(
   'an import whose store is away in the middle of it ends all the same, with everything',

@@ -1,6 +1,5 @@
 /**
- * kill -9 at random moments under load, many times in a row. `npm test` runs 10 rounds, .ci/run 100
- * (LOGBOOM_TEST_KILL_ROUNDS).
+ * kill -9 at random moments under load, many times in a row.
  *
  * What it cannot show: a missing fdatasync. The page cache outlives the process; power loss is the simulator's part.
  */
@@ -13,8 +12,9 @@ import { restlessSettings, ServerHost } from './support/server-process.js';
 import { StreamChecker } from './support/stream-checker.js';
 import { Writer } from './support/writers.js';
 import type { WriterOptions } from './support/writers.js';
+import { rounds } from '../support/rounds.js';
 
-const rounds = Number(process.env['LOGBOOM_TEST_KILL_ROUNDS'] ?? 10);
+const kills = rounds(4, 100);
 
 const kib = 1024;
 const segmentBytesMin = 1024 * kib;
@@ -35,8 +35,8 @@ const writerOptions: readonly Omit<WriterOptions, 'index'>[] = [
 const streams = [...new Set(writerOptions.map(({ stream }) => stream))];
 
 test(
-  `${rounds} times kill -9 under load: nothing acknowledged is missing, nothing is there twice, order kept, seq dense`,
-  { timeout: 60_000 + rounds * 10_000 },
+  `${kills} times kill -9 under load: nothing acknowledged is missing, nothing is there twice, order kept, seq dense`,
+  { timeout: 60_000 + kills * 10_000 },
   async () => {
     const random = new SeededRandom(testSeed());
     const host = await ServerHost.make(restlessSettings);
@@ -58,7 +58,7 @@ test(
     let replayedEntries = 0;
     let longestStartMs = 0;
 
-    for (let round = 1; round <= rounds; round++) {
+    for (let round = 1; round <= kills; round++) {
       // What is killed: a node under load, or now and then one that is still starting.
       await Promise.race([failure, progress(writers, random.between(20 * kib, 6 * segmentBytesMin))]);
       latest = await sampleTurnover(host, latest);
@@ -101,7 +101,7 @@ test(
     const stored = again.reduce((sum, { checkedRecords }) => sum + checkedRecords, 0);
     const megabytes = again.reduce((sum, { checkedBytes }) => sum + checkedBytes, 0) / 1e6;
     console.log(
-      `kill -9: ${rounds} rounds under load and ${killedWhileStarting} while starting, seed ${random.seed}: ${acknowledged} records ` +
+      `kill -9: ${kills} rounds under load and ${killedWhileStarting} while starting, seed ${random.seed}: ${acknowledged} records ` +
         `acknowledged, ${stored} stored (${megabytes.toFixed(0)} MB), ${sumOf((writer) => writer.outcomesUnknown)} outcomes unknown, ` +
         `${sumOf((writer) => writer.takeOvers)} producers taken over, ${sumOf((writer) => writer.seqMismatches)} conditions failed; ` +
         `${turnover.rolls} segments (${turnover.recycledSegments} recycled), ${turnover.flushes} flushes, ${turnover.groups} commit groups ` +
@@ -109,12 +109,12 @@ test(
     );
     // Else the test proves nothing.
     for (const writer of writers)
-      expect(writer.acknowledged.size, `of writer ${writer.options.index}`).toBeGreaterThan(rounds / 2);
-    expect(turnover.rolls).toBeGreaterThan(rounds);
-    expect(turnover.recycledSegments).toBeGreaterThan(rounds / 10);
-    expect(turnover.flushes).toBeGreaterThan(2 * rounds);
-    expect(turnover.uncachedGroups).toBeGreaterThan(rounds);
-    expect(replayedEntries).toBeGreaterThan(rounds);
+      expect(writer.acknowledged.size, `of writer ${writer.options.index}`).toBeGreaterThan(kills / 2);
+    expect(turnover.rolls).toBeGreaterThan(kills);
+    expect(turnover.recycledSegments).toBeGreaterThan(kills / 10);
+    expect(turnover.flushes).toBeGreaterThan(2 * kills);
+    expect(turnover.uncachedGroups).toBeGreaterThan(kills);
+    expect(replayedEntries).toBeGreaterThan(kills);
   },
 );
 

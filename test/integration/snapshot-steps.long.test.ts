@@ -1,6 +1,6 @@
 /**
  * kill -9 at named steps of a snapshot, of what follows from it, and of an import, with a directory and with an S3 store: at some of
- * them that the seed decides, or at every one with LOGBOOM_TEST_SNAPSHOT_STEPS=all.
+ * them that the seed decides, and in the soak at every one.
  */
 import { expect, test } from 'vitest';
 import { runHere } from '../cli/command-runner.js';
@@ -13,6 +13,7 @@ import type { ServerHost } from './support/server-process.js';
 import { temporaryDirectory } from './support/temporary-directory.js';
 import { leftovers, settingsWith, WrittenCluster } from './support/written-cluster.js';
 import { patienceMs } from '../support/patience.js';
+import { isSoak, rounds } from '../support/rounds.js';
 
 const step = (name: string, file: string, before: string): DeadlyStep => ({ name, file, before });
 
@@ -55,15 +56,14 @@ const fetching: readonly DeadlyStep[] = [
   step('it has its name', 'partition/installation.js', 'await settle(disk, directory);\n    return true;'),
 ];
 
-const isAll = process.env['LOGBOOM_TEST_SNAPSHOT_STEPS'] === 'all';
 /** A snapshot may take half of it. The writers go on from step to step, so that many steps have a large state in the end. */
-const graceMs = isAll ? 60_000 : 15_000;
+const graceMs = rounds(15_000, 60_000);
 const random = new SeededRandom(testSeed());
 
-/** Names of some in their order; of all if so asked. */
+/** Names of some in their order; of all in the soak. */
 function someOf(steps: readonly DeadlyStep[], count: number): readonly string[] {
   const left = steps.map(({ name }) => name);
-  if (isAll) return left;
+  if (isSoak) return left;
   while (left.length > count) left.splice(random.below(left.length), 1);
   return left;
 }

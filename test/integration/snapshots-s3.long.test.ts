@@ -8,10 +8,11 @@ import { S3Server, s3ServerBinary } from './support/s3-server.js';
 import { ServerHost } from './support/server-process.js';
 import type { Settings } from './support/server-process.js';
 import { patienceMs } from '../support/patience.js';
+import { rounds } from '../support/rounds.js';
 
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };
 /** Each time that the store is away. */
-const awayMs = Number(process.env['LOGBOOM_TEST_S3_AWAY_MS'] ?? 5000);
+const awayMs = rounds(5000, 180_000);
 
 const settingsWith = (repository: string): Settings => ({
   partitions: 1,

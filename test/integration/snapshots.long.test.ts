@@ -1,6 +1,6 @@
 /**
  * Snapshots, trimming, and replicas that begin with a snapshot, at real processes that are killed at random moments.
- * LOGBOOM_TEST_SNAPSHOT_ROUNDS says how often: in each a leader dies, and a node that fetches a snapshot dies twice.
+ * In each round a leader dies, and a node that fetches a snapshot dies twice.
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
@@ -13,13 +13,10 @@ import { S3Server, s3ServerBinary } from './support/s3-server.js';
 import { temporaryDirectory } from './support/temporary-directory.js';
 import { leftovers, patient, replicaOn, settingsWith, until, WrittenCluster } from './support/written-cluster.js';
 import { patienceMs } from '../support/patience.js';
+import { rounds } from '../support/rounds.js';
 
-const asked = process.env['LOGBOOM_TEST_SNAPSHOT_ROUNDS'];
-const rounds = Number(asked ?? 3);
 /** A node loses its disk so often. */
-const wipes = Number(process.env['LOGBOOM_TEST_WIPES'] ?? 2);
-/** No further round is begun after that, unless rounds were asked for. */
-const roundsMs = asked === undefined ? 15_000 : Infinity;
+const wipes = rounds(2, 10);
 
 /** The leader dies somewhere on the way of a snapshot; it is asked for again, of the next one. */
 async function killLeader(running: WrittenCluster, random: SeededRandom): Promise<void> {
@@ -69,10 +66,7 @@ test('three nodes with one repository trim their logs, and replicas that were aw
   // Partition 0, the metadata, as well.
   expect((await client.cluster.createSnapshot(0)).archivedLsn).toBeGreaterThan(0);
 
-  const startedMs = performance.now();
-  for (let round = 0; round < rounds; round++) {
-    // A machine with much other work has done enough.
-    if (round > 0 && performance.now() - startedMs > roundsMs) break;
+  for (let round = 0; round < rounds(1, 3); round++) {
     await killLeader(running, random);
     await killFetcher(running, random);
   }

@@ -32,7 +32,7 @@ export class SeededRandom {
   }
 }
 
-/** New each time, unless LOGBOOM_TEST_SEED brings a former one back. */
+/** The seed of everything that tests draw. It is fixed; the soak sets a new one each time, and prints it. */
 export function testSeed(): number {
-  return Number(process.env['LOGBOOM_TEST_SEED'] ?? Date.now() % 0x1_0000_0000);
+  return Number(process.env['LOGBOOM_TEST_SEED'] ?? 1);
 }
