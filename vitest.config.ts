@@ -26,7 +26,7 @@ const unit = [
 const mocked = filesWith(/\bvi\.(mock|doMock|resetModules)\(/);
 const integration = ['test/{integration,released}/**/*.test.ts'];
 const long = ['test/integration/**/*.long.test.ts'];
-const thirdParty = ['test/integration/{s3,python-client}.test.ts'];
+const thirdParty = ['test/integration/third-party/*.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
 /** The soak leaves out the files that have neither rounds nor a seed: they would do just what they do in CI. */

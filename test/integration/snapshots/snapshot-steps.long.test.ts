@@ -1,0 +1,124 @@
+/**
+ * kill -9 at named steps of a snapshot, of what follows from it, and of an import, with a directory and with an S3 store: at some of
+ * them that the seed decides, and in the soak at every one.
+ */
+import { expect, test } from 'vitest';
+import { runHere } from '../../cli/command-runner.js';
+import { pause } from '../support/cluster-hosts.js';
+import { DeadlySteps, halfSent, type DeadlyStep } from '../support/deadly-steps.js';
+import { collectingAfter } from '../support/edited-build.js';
+import { SeededRandom, testSeed } from '../support/random.js';
+import { S3Server, s3ServerBinary } from '../support/s3-server.js';
+import type { ServerHost } from '../support/server-process.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { leftovers, settingsWith, WrittenCluster } from '../support/written-cluster.js';
+import { patienceMs } from '../../support/patience.js';
+import { isSoak, rounds } from '../../support/rounds.js';
+
+const step = (name: string, file: string, before: string): DeadlyStep => ({ name, file, before });
+
+/** Of a leader. */
+const leading: readonly DeadlyStep[] = [
+  step('the checkpoint is taken', 'partition/archiver.js', 'const { state, lsn, term, confState } = checkpoint;'),
+  step('a chunk or the manifest is stored', 'snapshot/writer.js', 'this.#uploadedBytes += bytes.length;'),
+  step('the manifest is stored', 'partition/archiver.js', 'name = written.name;'),
+  step('a quorum has agreed', 'partition/archiver.js', 'await archive.confirm(manifest, name, { signal });'),
+  step('it is confirmed', 'partition/archiver.js', 'await this.#parts.proposeArchive({ archivedLsn: lsn,'),
+  step('a trim is decided', 'partition/archiver.js', 'await this.#parts.proposeArchive({ ...relied,'),
+  step('the log is to be trimmed', 'partition/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
+  step(
+    'a manifest is collected',
+    'snapshot/collector.js',
+    'await run.delete([`${archive.prefixes.manifests}${name}`]);',
+  ),
+  step(
+    'confirmations are collected',
+    'snapshot/collector.js',
+    'await this.delete(names.map((name) => `${this.#archive.prefixes.confirmations}${name}`));',
+  ),
+  step('chunks are collected', 'snapshot/collector.js', 'await run.delete(objects.slice(at, at + deletionObjects));'),
+];
+
+/** Of a replica that fetches, each on the way on which the one before has died. */
+const fetching: readonly DeadlyStep[] = [
+  step('a snapshot is found', 'partition/bootstrap.js', 'await restore(archive, manifest, {'),
+  step(
+    'a chunk is fetched',
+    'snapshot/archived-objects.js',
+    'return await onObject(store, object, () => store.get(object, { bytesMax: chunk',
+  ),
+  step('the store is built', 'partition/replica-snapshots.js', 'await prepareInstallation(environment.disk,'),
+  step('the import is decided', 'partition/replica-snapshots.js', 'await markReady(environment.disk,'),
+  step('it is renamed', 'partition/installation.js', 'await disk.syncDirectory(parentOf(directory));\n}\n/**\n * Does'),
+  step('the log is to begin anew', 'partition/installation.js', 'await resetLog(log, start, held);'),
+  step('the old store is to go', 'partition/installation.js', 'await disk.removeTree(directory);\n    // The'),
+  step('it is to take its name', 'partition/installation.js', 'await disk.rename(ready, directory);'),
+  step('it has its name', 'partition/installation.js', 'await settle(disk, directory);\n    return true;'),
+];
+
+/** A snapshot may take half of it. The writers go on from step to step, so that many steps have a large state in the end. */
+const graceMs = rounds(15_000, 60_000);
+const random = new SeededRandom(testSeed());
+
+/** Names of some in their order; of all in the soak. */
+function someOf(steps: readonly DeadlyStep[], count: number): readonly string[] {
+  const left = steps.map(({ name }) => name);
+  if (isSoak) return left;
+  while (left.length > count) left.splice(random.below(left.length), 1);
+  return left;
+}
+
+/** Answers who died of it. */
+async function death(running: WrittenCluster, name: string): Promise<ServerHost> {
+  const died = Promise.any(running.cluster.hosts.map(async (host) => ({ host, exit: await host.process.exited })));
+  const late = pause(patienceMs).then(() => Promise.reject(new Error(`nobody has come to where ${name}`)));
+  const { host, exit } = await running.during(Promise.race([died, late]));
+  expect(exit, host.process.log).toEqual({ code: null, signal: 'SIGKILL' });
+  return host;
+}
+
+/** Leaders die at the steps that are named, then a replica at some of those of an import. */
+async function dying(repository: string, names: readonly string[]): Promise<void> {
+  const steps = new DeadlySteps([...leading, ...fetching], collectingAfter(graceMs));
+  const running = await WrittenCluster.start(settingsWith(repository), random.seed, {
+    programOf: () => steps.program,
+    pauseTimes: 5,
+  });
+  const { cluster } = running;
+  for (const name of names) {
+    steps.arm(name);
+    const host = await death(running, name);
+    host.spawn();
+    await running.settled();
+    await running.snapshotAndTrim();
+  }
+
+  const away = await running.follower();
+  await running.trimPast(away);
+  const host = cluster.node(away);
+  for (const name of someOf(fetching, 2)) {
+    steps.arm(name);
+    host.spawn();
+    expect(await death(running, name)).toBe(host);
+  }
+  // Before it serves it has finished what it found; another import may be on its way already, and hide what was left.
+  await host.start();
+  const left = (): string[] => leftovers(host).filter((name) => name.endsWith('.json'));
+  await expect.poll(left, { interval: 10 }).toEqual([]);
+  await running.check();
+  await cluster.killAll();
+  const verified = await runHere(['snapshot', 'verify', '--repository', repository]);
+  expect([verified.code, verified.errors], verified.text).toEqual([0, '']);
+}
+
+const timeout = 1_800_000;
+
+test('nodes die at steps of a snapshot, a trim, a collection and an import, and nothing is lost', { timeout }, () =>
+  dying(temporaryDirectory(), someOf(leading, 1)),
+);
+
+test.skipIf(s3ServerBinary === undefined)(
+  'the same with an S3 store, one of them in the middle of an upload',
+  { timeout },
+  async () => dying((await S3Server.start()).repositoryUrl('steps'), [halfSent, ...someOf(leading, 0)]),
+);
