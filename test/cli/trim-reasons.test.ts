@@ -4,6 +4,7 @@ import { explainTrim } from '../../src/cli/trim-explanation.js';
 import { explainHeld } from '../../src/cli/trim-reasons.js';
 import type { PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
 import { nothingArchived } from '../../src/partition/common/archive-state.js';
+import { holdsText, trimHolds } from '../../src/partition/common/trim-holds.js';
 import { decideTrim, proposeTrim } from '../../src/partition/archive/trim.js';
 import type { TrimFacts, TrimProposalFacts } from '../../src/partition/archive/trim.js';
 
@@ -15,7 +16,7 @@ const facts: TrimFacts = {
   archive,
   nodesKnown: 3,
   hasRepository: true,
-  leaderHolds: '',
+  leaderHolds: [],
 };
 const proposal: TrimProposalFacts = {
   archive,
@@ -25,8 +26,8 @@ const proposal: TrimProposalFacts = {
   unproven: [],
   bootstrapping: [],
 };
-const decided = (over: Partial<TrimFacts>): string => decideTrim({ ...facts, ...over }).heldBecause;
-const proposed = (over: Partial<TrimProposalFacts>): string => proposeTrim({ ...proposal, ...over }).heldBecause;
+const decided = (over: Partial<TrimFacts>): string => holdsText(decideTrim({ ...facts, ...over }).holds);
+const proposed = (over: Partial<TrimProposalFacts>): string => holdsText(proposeTrim({ ...proposal, ...over }).holds);
 const [one, two] = [asReplicaId(1), asReplicaId(2)];
 
 describe('what a server says holds trimming is understood', () => {
@@ -61,7 +62,7 @@ describe('what a server says holds trimming is understood', () => {
   test('several reasons are told apart, a mark within one is not', () => {
     const behind = decided({
       persistedLsn: asLsn(20),
-      leaderHolds: `the last snapshot failed: a; b; ${proposed({ unproven: [one] })}`,
+      leaderHolds: [trimHolds.snapshotFailed('a; b'), trimHolds.repositoryNotProved([one])],
     });
     expect(explainHeld(behind).map(({ kind, reason }) => [kind, reason.slice(-10)])).toEqual([
       ['REPLICA_BEHIND', 'm point 50'],

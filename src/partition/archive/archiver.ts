@@ -31,6 +31,7 @@ import { diverged, isFencing, noMajority } from '../common/state-errors.js';
 import type { ArchivingOptions } from '../common/snapshot-options.js';
 import type { SnapshotThrottle } from './snapshot-throttle.js';
 import { isTrimmedToMargin, proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
+import { holdsText, trimHolds, type TrimHold } from '../common/trim-holds.js';
 import type { SnapshotUnderWay } from '../common/types.js';
 
 /** A state of exactly one LSN, to be closed. */
@@ -102,7 +103,7 @@ export class Archiver {
   #underWay: SnapshotUnderWay | undefined;
   #trimming: Promise<void> | undefined;
   #failure: { readonly message: string; readonly count: number; readonly retryAtMs: number } | undefined;
-  #trimHeld = '';
+  #trimHeld: readonly TrimHold[] = [];
   /** The archived LSN of a snapshot that was found to be missing or damaged in the repository. */
   #lostLsn: Lsn | undefined;
   #lastArchivedMs: number;
@@ -159,18 +160,19 @@ export class Archiver {
   }
 
   /** What keeps this leader from archiving or trimming; empty on other replicas. */
-  get holds(): string {
+  get holds(): readonly TrimHold[] {
     return this.#holdsWith(this.#trimHeld);
   }
 
   /** @param trimHeld what keeps the log from being trimmed to what is archived */
-  #holdsWith(trimHeld: string): string {
+  #holdsWith(trimHeld: readonly TrimHold[]): readonly TrimHold[] {
     const { replica, repository } = this.#parts;
-    if (!replica.isLeader || repository === undefined) return '';
-    const failed = this.#failure === undefined ? '' : `the last snapshot failed: ${this.#failure.message}`;
-    const running = this.#underWay === undefined ? '' : 'a snapshot is under way';
-    const reasons = [repository.problem, failed, failed === '' && this.#archive.archivedLsn === 0 ? running : ''];
-    return [...new Set([...reasons, trimHeld])].filter((reason) => reason !== '').join('; ');
+    if (!replica.isLeader || repository === undefined) return [];
+    const { problem } = repository;
+    const holds = problem === '' ? [] : [trimHolds.repositoryProblem(problem)];
+    if (this.#failure !== undefined) holds.push(trimHolds.snapshotFailed(this.#failure.message));
+    else if (this.#underWay !== undefined && this.#archive.archivedLsn === 0) holds.push(trimHolds.snapshotUnderWay);
+    return [...holds, ...trimHeld];
   }
 
   /** About once a second. */
@@ -182,7 +184,7 @@ export class Archiver {
     if (repository !== undefined) this.#collection.tick(repository, this.#job !== undefined);
     if (!replica.isLeader || repository === undefined) {
       this.#job?.abort.abort(notLeading());
-      this.#trimHeld = '';
+      this.#trimHeld = [];
       return;
     }
     if (this.#job === undefined && options.automatic && this.#isDue()) void this.snapshot().catch(() => {});
@@ -416,14 +418,14 @@ export class Archiver {
   /** Trims as far as may be, now; with `dryRun` only says how far that is. Answers the group's trim point then, and `holds`. */
   async trim(dryRun: boolean): Promise<TrimProposal> {
     const { repository } = this.#parts;
-    if (repository === undefined) return { trimPoint: this.#archive.trimPoint, heldBecause: this.holds };
+    if (repository === undefined) return { trimPoint: this.#archive.trimPoint, holds: this.holds };
     if (dryRun) {
-      const { trimPoint, heldBecause } = this.#decideTrim(repository);
-      return { trimPoint, heldBecause: this.#holdsWith(heldBecause) };
+      const { trimPoint, holds } = this.#decideTrim(repository);
+      return { trimPoint, holds: this.#holdsWith(holds) };
     }
     this.#trimming ??= this.#trim(repository).finally(() => (this.#trimming = undefined));
     await this.#trimming;
-    return { trimPoint: this.#archive.trimPoint, heldBecause: this.holds };
+    return { trimPoint: this.#archive.trimPoint, holds: this.holds };
   }
 
   #decideTrim(repository: RepositoryAccess, unproven = this.#unproven(repository.provenId)): TrimProposal {
@@ -446,16 +448,16 @@ export class Archiver {
     if (archive.archivedLsn === 0) return;
     const nowMs = environment.clock.monotonicMs();
     const unproven = this.#unproven(repository.provenId);
-    const { trimPoint, heldBecause } = this.#decideTrim(repository, unproven);
+    const { trimPoint, holds } = this.#decideTrim(repository, unproven);
     const heldBefore = this.#trimHeld;
     // What a trim that is to be tried again was held by counts until it has come about.
-    if (trimPoint <= archive.trimPoint) this.#trimHeld = heldBecause;
+    if (trimPoint <= archive.trimPoint) this.#trimHeld = holds;
     if (unproven.length > 0 || nowMs >= this.#nextProofMs) {
       this.#nextProofMs = nowMs + options.proofMs;
       this.#parts.agreement.ask(archive.archivedLsn, undefined);
     }
     if (trimPoint <= archive.trimPoint) return;
-    let failed = 'the newest snapshot cannot be read back';
+    let failed = trimHolds.snapshotNotReadable;
     try {
       // What a node has said before may have changed since.
       const heard = await this.#askAnew(repository.provenId, archive.archivedLsn);
@@ -468,17 +470,18 @@ export class Archiver {
       // A voter may have come, or a repository gone, meanwhile.
       const decided = this.#decideTrim(repository, this.#unproven(repository.provenId, heard));
       if (this.#archive !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
-        this.#trimHeld = decided.heldBecause;
+        this.#trimHeld = decided.holds;
         return;
       }
-      failed = 'the trim point cannot be committed';
+      failed = trimHolds.notCommitted;
       await this.#parts.proposeArchive({ ...relied, trimPoint: seenTo });
-      this.#trimHeld = '';
+      this.#trimHeld = [];
     } catch (error) {
       if (this.#stopping.signal.aborted) return;
-      this.#trimHeld = `${failed}: ${error instanceof Error ? error.message : String(error)}`;
+      this.#trimHeld = [failed(error instanceof Error ? error.message : String(error))];
+      const reason = holdsText(this.#trimHeld);
       // Once for each reason: this is tried again about every second.
-      if (this.#trimHeld !== heldBefore) environment.logger.warn('the log is not trimmed', { reason: this.#trimHeld });
+      if (reason !== holdsText(heldBefore)) environment.logger.warn('the log is not trimmed', { reason });
     }
   }
 

@@ -6,6 +6,7 @@ import type { ArchiveState } from '../common/archive-state.js';
 import type { ConfHistory } from '../consensus/conf-history.js';
 import type { ReplicaObserver } from '../common/observer.js';
 import { decideTrim, type TrimDecision } from './trim.js';
+import type { TrimHold } from '../common/trim-holds.js';
 import type { TrimMode } from '../common/types.js';
 import type { Watermarks } from '../common/watermarks.js';
 
@@ -18,7 +19,7 @@ export interface LogTrimmingParts {
   readonly confHistory: () => ConfHistory;
   readonly archive: () => ArchiveState;
   /** What keeps this replica, as the leader, from archiving or from proposing to trim; empty: nothing. */
-  readonly leaderHolds: () => string;
+  readonly leaderHolds: () => readonly TrimHold[];
   readonly nodesKnown: () => number;
 }
 

@@ -2,7 +2,7 @@
 import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import type { ReplicaStatus, TrimMode } from '../common/types.js';
-import { standingHolds, delayed } from '../common/trim-holds.js';
+import { trimHolds, type TrimHold } from '../common/trim-holds.js';
 
 export interface TrimFacts {
   readonly mode: TrimMode;
@@ -16,14 +16,14 @@ export interface TrimFacts {
   /** Whether a snapshot repository is configured. */
   readonly hasRepository: boolean;
   /** What keeps this replica, as the leader, from archiving or from proposing to trim; empty: nothing. */
-  readonly leaderHolds: string;
+  readonly leaderHolds: readonly TrimHold[];
 }
 
 export interface TrimDecision {
   /** The trim point that is safe now; never below the present one, and equal to it when trimming is held. */
   readonly trimPoint: Lsn;
   /** Why the log is not trimmed further; empty when only the safe point itself holds it. */
-  readonly heldBecause: string;
+  readonly holds: readonly TrimHold[];
 }
 
 /**
@@ -32,30 +32,23 @@ export interface TrimDecision {
  */
 export function decideTrim(facts: TrimFacts): TrimDecision {
   const { archive, persistedLsn } = facts;
-  const held = (heldBecause: string): TrimDecision => ({ trimPoint: facts.trimPoint, heldBecause });
-  const upTo = (safePoint: Lsn, heldBecause: string): TrimDecision => ({
+  const held = (...holds: TrimHold[]): TrimDecision => ({ trimPoint: facts.trimPoint, holds });
+  const upTo = (safePoint: Lsn, ...holds: TrimHold[]): TrimDecision => ({
     trimPoint: asLsn(Math.max(facts.trimPoint, safePoint)),
-    heldBecause,
+    holds,
   });
   switch (facts.mode) {
     case 'none':
-      return held('trim.mode is none');
+      return held(trimHolds.modeNone);
     case 'persisted':
-      if (facts.nodesKnown > 1) return held(standingHolds.secondNode);
-      return upTo(persistedLsn, '');
+      return facts.nodesKnown > 1 ? held(trimHolds.secondNode) : upTo(persistedLsn);
     case 'archived': {
-      if (!facts.hasRepository) {
-        return held(standingHolds.noRepository);
-      }
-      if (archive.archivedLsn === 0) {
-        return held(facts.leaderHolds === '' ? 'no complete snapshot exists yet' : facts.leaderHolds);
-      }
-      const behind =
-        persistedLsn < archive.trimPoint
-          ? `this replica has persisted LSN ${persistedLsn}, below the partition's trim point ${archive.trimPoint}`
-          : '';
-      const reasons = [behind, facts.leaderHolds].filter((reason) => reason !== '');
-      return upTo(asLsn(Math.min(archive.trimPoint, persistedLsn)), reasons.join('; '));
+      const { leaderHolds } = facts;
+      if (!facts.hasRepository) return held(trimHolds.noRepository);
+      if (archive.archivedLsn === 0) return leaderHolds.length > 0 ? held(...leaderHolds) : held(trimHolds.noSnapshot);
+      return persistedLsn < archive.trimPoint
+        ? upTo(persistedLsn, trimHolds.replicaBehind(persistedLsn, archive.trimPoint), ...leaderHolds)
+        : upTo(archive.trimPoint, ...leaderHolds);
     }
   }
 }
@@ -86,7 +79,7 @@ export interface TrimProposal {
   /** What the log may be trimmed to now; the present trim point when there is nothing to do. */
   readonly trimPoint: Lsn;
   /** What else would be trimmed, and what holds it; empty: nothing is left to trim. */
-  readonly heldBecause: string;
+  readonly holds: readonly TrimHold[];
 }
 
 /** Whether no trim will rely any more on what is archived now: what is left of the log below it is the margin. */
@@ -97,41 +90,35 @@ export function isTrimmedToMargin({ archivedLsn, trimPoint }: ArchiveState, marg
 /** What a leader may propose as the partition's trim point. */
 export function proposeTrim(facts: TrimProposalFacts): TrimProposal {
   const { archive, marginEntries, delayMs } = facts;
-  const held = (heldBecause: string): TrimProposal => ({ trimPoint: archive.trimPoint, heldBecause });
+  const held = (...holds: TrimHold[]): TrimProposal => ({ trimPoint: archive.trimPoint, holds });
   const withMargin = (lsn: number): number => Math.max(archive.trimPoint, lsn - marginEntries);
   if (isTrimmedToMargin(archive, marginEntries)) {
-    return held(
-      archive.archivedLsn > archive.trimPoint && marginEntries > 0
-        ? `trim.marginEntries keeps ${marginEntries} entries below the archived LSN ${archive.archivedLsn}`
-        : '',
-    );
+    const keepsMargin = archive.archivedLsn > archive.trimPoint && marginEntries > 0;
+    return keepsMargin ? held(trimHolds.margin(marginEntries, archive.archivedLsn)) : held();
   }
   const byReplicas = heldByReplicas(facts);
-  if (byReplicas !== '') return held(byReplicas);
+  if (byReplicas.length > 0) return held(...byReplicas);
   const ripe = facts.archived.filter(({ forMs }) => forMs >= delayMs).at(-1);
   const trimPoint = asLsn(ripe === undefined ? archive.trimPoint : withMargin(Math.min(ripe.lsn, archive.archivedLsn)));
-  if (trimPoint > archive.trimPoint) return { trimPoint, heldBecause: '' };
-  return held(`${delayed}LSN ${archive.archivedLsn} has been archived for less than ${delayMs} ms`);
+  if (trimPoint > archive.trimPoint) return { trimPoint, holds: [] };
+  return held(trimHolds.delay(delayMs, archive.archivedLsn));
 }
 
 /** All that they hold it for: who removes one cause is to know of the other. */
-function heldByReplicas({ unproven, bootstrapping }: TrimProposalFacts): string {
+function heldByReplicas({ unproven, bootstrapping }: TrimProposalFacts): TrimHold[] {
   const fetching = bootstrapping.filter(({ forMs, holdMs }) => forMs < holdMs).map(({ replica }) => replica);
-  const reasons = [
-    ...(unproven.length > 0
-      ? [`replica${unproven.length > 1 ? 's' : ''} ${unproven.join(', ')}: ${standingHolds.unproven}`]
-      : []),
-    ...(fetching.length > 0 ? [`replica ${fetching.join(', ')} is fetching a snapshot`] : []),
+  return [
+    ...(unproven.length > 0 ? [trimHolds.repositoryNotProved(unproven)] : []),
+    ...(fetching.length > 0 ? [trimHolds.bootstrap(fetching)] : []),
   ];
-  return reasons.join('; ');
 }
 
 /** Whether a flush lets the log go. */
 export function isHeldByPersistence(
-  status: Pick<ReplicaStatus, 'trimMode' | 'trimHeldBecause' | 'groupTrimPoint' | 'persistedLsn'>,
+  status: Pick<ReplicaStatus, 'trimMode' | 'trimHolds' | 'groupTrimPoint' | 'persistedLsn'>,
 ): boolean {
-  const { trimMode, trimHeldBecause, groupTrimPoint, persistedLsn } = status;
-  return trimMode === 'archived' ? persistedLsn < groupTrimPoint : trimHeldBecause === '';
+  const { trimMode, groupTrimPoint, persistedLsn } = status;
+  return trimMode === 'archived' ? persistedLsn < groupTrimPoint : status.trimHolds.length === 0;
 }
 
 /** An LSN, and when a leader saw it archived, monotonic. */

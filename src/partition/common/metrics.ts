@@ -59,7 +59,7 @@ export function partitionMetrics(metrics: Metrics, partitionId: PartitionId): Pa
     lsn.set(status.trimPoint, lsnLabels.trimPoint);
     if (status.archivedLsn !== undefined) lsn.set(status.archivedLsn, lsnLabels.archived);
     leader.set(status.role === 'leader' ? 1 : 0, labels);
-    trimHeld.set(isHeldUp(status.trimHeldBecause) ? 1 : 0, labels);
+    trimHeld.set(isHeldUp(status.trimHolds) ? 1 : 0, labels);
   };
   let reported: readonly unknown[] = [];
   let samplesLeft = 0;

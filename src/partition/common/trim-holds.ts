@@ -1,23 +1,91 @@
-/** Why a log is not trimmed. */
+/**
+ * Why a log is not trimmed. Programs use the code and the details. The messages must stay as they are all the same: the first
+ * release's CLI knows no codes and recognises them by their words (test/partition/common/trim-holds.test.ts).
+ */
+import type { Lsn, ReplicaId } from '../../base/ids.js';
 
-/** What stays until a person changes something. */
-export const standingHolds = {
-  noRepository: 'no snapshot repository is configured: set snapshots.repository on every node',
-  secondNode:
-    'only a node alone trims to what is persisted, and a second node is known: set snapshots.repository on every node',
-  unproven: "the node has not proved that it sees this leader's snapshot repository",
-};
-export type StandingHold = keyof typeof standingHolds;
+export type TrimHoldCode =
+  | 'MODE_NONE'
+  | 'SECOND_NODE'
+  | 'NO_REPOSITORY'
+  | 'REPOSITORY_PROBLEM'
+  | 'REPOSITORY_NOT_PROVED'
+  | 'NO_SNAPSHOT'
+  | 'SNAPSHOT_UNDER_WAY'
+  | 'SNAPSHOT_FAILED'
+  | 'SNAPSHOT_NOT_READABLE'
+  | 'NOT_COMMITTED'
+  | 'BOOTSTRAP'
+  | 'MARGIN'
+  | 'DELAY'
+  | 'REPLICA_BEHIND';
 
-/** Of all that holds trimming, what a person has to change and nothing else complains of; undefined: nothing. */
-export function standingHold(heldBecause: string): StandingHold | undefined {
-  const holds = Object.keys(standingHolds) as StandingHold[];
-  return holds.find((hold) => heldBecause.includes(standingHolds[hold]));
+export interface TrimHold {
+  readonly code: TrimHoldCode;
+  readonly message: string;
+  readonly details: Readonly<Record<string, string>>;
 }
 
-export const delayed = 'trim.delayMs: ';
+const hold = (code: TrimHoldCode, message: string, details: TrimHold['details'] = {}): TrimHold => ({
+  code,
+  message,
+  details,
+});
 
-/** Whether there is anything that holds trimming besides time, which is as it should be and passes. */
-export function isHeldUp(heldBecause: string): boolean {
-  return heldBecause !== '' && !heldBecause.startsWith(delayed);
+export const trimHolds = {
+  modeNone: hold('MODE_NONE', 'trim.mode is none'),
+  secondNode: hold(
+    'SECOND_NODE',
+    'only a node alone trims to what is persisted, and a second node is known: set snapshots.repository on every node',
+  ),
+  noRepository: hold('NO_REPOSITORY', 'no snapshot repository is configured: set snapshots.repository on every node'),
+  repositoryProblem: (cause: string): TrimHold => hold('REPOSITORY_PROBLEM', cause, { cause }),
+  repositoryNotProved: (replicas: readonly ReplicaId[]): TrimHold =>
+    hold(
+      'REPOSITORY_NOT_PROVED',
+      `replica${replicas.length > 1 ? 's' : ''} ${replicas.join(', ')}: the node has not proved that it sees this leader's snapshot repository`,
+      { replicas: replicas.join(',') },
+    ),
+  noSnapshot: hold('NO_SNAPSHOT', 'no complete snapshot exists yet'),
+  snapshotUnderWay: hold('SNAPSHOT_UNDER_WAY', 'a snapshot is under way'),
+  snapshotFailed: (cause: string): TrimHold => hold('SNAPSHOT_FAILED', `the last snapshot failed: ${cause}`, { cause }),
+  snapshotNotReadable: (cause: string): TrimHold =>
+    hold('SNAPSHOT_NOT_READABLE', `the newest snapshot cannot be read back: ${cause}`, { cause }),
+  notCommitted: (cause: string): TrimHold =>
+    hold('NOT_COMMITTED', `the trim point cannot be committed: ${cause}`, { cause }),
+  bootstrap: (replicas: readonly ReplicaId[]): TrimHold =>
+    hold('BOOTSTRAP', `replica ${replicas.join(', ')} is fetching a snapshot`, { replicas: replicas.join(',') }),
+  margin: (entries: number, archivedLsn: Lsn): TrimHold =>
+    hold('MARGIN', `trim.marginEntries keeps ${entries} entries below the archived LSN ${archivedLsn}`, {
+      margin_entries: `${entries}`,
+      archived_lsn: `${archivedLsn}`,
+    }),
+  delay: (delayMs: number, archivedLsn: Lsn): TrimHold =>
+    hold('DELAY', `trim.delayMs: LSN ${archivedLsn} has been archived for less than ${delayMs} ms`, {
+      delay_ms: `${delayMs}`,
+      archived_lsn: `${archivedLsn}`,
+    }),
+  replicaBehind: (persistedLsn: Lsn, trimPoint: Lsn): TrimHold =>
+    hold(
+      'REPLICA_BEHIND',
+      `this replica has persisted LSN ${persistedLsn}, below the partition's trim point ${trimPoint}`,
+      { persisted_lsn: `${persistedLsn}`, group_trim_point: `${trimPoint}` },
+    ),
+} as const;
+
+/** All messages as one text, for people; empty when nothing holds the log. */
+export function holdsText(holds: readonly TrimHold[]): string {
+  return holds.map(({ message }) => message).join('; ');
+}
+
+const needingOperator: readonly TrimHoldCode[] = ['NO_REPOSITORY', 'SECOND_NODE', 'REPOSITORY_NOT_PROVED'];
+
+/** The hold that stays until an operator changes something, and that nothing else warns of. */
+export function holdNeedingOperator(holds: readonly TrimHold[]): TrimHoldCode | undefined {
+  return holds.find(({ code }) => needingOperator.includes(code))?.code;
+}
+
+/** Whether anything holds the log besides the configured delay, which passes by itself. */
+export function isHeldUp(holds: readonly TrimHold[]): boolean {
+  return holds.some(({ code }) => code !== 'DELAY');
 }

@@ -5,6 +5,7 @@ import type { WireMessage, Role } from '../../raft/types.js';
 import type { SnapshotProgress } from '../../snapshot/index.js';
 import type { StateHash, StateStoreVerification } from '../../state-store/types.js';
 import type { ArchiveState } from './archive-state.js';
+import type { TrimHold } from './trim-holds.js';
 import type { WatermarkValues } from './watermarks.js';
 
 export type TrimMode = 'archived' | 'persisted' | 'none';
@@ -50,6 +51,8 @@ export interface ReplicaStatus {
   /** The durable one: it never goes back, over restarts either. */
   readonly trimPoint: Lsn;
   readonly trimMode: TrimMode;
+  readonly trimHolds: readonly TrimHold[];
+  /** The messages of `trimHolds`, for people. */
   readonly trimHeldBecause: string;
   /** Of the group, as applied here; this replica's own log may begin earlier. */
   readonly groupTrimPoint: Lsn;
@@ -73,6 +76,8 @@ export interface TrimOutcome {
   readonly archivedLsn: Lsn;
   readonly mode: TrimMode;
   /** What holds the rest; empty: nothing. */
+  readonly holds: readonly TrimHold[];
+  /** The messages of `holds`, for people. */
   readonly heldBecause: string;
 }
 

@@ -2,12 +2,12 @@
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
-import { standingHold, type StandingHold } from '../common/trim-holds.js';
+import { holdNeedingOperator, holdsText, type TrimHold, type TrimHoldCode } from '../common/trim-holds.js';
 
 export interface TrimmedReplica {
   readonly partitionId: PartitionId;
   readonly isLeader: boolean;
-  readonly status: { readonly trimHeldBecause: string };
+  readonly status: { readonly trimHolds: readonly TrimHold[] };
 }
 
 /** What is not there any more after so long has passed by itself: a node that has just come, a leader that has just been elected. */
@@ -19,8 +19,8 @@ export class TrimWarnings {
   readonly #clock: Clock;
   readonly #logger: Logger;
   #nextLookMs = Number.NEGATIVE_INFINITY;
-  #before: ReadonlyMap<StandingHold, readonly PartitionId[]> = new Map();
-  readonly #warnedMs = new Map<StandingHold, number>();
+  #before: ReadonlyMap<TrimHoldCode, readonly PartitionId[]> = new Map();
+  readonly #warnedMs = new Map<TrimHoldCode, number>();
 
   constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
@@ -32,13 +32,13 @@ export class TrimWarnings {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < this.#nextLookMs) return;
     this.#nextLookMs = nowMs + lookEveryMs;
-    const found = new Map<StandingHold, PartitionId[]>();
+    const found = new Map<TrimHoldCode, PartitionId[]>();
     const reasons = new Map<PartitionId, string>();
     for (const { partitionId, isLeader, status } of replicas) {
-      const hold = isLeader ? standingHold(status.trimHeldBecause) : undefined;
+      const hold = isLeader ? holdNeedingOperator(status.trimHolds) : undefined;
       if (hold === undefined) continue;
       found.set(hold, [...(found.get(hold) ?? []), partitionId]);
-      reasons.set(partitionId, status.trimHeldBecause);
+      reasons.set(partitionId, holdsText(status.trimHolds));
     }
     for (const hold of this.#warnedMs.keys()) if (!found.has(hold)) this.#warnedMs.delete(hold);
     for (const [hold, partitions] of found) {

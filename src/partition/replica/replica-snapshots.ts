@@ -29,6 +29,7 @@ import type { SnapshotHost } from './snapshot-host.js';
 import { StateAgreement } from '../checkpoint/state-agreement.js';
 import { StateComparison } from '../checkpoint/state-comparison.js';
 import { isFencing } from '../common/state-errors.js';
+import type { TrimHold } from '../common/trim-holds.js';
 import type { TrimProposal } from '../archive/trim.js';
 import type { ReplicaStatus } from '../common/types.js';
 
@@ -156,7 +157,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   /** What keeps this leader from archiving or trimming; empty on other replicas. */
-  get holds(): string {
+  get holds(): readonly TrimHold[] {
     return this.#archiver.holds;
   }
 

@@ -24,6 +24,7 @@ import { ReplicaReads } from './replica-reads.js';
 import { ReplicaSnapshots } from './replica-snapshots.js';
 import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
 import { SnapshotHost } from './snapshot-host.js';
+import { holdsText } from '../common/trim-holds.js';
 import type { Applied, PartitionReplica, ReplicaStatus, TrimOutcome } from '../common/types.js';
 import { Watchers } from '../common/watchers.js';
 import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
@@ -289,6 +290,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   get status(): ReplicaStatus {
     const { leadership, storageFaults } = this.#group;
+    const { holds } = this.#trimming.decide();
     return {
       partitionId: this.partitionId,
       replicaId: this.replicaId,
@@ -301,7 +303,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       ...this.#snapshots.status,
       trimPoint: this.#log.durableTrimPoint,
       trimMode: this.#options.trimMode,
-      trimHeldBecause: this.#trimming.decide().heldBecause,
+      trimHolds: holds,
+      trimHeldBecause: holdsText(holds),
       stateHash: this.#processor.lastStore.stateHash,
       dirtyBytes: this.#processor.storeStats.dirtyBytes,
       fault: this.fault ?? storageFaults.diskFault ?? storageFaults.stall,
@@ -337,9 +340,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     // What is persisted goes with each flush.
     if (!dryRun && mode === 'persisted') await this.flush();
     const proposal = mode === 'archived' ? await this.#snapshots.trim(dryRun) : undefined;
-    const own = this.#trimming.decide(proposal?.heldBecause);
+    const { trimPoint, holds } = this.#trimming.decide(proposal?.holds);
     const { archivedLsn } = this.#snapshots.archive;
-    return { ...own, trimPoint: proposal?.trimPoint ?? own.trimPoint, archivedLsn, mode };
+    return { trimPoint: proposal?.trimPoint ?? trimPoint, archivedLsn, mode, holds, heldBecause: holdsText(holds) };
   }
 
   /**

@@ -12,6 +12,7 @@ describe.each([true, false])('a trim (only to say how far: %s)', (dryRun) => {
         trimPoint: 0,
         archivedLsn: 0,
         mode: 'archived',
+        holds: [{ code: 'NO_SNAPSHOT', message: heldBecause, details: {} }],
         heldBecause,
       });
     }));

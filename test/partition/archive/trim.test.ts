@@ -10,7 +10,7 @@ import {
   type TrimProposalFacts,
   withArchived,
 } from '../../../src/partition/archive/trim.js';
-import { isHeldUp } from '../../../src/partition/common/trim-holds.js';
+import { holdsText, isHeldUp, trimHolds } from '../../../src/partition/common/trim-holds.js';
 
 const archive = (archivedLsn: number, trimPoint: number): ArchiveState => ({
   archivedLsn: asLsn(archivedLsn),
@@ -25,7 +25,7 @@ const facts = (over: Partial<TrimFacts>): TrimFacts => ({
   archive: archive(0, 0),
   nodesKnown: 1,
   hasRepository: false,
-  leaderHolds: '',
+  leaderHolds: [],
   ...over,
 });
 
@@ -38,7 +38,12 @@ describe('decideTrim', () => {
     ['mode none', { mode: 'none' }, 10, 'trim.mode is none'],
     ['archived without a repository', { mode: 'archived' }, 10, 'no snapshot repository'],
     ['archived without a snapshot', archived, 10, 'no complete snapshot'],
-    ['the failure of a snapshot is told', { ...archived, leaderHolds: 'it failed' }, 10, 'it failed'],
+    [
+      'the failure of a snapshot is told',
+      { ...archived, leaderHolds: [trimHolds.snapshotFailed('it failed')] },
+      10,
+      'it failed',
+    ],
     [
       'archived follows the trim point of the group, and not the archived LSN',
       { ...archived, archive: archive(90, 50) },
@@ -48,15 +53,15 @@ describe('decideTrim', () => {
     ['as far as it has persisted what goes', { ...archived, archive: archive(300, 200) }, 100, 'has persisted LSN 100'],
     [
       'and says what holds the leader',
-      { ...archived, archive: archive(90, 50), leaderHolds: 'a margin' },
+      { ...archived, archive: archive(90, 50), leaderHolds: [trimHolds.margin(40, asLsn(90))] },
       50,
-      'a margin',
+      'trim.marginEntries keeps 40',
     ],
   ])('%s', (_name, over, trimPoint, heldBecause) => {
     const decision = decideTrim(facts(over));
     expect(decision.trimPoint).toBe(trimPoint);
-    if (heldBecause === '') expect(decision.heldBecause).toBe('');
-    else expect(decision.heldBecause).toContain(heldBecause);
+    if (heldBecause === '') expect(holdsText(decision.holds)).toBe('');
+    else expect(holdsText(decision.holds)).toContain(heldBecause);
   });
 
   it('never goes above the safe point of its mode or the persisted LSN, and never back, whatever the facts', () => {
@@ -131,8 +136,8 @@ describe('proposeTrim', () => {
   ])('%s', (_name, over, trimPoint, heldBecause) => {
     const decision = proposeTrim(proposal(over));
     expect(decision.trimPoint).toBe(trimPoint);
-    if (heldBecause === '') expect(decision.heldBecause).toBe('');
-    else expect(decision.heldBecause).toContain(heldBecause);
+    if (heldBecause === '') expect(holdsText(decision.holds)).toBe('');
+    else expect(holdsText(decision.holds)).toContain(heldBecause);
   });
 });
 
@@ -169,8 +174,8 @@ describe('what is archived while a delay runs', () => {
       unproven: [],
       bootstrapping: [],
     };
-    expect(isHeldUp(proposeTrim(facts).heldBecause)).toBe(false);
-    expect(isHeldUp(proposeTrim({ ...facts, unproven: [asReplicaId(2)] }).heldBecause)).toBe(true);
-    expect(isHeldUp('')).toBe(false);
+    expect(isHeldUp(proposeTrim(facts).holds)).toBe(false);
+    expect(isHeldUp(proposeTrim({ ...facts, unproven: [asReplicaId(2)] }).holds)).toBe(true);
+    expect(isHeldUp([])).toBe(false);
   });
 });

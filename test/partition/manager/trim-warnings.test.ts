@@ -1,8 +1,9 @@
 /** What keeps the log of a cluster from being trimmed, and only a person can change, is said in the log of the leader's node. */
 import { describe, expect, it } from 'vitest';
-import { asPartitionId } from '../../../src/base/ids.js';
+import { asLsn, asPartitionId } from '../../../src/base/ids.js';
 import type { Clock } from '../../../src/base/ports/clock.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
+import { trimHolds } from '../../../src/partition/common/trim-holds.js';
 import { TrimWarnings, type TrimmedReplica } from '../../../src/partition/manager/trim-warnings.js';
 import { archived, three } from '../support/archived-groups.js';
 import { sharedObjects, singleNode, type TestGroup } from '../support/nodes.js';
@@ -56,12 +57,12 @@ it('is said hourly for all partitions together, and anew when it comes back', ()
     warn: (_message: string, fields?: object) => void lines.push({ atMs: nowMs, fields }),
   });
   const reason = 'no snapshot repository is configured: set snapshots.repository on every node';
-  let trimHeldBecause = reason;
+  let hold = trimHolds.noRepository;
   const replicas = [1, 2, 3].map((id): TrimmedReplica => ({
     partitionId: asPartitionId(id),
     isLeader: id !== 2,
     get status() {
-      return { trimHeldBecause };
+      return { trimHolds: [hold] };
     },
   }));
   const minuteMs = 60_000;
@@ -71,10 +72,10 @@ it('is said hourly for all partitions together, and anew when it comes back', ()
   until(130 * minuteMs);
   expect(lines.map(({ atMs }) => atMs / minuteMs)).toEqual([1, 61, 121]);
   expect(lines[0]!.fields).toEqual({ reason, partitions: '1, 3' });
-  trimHeldBecause = 'trim.delayMs: LSN 5 has been archived for less than 5 ms';
+  hold = trimHolds.delay(5, asLsn(5));
   until(135 * minuteMs);
   expect(lines).toHaveLength(3);
-  trimHeldBecause = reason;
+  hold = trimHolds.noRepository;
   until(140 * minuteMs);
   expect(lines.map(({ atMs }) => atMs / minuteMs).slice(3)).toEqual([136]);
 });
