@@ -15,14 +15,14 @@ const behindPorts = [
   'src/snapshot/**/*.ts',
   'src/partition/**/*.ts',
   'src/transport/**/*.ts',
-  // What the profile `cluster` runs of the server: `ServingNode`, with all that it is made of.
+  // What the profile `cluster` runs of the server: `NodeServer`, with all that it is made of.
   'src/retention/**/*.ts',
   'src/cluster/**/*.ts',
   'src/api/**/*.ts',
   'src/config/{*validation,violation,setting,settings,suggest,units}.ts',
   'src/platform/checksummed-json.ts',
   'src/protocols/grpc/{append-session,calls,services}.ts',
-  'src/node/{cluster-access,free-space-monitor,health,member-node,serving-node,stop-sequence}.ts',
+  'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   // And of the client, all but its own ports.
   'src/client/!(credentials|ports|zstd).ts',
 ];

@@ -1,10 +1,10 @@
-/** The server as it runs: `ServingNode` on simulated ports, with links, metadata, placement and services of its own. */
+/** The server as it runs: `NodeServer` on simulated ports, with links, metadata, placement and services of its own. */
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import { asPartitionId } from '../../src/base/ids.js';
 import { supportedFeatureLevel, type MetadataMachine } from '../../src/metadata/index.js';
 import { loadConfiguration, type Configuration } from '../../src/config/index.js';
 import { openGate } from '../../src/auth/authenticator.js';
-import { ServingNode } from '../../src/node/serving-node.js';
+import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/cluster/common/partition-options.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
@@ -48,7 +48,7 @@ export class MemberProgram implements ServerProgram {
   readonly #machine: Machine;
   readonly #plan: MembershipPlan;
   /** Of the process that runs. */
-  #node: ServingNode | undefined;
+  #node: NodeServer | undefined;
   /** Of the newest build that was ever put on the machine. */
   #featureLevel = supportedFeatureLevel;
   /** By partition: what the last process had. */
@@ -74,7 +74,7 @@ export class MemberProgram implements ServerProgram {
 
   /** Undefined while no process runs that has begun to look for its cluster. */
   get member(): ClusterMember | undefined {
-    return this.#node?.node.member;
+    return this.#node?.storage.member;
   }
 
   async start({ environment, disk, isAlive, onFatal }: ProcessStart): Promise<Manager> {
@@ -86,7 +86,7 @@ export class MemberProgram implements ServerProgram {
       clock: environment.clock,
       endpoint: { machine: id, inProcess: (run: () => void) => clock.inProcess(() => isAlive() && run()) },
     };
-    const node = new ServingNode({
+    const node = new NodeServer({
       environment: { ...environment, disk: forgettingRemovals(disk, mutant) },
       configuration: this.#configuration(),
       security: noSecurity,
@@ -132,7 +132,7 @@ export class MemberProgram implements ServerProgram {
     this.#node = node;
     await node.start();
     // Who asks for a partition of streams gets one, as in src/cluster/common/replicas.ts.
-    return node.node.manager as unknown as Manager;
+    return node.storage.manager as unknown as Manager;
   }
 
   async stop(): Promise<void> {
@@ -142,7 +142,7 @@ export class MemberProgram implements ServerProgram {
   }
 
   ended(): void {
-    const manager = this.#node?.node.manager;
+    const manager = this.#node?.storage.manager;
     if (manager !== undefined) {
       this.#held = new Map(manager.replicas.map(({ partitionId, replicaId }) => [partitionId, replicaId]));
     }
@@ -156,7 +156,7 @@ export class MemberProgram implements ServerProgram {
   }
 
   replicaIdIn(partitionId: number): number {
-    const manager = this.#node?.node.manager;
+    const manager = this.#node?.storage.manager;
     if (manager === undefined) return this.#held.get(partitionId) ?? 0;
     return manager.findReplica(asPartitionId(partitionId))?.replicaId ?? 0;
   }

@@ -1,8 +1,8 @@
 /** What the command line, tests and benchmarks need of the server. */
 export { loadConfiguration } from '../config/index.js';
 export type { Configuration, SettingEntry } from '../config/index.js';
-export { startNode } from './node.js';
-export type { RunningNode, StartOptions } from './node.js';
+export { startNode } from './node-process.js';
+export type { RunningNode, StartOptions } from './node-process.js';
 export { runNode } from './run-node.js';
 export { SwitchedLinks } from './link-switch.js';
 export { withRepository } from '../restore/offline.js';

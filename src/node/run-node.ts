@@ -1,10 +1,10 @@
 /** A node as the whole business of a process: signals in, exit code out. */
 import { StopRequests } from '../base/stop-requests.js';
 import { makeLogger } from '../platform/pino-logger.js';
-import { startNode } from './node.js';
+import { startNode } from './node-process.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { Configuration } from '../config/index.js';
-import type { RunningNode, StartOptions } from './node.js';
+import type { RunningNode, StartOptions } from './node-process.js';
 
 export interface RunNodeOptions {
   /** Called once the node serves: the place for a banner. */

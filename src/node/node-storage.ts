@@ -1,6 +1,6 @@
 /**
- * What of a node runs on ports alone: its data directory, its place in the cluster, its replicas; started and stopped in
- * order. `node.ts` puts it on the real ones and listens for clients; the simulator starts the same class on its own.
+ * What a node stores: adds the data directory, the partitions, the snapshot repository and retention to a `ClusterMember`, and starts
+ * and stops them in order. It uses ports only.
  */
 import { LogboomError } from '../base/errors.js';
 import { firstFeatureLevel } from '../base/feature-level.js';
@@ -24,7 +24,7 @@ import type { ManagerOptions, MemberOptions } from '../cluster/common/partition-
 import type { NodeManager, OwnStreamsReplica } from '../cluster/common/replicas.js';
 import type { NodeRepository } from './snapshots.js';
 
-export interface MemberNodeParts {
+export interface NodeStorageParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
   readonly security: LinkSecurity;
@@ -50,8 +50,8 @@ export interface MemberNodeParts {
   readonly adjust?: (options: ManagerOptions) => ManagerOptions;
 }
 
-export class MemberNode {
-  readonly #parts: MemberNodeParts;
+export class NodeStorage {
+  readonly #parts: NodeStorageParts;
   readonly #stops: StopSequence;
   readonly #retention: RetentionSchedule;
   #directory: DataDirectory | undefined;
@@ -59,7 +59,7 @@ export class MemberNode {
   #manager: NodeManager | undefined;
   #repository: NodeRepository | undefined;
 
-  constructor(parts: MemberNodeParts) {
+  constructor(parts: NodeStorageParts) {
     this.#parts = parts;
     this.#stops = new StopSequence(parts.environment.logger);
     this.#retention = new RetentionSchedule(parts.environment.clock, parts.configuration.retention.checkIntervalMs);

@@ -1,6 +1,6 @@
 /**
- * A node that serves: a member of its cluster with the services in front of it, the watches over disk and health, and how it
- * leaves in good order. It runs on ports alone: `node.ts` puts it on the real ones, the simulator on its own.
+ * What clients see of a node: adds the API, health, the free-space monitor and the drain to a `NodeStorage`. It uses ports only,
+ * so that the simulator runs the same class as `NodeProcess` does.
  */
 import { setMaxListeners } from 'node:events';
 import { sleep } from '../base/ports/clock.js';
@@ -10,14 +10,14 @@ import { advertisedLinkAddress } from '../config/index.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../platform/listen.js';
-import { MemberNode } from './member-node.js';
+import { NodeStorage } from './node-storage.js';
 import { NodeServices } from '../protocols/grpc/services.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/channels.js';
 import type { AppendAdmission } from '../api/common/admission.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { ObservedReplica } from './health.js';
-import type { MemberNodeParts } from './member-node.js';
+import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../cluster/common/replicas.js';
 import type { MakeGrpcServer } from '../protocols/grpc/grpc-server.js';
 import type { NodeSecurity } from '../auth/node-security.js';
@@ -26,8 +26,8 @@ import type { NodeFacts } from '../api/admin/cluster-service.js';
 /** How long clients that were asked to leave may take before their connections are closed. */
 const leaveMs = 500;
 
-export interface ServingNodeParts extends Omit<MemberNodeParts, 'advertisedAddresses'> {
-  readonly security: MemberNodeParts['security'] &
+export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddresses'> {
+  readonly security: NodeStorageParts['security'] &
     Pick<NodeSecurity, 'gate' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'>;
   readonly makeGrpcServer: MakeGrpcServer;
   /** For calls to other nodes. */
@@ -35,19 +35,19 @@ export interface ServingNodeParts extends Omit<MemberNodeParts, 'advertisedAddre
   readonly memoryRssBytes: () => number;
 }
 
-export class ServingNode {
-  readonly #parts: ServingNodeParts;
-  readonly #member: MemberNode;
+export class NodeServer {
+  readonly #parts: NodeServerParts;
+  readonly #storage: NodeStorage;
   readonly #health: Health;
   readonly #stops: StopSequence;
   readonly #drain = new AbortController();
   readonly #startedUnixMs: number;
   #services: NodeServices | undefined;
-  #diskWatch: FreeSpaceMonitor | undefined;
+  #freeSpace: FreeSpaceMonitor | undefined;
   #advertised: readonly string[] = [];
   #draining: Promise<void> | undefined;
 
-  constructor(parts: ServingNodeParts) {
+  constructor(parts: NodeServerParts) {
     this.#parts = parts;
     const { environment, configuration } = parts;
     // Every session and every tail listens to it; Node would take more than ten listeners for a leak.
@@ -55,7 +55,7 @@ export class ServingNode {
     this.#stops = new StopSequence(environment.logger);
     this.#startedUnixMs = Math.floor(environment.clock.wallMs());
     this.#health = this.#makeHealth();
-    this.#member = new MemberNode({
+    this.#storage = new NodeStorage({
       ...parts,
       advertisedAddresses: this.#addressesAt(configuration.port),
       onDirectory: async () => {
@@ -71,12 +71,12 @@ export class ServingNode {
     return this.#health;
   }
 
-  get node(): MemberNode {
-    return this.#member;
+  get storage(): NodeStorage {
+    return this.#storage;
   }
 
   get clusterId(): string {
-    return this.#member.member?.clusterId ?? '';
+    return this.#storage.member?.clusterId ?? '';
   }
 
   /** What clients are told; empty before the node listens. */
@@ -92,12 +92,12 @@ export class ServingNode {
   /**
    * Resolves with `HOST:PORT` of gRPC when the node serves. After a failure, `stop` gives back what was taken.
    *
-   * @throws LogboomError as `MemberNode.start`
+   * @throws LogboomError as `NodeStorage.start`
    */
   async start(): Promise<string> {
-    this.#stops.push(() => this.#member.stop());
-    await this.#member.start();
-    await this.#startServices(opened(this.#member.member));
+    this.#stops.push(() => this.#storage.stop());
+    await this.#storage.start();
+    await this.#startServices(opened(this.#storage.member));
     const address = await this.#listen();
     this.#health.setPhase('serving');
     return address;
@@ -115,13 +115,13 @@ export class ServingNode {
   }
 
   get #manager(): NodeManager | undefined {
-    return this.#member.manager;
+    return this.#storage.manager;
   }
 
   async #startServices(member: ClusterMember): Promise<void> {
     const { environment, configuration, security, dataDirectory, makeGrpcServer, makeGrpcClient } = this.#parts;
     const { clock } = environment;
-    const { nodeId } = this.#member.directory.identity;
+    const { nodeId } = this.#storage.directory.identity;
     const opened = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
     this.#stops.push(() => opened.close());
     const services = new NodeServices({
@@ -131,7 +131,7 @@ export class ServingNode {
       drain: this.#drain.signal,
       nodeFacts: () => this.#facts(),
       replicaOf: (id) => this.#openedManager().replicaOf(id),
-      repository: this.#member.repository?.connection,
+      repository: this.#storage.repository?.connection,
       cluster: opened.around,
       security,
       makeGrpcServer,
@@ -142,10 +142,10 @@ export class ServingNode {
       this.#openedManager().isShortOfSpace = state !== undefined;
     };
     const { disk } = configuration;
-    const diskWatch = new FreeSpaceMonitor(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
-    this.#diskWatch = diskWatch;
-    await diskWatch.run();
-    this.#stops.push(() => diskWatch.stop());
+    const freeSpace = new FreeSpaceMonitor(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
+    this.#freeSpace = freeSpace;
+    await freeSpace.run();
+    this.#stops.push(() => freeSpace.stop());
   }
 
   async #listen(): Promise<string> {
@@ -153,7 +153,7 @@ export class ServingNode {
     const port = await grpc.run();
     this.#stops.push(() => grpc.stop());
     this.#advertised = this.#addressesAt(port);
-    this.#member.member?.announce(this.#advertised, this.#member.repository?.connection);
+    this.#storage.member?.announce(this.#advertised, this.#storage.repository?.connection);
     return formatAddress(this.#parts.configuration.host, port);
   }
 
@@ -167,8 +167,8 @@ export class ServingNode {
     const health = new Health({
       clock,
       replicas: () => this.#observedReplicas(),
-      silentNodes: () => this.#member.member?.silentNodes ?? [],
-      isRemoved: () => this.#member.member?.isRemoved ?? false,
+      silentNodes: () => this.#storage.member?.silentNodes ?? [],
+      isRemoved: () => this.#storage.member?.isRemoved ?? false,
       degraded: () => (this.#state() === 'ok' ? undefined : this.#state()),
       onChange: (ready) => {
         this.#services?.grpc.setServing(ready);
@@ -185,7 +185,7 @@ export class ServingNode {
     logger.info('the node drains', { timeoutMs });
     this.#health.setPhase('draining');
     // While requests are still sent on, so that they find the new leaders.
-    await this.#member.member?.handOver();
+    await this.#storage.member?.handOver();
     void services.admission.close();
     this.#drain.abort(shuttingDown());
     const left = services.grpc.drain();
@@ -206,7 +206,7 @@ export class ServingNode {
   }
 
   *#observedReplicas(): Iterable<ObservedReplica> {
-    const { member } = this.#member;
+    const { member } = this.#storage;
     for (const replica of this.#manager?.replicas ?? []) {
       const { partitionId, lsns, leader, fault, waitsForSpace } = replica;
       // One that comes or goes is no reason to send clients elsewhere: its group does not count on it.
@@ -219,21 +219,21 @@ export class ServingNode {
 
   #state(): string {
     if (this.#drain.signal.aborted) return 'draining';
-    if (this.#diskWatch?.isFull) return 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused';
+    if (this.#freeSpace?.isFull) return 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused';
     return this.#manager?.appendsRefused()?.message ?? 'ok';
   }
 
   #facts(): NodeFacts {
     const { name, version, dataDirectory, memoryRssBytes } = this.#parts;
     return {
-      identity: this.#member.directory.identity,
+      identity: this.#storage.directory.identity,
       clusterId: this.clusterId,
       name,
       version,
       startedUnixMs: this.#startedUnixMs,
       dataDirectory,
       advertisedAddresses: this.#advertised,
-      diskFreeBytes: this.#diskWatch?.freeBytes ?? 0,
+      diskFreeBytes: this.#freeSpace?.freeBytes ?? 0,
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),
       state: this.#state(),

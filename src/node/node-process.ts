@@ -1,4 +1,4 @@
-/** A node: everything put together, started and stopped in order. */
+/** A node in a real process: puts a `NodeServer` on the real clock, disk, network and LevelDB, and adds logs, metrics and HTTP. */
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
@@ -13,7 +13,7 @@ import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
-import { ServingNode } from './serving-node.js';
+import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../auth/node-security.js';
 import { StopSequence } from './stop-sequence.js';
@@ -77,7 +77,7 @@ function readVersion(): string {
  * STATE_STORE_CORRUPT, ADDRESS_IN_USE
  */
 export async function startNode(configuration: Configuration, options: StartOptions = {}): Promise<RunningNode> {
-  const node = new Node(configuration, options);
+  const node = new NodeProcess(configuration, options);
   try {
     await node.start();
     return node;
@@ -87,7 +87,7 @@ export async function startNode(configuration: Configuration, options: StartOpti
   }
 }
 
-class Node implements RunningNode {
+class NodeProcess implements RunningNode {
   readonly version = version;
   readonly name: string;
   readonly dataDirectory: string;
@@ -100,7 +100,7 @@ class Node implements RunningNode {
   readonly #compressor = new ZstdCompressor();
   readonly #replay: ReplayReporter;
   readonly #stops: StopSequence;
-  #serving: ServingNode | undefined;
+  #server: NodeServer | undefined;
   #stopping: Promise<void> | undefined;
 
   constructor(configuration: Configuration, options: StartOptions) {
@@ -122,7 +122,7 @@ class Node implements RunningNode {
   }
 
   get identity(): NodeIdentity {
-    return this.#started.node.directory.identity;
+    return this.#started.storage.directory.identity;
   }
 
   get clusterId(): string {
@@ -130,7 +130,7 @@ class Node implements RunningNode {
   }
 
   get isNewDirectory(): boolean {
-    return this.#started.node.directory.isNew;
+    return this.#started.storage.directory.isNew;
   }
 
   get replayedEntries(): number {
@@ -148,16 +148,16 @@ class Node implements RunningNode {
     const security = await NodeSecurity.open(this.#environment, this.#configuration);
     security.run();
     this.#stops.push(() => security.stop());
-    const serving = this.#makeServing(security);
-    this.#serving = serving;
-    this.#stops.push(() => serving.stop());
-    const grpc = await serving.start();
+    const server = this.#makeServer(security);
+    this.#server = server;
+    this.#stops.push(() => server.stop());
+    const grpc = await server.start();
     this.#replay.finish();
     this.addresses = {
       ...this.addresses,
       grpc,
-      links: serving.linkAddress,
-      advertised: serving.advertisedAddresses,
+      links: server.linkAddress,
+      advertised: server.advertisedAddresses,
     };
     this.startMs = clock.monotonicMs() - startedMs;
     logger.info('the node serves', {
@@ -186,15 +186,15 @@ class Node implements RunningNode {
     return this.#stopping;
   }
 
-  get #started(): ServingNode {
-    if (this.#serving === undefined) throw new Error('the node has not started');
-    return this.#serving;
+  get #started(): NodeServer {
+    if (this.#server === undefined) throw new Error('the node has not started');
+    return this.#server;
   }
 
-  #makeServing(security: NodeSecurity): ServingNode {
+  #makeServer(security: NodeSecurity): NodeServer {
     const environment = this.#environment;
     const configuration = this.#configuration;
-    return new ServingNode({
+    return new NodeServer({
       environment,
       configuration,
       security,
