@@ -17,12 +17,13 @@ const behindPorts = [
   'src/transport/**/*.ts',
   // What the profile `cluster` runs of the server: `NodeServer`, with all that it is made of.
   'src/retention/**/*.ts',
+  'src/proto/**/*.ts',
   'src/cluster/**/*.ts',
   'src/api/**/*.ts',
   'src/config/{*validation,violation,setting,settings,suggest,units}.ts',
   'src/platform/checksummed-json.ts',
-  'src/protocols/grpc/{append-session,calls,services}.ts',
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
+  'src/protocols/grpc/handlers.ts',
   // And of the client, all but its own ports.
   'src/client/!(credentials|ports|zstd).ts',
 ];
@@ -80,7 +81,7 @@ const restrictProperties = (message, properties = nondeterministicProperties) =>
 ];
 
 export default defineConfig(
-  globalIgnores(['dist/', 'coverage/', 'data/', 'artifacts/', '**/testdata/', '**/golden/']),
+  globalIgnores(['dist/', 'coverage/', 'data/', 'artifacts/', 'src/proto/generated/', '**/testdata/', '**/golden/']),
   {
     linterOptions: { reportUnusedDisableDirectives: 'error' },
   },
@@ -139,7 +140,7 @@ export default defineConfig(
   },
   {
     files: behindPorts,
-    ignores: ['src/api/wire/definitions.ts'],
+    ignores: ['src/api/wire/descriptors.ts'],
     rules: {
       'no-restricted-globals': restrictGlobals(nondeterministicGlobals, usePort),
       'no-restricted-properties': restrictProperties(usePort),

@@ -1,8 +1,8 @@
 /** Machines outside of the cluster, on which the product's own client runs. */
 import { LogboomClient } from '../../src/client/index.js';
 import type { Logger } from '../../src/base/ports/logger.js';
-import { method } from '../../src/client/connection.js';
-import { appendSessionRequest } from '../../src/client/messages.js';
+import { methods } from '../../src/proto/methods.js';
+import { appendSessionRequest } from '../../src/proto/hot-messages.js';
 import type { ClientCompressor, ClientPorts } from '../../src/client/ports.js';
 import type { RandomStream } from '../engine/random.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
@@ -40,7 +40,7 @@ export function clientOn(cluster: Cluster, id: number, random: RandomStream, nam
       setAwaitedTimer: setTimer,
     },
     makeGrpcClient: grpcClientsOf({ sockets, clock, endpoint }, (path, message) => {
-      if (path !== method.appendSession) return;
+      if (path !== methods.AppendSession.path) return;
       const { appends } = appendSessionRequest.decode(message);
       if (appends.length > 1) cluster.count('messages with several appends');
     }),

@@ -8,7 +8,6 @@ import { appendBatch } from '../../src/client/append.js';
 import type { Connection, UnaryOptions } from '../../src/client/connection.js';
 import { isCertainlyNotDone, isClientError } from '../../src/client/errors.js';
 import { readPage, type Page } from '../../src/client/reader.js';
-import type { Message } from '../../src/client/schema.js';
 import { errorOfCall } from '../../src/client/status.js';
 import { Streams, type StreamInfo } from '../../src/client/streams.js';
 import { Codec } from '../../src/base/ports/compressor.js';
@@ -21,6 +20,8 @@ import type { StreamPlan } from '../plan.js';
 import { callTimeoutMs, OutcomeUnknown, type Caller } from './calls.js';
 import type { StreamOperation } from './history.js';
 import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, StreamBounds } from './node-calls.js';
+import type { Init } from '../../src/proto/codec.js';
+import type { Method } from '../../src/proto/methods.js';
 
 /** All of them are on one machine, outside of the cluster. */
 const machine = 99;
@@ -80,15 +81,14 @@ class PinnedConnection {
   }
 
   async unary<Request, Response>(
-    path: string,
-    request: { message: Message<Request>; value: Parameters<Message<Request>['encode']>[0] },
-    response: Message<Response>,
+    method: Method<Request, Response>,
+    request: Init<Request>,
     options: UnaryOptions,
-  ): Promise<ReturnType<Message<Response>['decode']>> {
-    return response.decode(await this.unaryBytes(path, request.message.encode(request.value), options));
+  ): Promise<Response> {
+    return method.response.decode(await this.unaryBytes(method, method.request.encode(request), options));
   }
 
-  unaryBytes(path: string, request: Buffer, _options: UnaryOptions): Promise<Buffer> {
+  unaryBytes({ path }: Method, request: Buffer, _options: UnaryOptions): Promise<Buffer> {
     const deadline = this.clock.wallMs() + callTimeoutMs;
     return new Promise((resolve, reject) => {
       const settle = (error: ServiceError | null, answer?: Buffer): void =>

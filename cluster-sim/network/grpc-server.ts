@@ -3,14 +3,8 @@
  * of the table in which it looks them up.
  */
 import { Metadata, Server, status as grpcStatus } from '@grpc/grpc-js';
-import type {
-  MethodDefinition,
-  ServerInterceptingCallInterface,
-  StatusObject,
-  UntypedServiceImplementation,
-} from '@grpc/grpc-js';
+import type { ServerInterceptingCallInterface, StatusObject } from '@grpc/grpc-js';
 import type { Clock, Timer } from '../../src/base/ports/clock.js';
-import { clusterService, streamService } from '../../src/api/wire/definitions.js';
 import type { GrpcServerParts, ServesGrpc } from '../../src/protocols/grpc/grpc-server.js';
 import { CallReader, CallSender, FrameSender, type Frame } from './grpc-frames.js';
 import type { Endpoint, SocketEnd, Sockets } from './sockets.js';
@@ -34,18 +28,7 @@ const runner = new Server({ 'grpc.enable_channelz': 0 }) as unknown as {
 /** By path. */
 type Handlers = ReadonlyMap<string, Handler>;
 
-function handlersOf(service: Record<string, object>, methods: UntypedServiceImplementation): [string, Handler][] {
-  return Object.entries(service).map(([name, definition]) => {
-    const method = definition as MethodDefinition<unknown, unknown>;
-    const { path, requestDeserialize: deserialize, responseSerialize: serialize } = method;
-    return [path, { path, type: typeOf(method), func: methods[name], deserialize, serialize }];
-  });
-}
-
-function typeOf({ requestStream, responseStream }: MethodDefinition<unknown, unknown>): Handler['type'] {
-  if (requestStream) return responseStream ? 'bidi' : 'clientStream';
-  return responseStream ? 'serverStream' : 'unary';
-}
+const asIs = (message: unknown): Buffer => message as Buffer;
 
 export interface GrpcMachine {
   readonly sockets: Sockets;
@@ -63,10 +46,12 @@ export class SimulatedGrpcServer implements ServesGrpc {
   constructor(parts: GrpcServerParts, machine: GrpcMachine) {
     this.#parts = parts;
     this.#machine = machine;
-    this.#handlers = new Map([
-      ...handlersOf(streamService, parts.streamMethods),
-      ...handlersOf(clusterService, parts.clusterMethods),
-    ]);
+    this.#handlers = new Map(
+      parts.handlers.map(({ method: { path, kind }, handle }) => [
+        path,
+        { path, type: kind, func: handle, deserialize: asIs, serialize: asIs },
+      ]),
+    );
   }
 
   async run(): Promise<number> {
@@ -220,7 +205,7 @@ class ServerCall implements ServerInterceptingCallInterface {
     );
   }
 
-  /** For `closeConnection` in src/protocols/grpc/calls.ts. */
+  /** For `closeConnection` in src/protocols/grpc/handlers.ts. */
   get stream(): { readonly session: { destroy(): void } } {
     return { session: { destroy: () => this.#connection.close() } };
   }

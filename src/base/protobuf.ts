@@ -81,6 +81,14 @@ export class ProtobufReader {
     return this.#varint64(false);
   }
 
+  /** Any uint64. */
+  bigUint64(): bigint {
+    this.#expect(WireType.varint);
+    const start = this.position;
+    this.skip();
+    return this.#bytes.subarray(start, this.position).reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 0x7f), 0n);
+  }
+
   /** An int64 from -(2^53 - 1) to 2^53 - 1; refuses others. */
   int64(): number {
     this.#expect(WireType.varint);

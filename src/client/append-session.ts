@@ -1,7 +1,7 @@
 import { GrpcStatus, isLogboomError, LogboomError } from '../base/errors.js';
 import { ClientError, isCertainlyNotDone, isClientError, isRetryable } from './errors.js';
 import type { Connection } from './connection.js';
-import type { AppendResponseMessage, SessionAnswer } from './messages.js';
+import type { AppendResponseMessage, SessionAnswer } from '../proto/hot-messages.js';
 import type { Timer } from '../base/ports/clock.js';
 import type { ClientClock } from './ports.js';
 import { backoffMs } from './retry.js';

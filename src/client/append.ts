@@ -3,11 +3,10 @@ import { Codec } from '../base/ports/compressor.js';
 import type { Compressor } from '../base/ports/compressor.js';
 import { BatchBuffer } from './batch-buffer.js';
 import type { RecordInput } from './batch-buffer.js';
-import { method } from './connection.js';
 import type { CallOptions, Connection } from './connection.js';
-import { ClientError, isClientError } from './errors.js';
-import { appendResponse } from './messages.js';
+import { ClientError, isClientError, decodeResponse } from './errors.js';
 import { HeaderWriter } from './request-header.js';
+import { methods } from '../proto/methods.js';
 
 export interface AppendBatchOptions extends CallOptions {
   /** Makes the append idempotent: who sends it, and the number of its first record. */
@@ -74,13 +73,13 @@ export async function appendBatch(
   const { signal, deadlineMs } = options;
   const idempotent = producer !== undefined;
   try {
-    const answer = await setup.connection.unaryBytes(method.append, request, {
+    const answer = await setup.connection.unaryBytes(methods.Append, request, {
       stream,
       signal,
       deadlineMs,
       idempotent,
     });
-    const { appendTimeUnixMs, durability: _, ...stored } = appendResponse.decode(answer);
+    const { appendTimeUnixMs, durability: _, ...stored } = decodeResponse(methods.Append.response, answer);
     return { ...stored, appendTimeMs: appendTimeUnixMs };
   } catch (error) {
     if (idempotent || !leavesOutcomeOpen(error)) throw error;

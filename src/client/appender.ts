@@ -8,7 +8,7 @@ import { ClientError } from './errors.js';
 import { HeaderWriter } from './request-header.js';
 import type { AppendTarget, BatchHeader } from './request-header.js';
 import { abortError } from './retry.js';
-import type { AppendResponseMessage } from './messages.js';
+import type { AppendResponseMessage } from '../proto/hot-messages.js';
 import type { ClientClock, ClientCompressor } from './ports.js';
 import type { SessionCalls } from './session-calls.js';
 

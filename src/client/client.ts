@@ -9,12 +9,11 @@ import type { AppendBatchOptions, AppendBatchResult } from './append.js';
 import type { RecordInput } from './batch-buffer.js';
 import { Cluster } from './cluster.js';
 import type { Limits } from './cluster.js';
-import { Connection, method } from './connection.js';
+import { Connection } from './connection.js';
 import { Credentials } from './credentials.js';
 import type { CredentialOptions } from './credentials.js';
 import type { CallOptions } from './connection.js';
 import { ClientError } from './errors.js';
-import { getProducerRequest, getProducerResponse } from './messages.js';
 import { readContext, readPage, readPages } from './reader.js';
 import type { ContextOptions, ContextRecords, Page, ReaderSetup, ReadOptions, ReadPageOptions } from './reader.js';
 import type { LogRecord } from './records.js';
@@ -26,6 +25,7 @@ import { tailPages } from './tail.js';
 import type { TailOptions, TailPage } from './tail.js';
 import { nodePorts } from './ports.js';
 import type { ClientCompressor, ClientPorts } from './ports.js';
+import { methods } from '../proto/methods.js';
 
 export interface ClientOptions extends CredentialOptions {
   /**
@@ -211,9 +211,9 @@ export class LogboomClient {
 
   /** Where a producer stands: what a restarted producer asks before it goes on. */
   async producer(stream: string, producerId: string, options: CallOptions = {}): Promise<ProducerState> {
-    const request = { message: getProducerRequest, value: { stream, producerId } };
+    const request = { stream, producerId };
     const bounds = { ...options, stream, idempotent: true };
-    const state = await this.#connection.unary(method.getProducer, request, getProducerResponse, bounds);
+    const state = await this.#connection.unary(methods.GetProducer, request, bounds);
     return { ...state, lastSeq: state.known ? state.lastSeq : undefined };
   }
 

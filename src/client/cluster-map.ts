@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { slotOf } from '../base/hash-slot.js';
-import type { ClusterDescription } from './messages.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../proto/generated/logboom/v1/cluster.js';
 
 interface Leader {
   readonly address: string;

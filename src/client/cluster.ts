@@ -1,27 +1,26 @@
-import { method } from './connection.js';
 import type { CallOptions, Connection } from './connection.js';
-import { ClientError } from './errors.js';
-import * as messages from './messages.js';
-import type { MessageValue } from './schema.js';
+import { ClientError, decodeResponse } from './errors.js';
 import { SilenceWatch } from './silence-watch.js';
 import { messages as messagesOf } from './tail.js';
+import { methods } from '../proto/methods.js';
+import type * as messages from '../proto/generated/logboom/v1/cluster.js';
 
-export type NodeInfo = MessageValue<typeof messages.node>;
-export type Limits = MessageValue<typeof messages.limits>;
-export type ReplicaInfo = MessageValue<typeof messages.replica>;
-export type PartitionInfo = MessageValue<typeof messages.partition>;
+export type NodeInfo = messages.Node;
+export type Limits = messages.Limits;
+export type ReplicaInfo = messages.Replica;
+export type PartitionInfo = messages.Partition;
 
-export type SnapshotInfo = MessageValue<typeof messages.snapshot>;
-export type CreatedSnapshot = MessageValue<typeof messages.createSnapshotResponse>;
-export type SnapshotList = MessageValue<typeof messages.listSnapshotsResponse>;
-export type LeadershipTransfer = MessageValue<typeof messages.transferLeadershipResponse>;
-export type TrimOutcome = MessageValue<typeof messages.trimResponse>;
+export type SnapshotInfo = messages.Snapshot;
+export type CreatedSnapshot = messages.CreateSnapshotResponse;
+export type SnapshotList = messages.ListSnapshotsResponse;
+export type LeadershipTransfer = messages.TransferLeadershipResponse;
+export type TrimOutcome = messages.TrimResponse;
 
-export type Membership = MessageValue<typeof messages.describeMembershipResponse>;
-export type MemberInfo = MessageValue<typeof messages.member>;
-export type PendingNode = MessageValue<typeof messages.pendingNode>;
-export type PartitionPlacement = MessageValue<typeof messages.partitionPlacement>;
-export type ClusterSetting = MessageValue<typeof messages.clusterSetting>;
+export type Membership = messages.DescribeMembershipResponse;
+export type MemberInfo = messages.Member;
+export type PendingNode = messages.PendingNode;
+export type PartitionPlacement = messages.PartitionPlacement;
+export type ClusterSetting = messages.ClusterSetting;
 
 export interface ClusterInfo {
   readonly clusterId: string;
@@ -63,10 +62,9 @@ export class Cluster {
   /** What one node knows with `ownView`; without it all nodes are asked how they are. */
   async describe(options: CallOptions & { readonly ownView?: boolean | undefined } = {}): Promise<ClusterInfo> {
     const { ownView, signal, deadlineMs } = options;
-    const request = { message: messages.describeClusterRequest, value: { ownView } };
+    const request = { ownView };
     const bounds = { signal, deadlineMs, idempotent: true };
-    const answer = messages.describeClusterResponse;
-    const response = await this.#connection.unary(method.describeCluster, request, answer, bounds);
+    const response = await this.#connection.unary(methods.DescribeCluster, request, bounds);
     this.#connection.learned(response);
     if (!response.limits) throw new ClientError('PROTOCOL', 'a description of the cluster without its limits');
     this.#limits = response.limits;
@@ -83,9 +81,8 @@ export class Cluster {
     options: CallOptions & { readonly withMetadata?: boolean | undefined } = {},
   ): Promise<readonly PartitionInfo[]> {
     const { withMetadata, ...bounds } = options;
-    const request = { message: messages.listPartitionsRequest, value: {} };
-    const answer = messages.listPartitionsResponse;
-    const response = await this.#connection.unary(method.listPartitions, request, answer, {
+    const request = {};
+    const response = await this.#connection.unary(methods.ListPartitions, request, {
       ...bounds,
       idempotent: true,
     });
@@ -102,9 +99,9 @@ export class Cluster {
    */
   async createSnapshot(partition: number, options: CallOptions = {}): Promise<CreatedSnapshot> {
     const { signal, deadlineMs = Infinity } = options;
-    const request = { message: messages.createSnapshotRequest, value: { partition } };
+    const request = { partition };
     // One more snapshot does no harm, so a lost answer is asked for again.
-    return this.#connection.unary(method.createSnapshot, request, messages.createSnapshotResponse, {
+    return this.#connection.unary(methods.CreateSnapshot, request, {
       signal,
       deadlineMs,
       idempotent: true,
@@ -113,11 +110,14 @@ export class Cluster {
 
   /** Of a partition, as the repository lists them, the newest first. */
   async listSnapshots(partition: number, options: CallOptions = {}): Promise<SnapshotList> {
-    const request = { message: messages.listSnapshotsRequest, value: { partition } };
-    return this.#connection.unary(method.listSnapshots, request, messages.listSnapshotsResponse, {
-      ...options,
-      idempotent: true,
-    });
+    return this.#connection.unary(
+      methods.ListSnapshots,
+      { partition },
+      {
+        ...options,
+        idempotent: true,
+      },
+    );
   }
 
   /** Lets the log of a partition go as far as is safe now; with `dryRun` only says what would be done. */
@@ -126,8 +126,7 @@ export class Cluster {
     options: CallOptions & { readonly dryRun?: boolean | undefined } = {},
   ): Promise<TrimOutcome> {
     const { dryRun, ...bounds } = options;
-    const request = { message: messages.trimRequest, value: { partition, dryRun } };
-    return this.#connection.unary(method.trim, request, messages.trimResponse, { ...bounds, idempotent: true });
+    return this.#connection.unary(methods.Trim, { partition, dryRun }, { ...bounds, idempotent: true });
   }
 
   /**
@@ -141,10 +140,9 @@ export class Cluster {
     options: CallOptions & { readonly node?: number | undefined } = {},
   ): Promise<LeadershipTransfer> {
     const { node, ...bounds } = options;
-    const request = { message: messages.transferLeadershipRequest, value: { partition, node } };
-    const answer = messages.transferLeadershipResponse;
+    const request = { partition, node };
     // Without a node, a second one would hand over once more; and why it was refused is what the caller wants to know.
-    return this.#connection.unary(method.transferLeadership, request, answer, { ...bounds, idempotent: false });
+    return this.#connection.unary(methods.TransferLeadership, request, { ...bounds, idempotent: false });
   }
 
   /**
@@ -153,15 +151,12 @@ export class Cluster {
    * @throws LogboomError CLUSTER_NOT_FORMED of a node alone, as all that follow
    */
   async membership(options: CallOptions = {}): Promise<Membership> {
-    const request = { message: messages.describeMembershipRequest, value: {} };
-    const answer = messages.describeMembershipResponse;
-    return this.#connection.unary(method.describeMembership, request, answer, { ...options, idempotent: true });
+    return this.#connection.unary(methods.DescribeMembership, {}, { ...options, idempotent: true });
   }
 
   /** Lets in a node that waits to be approved. @throws LogboomError NODE_NOT_FOUND, NODE_LIMIT_REACHED, ... */
   async addNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
-    const request = { message: messages.addNodeRequest, value: { node } };
-    return this.#connection.unary(method.addNode, request, messages.member, { ...options, idempotent: false });
+    return this.#connection.unary(methods.AddNode, { node }, { ...options, idempotent: false });
   }
 
   /** Begins to move everything off a node, or with `cancel` lets it be used again. @throws LogboomError NODE_NOT_FOUND, REPLICATION_FACTOR_TOO_HIGH */
@@ -170,20 +165,17 @@ export class Cluster {
     options: CallOptions & { readonly cancel?: boolean | undefined } = {},
   ): Promise<MemberInfo> {
     const { cancel, ...bounds } = options;
-    const request = { message: messages.drainNodeRequest, value: { node, cancel } };
-    return this.#connection.unary(method.drainNode, request, messages.member, { ...bounds, idempotent: true });
+    return this.#connection.unary(methods.DrainNode, { node, cancel }, { ...bounds, idempotent: true });
   }
 
   /** Takes an empty node out for good. @throws LogboomError NODE_NOT_FOUND, NODE_HAS_REPLICAS, QUORUM_WOULD_BE_LOST, ... */
   async removeNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
-    const request = { message: messages.removeNodeRequest, value: { node } };
-    return this.#connection.unary(method.removeNode, request, messages.member, { ...options, idempotent: true });
+    return this.#connection.unary(methods.RemoveNode, { node }, { ...options, idempotent: true });
   }
 
   /** Gives up the data of a node for an empty one that waits under its id. @throws LogboomError NODE_NOT_FOUND, QUORUM_WOULD_BE_LOST */
   async replaceNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
-    const request = { message: messages.replaceNodeRequest, value: { node } };
-    return this.#connection.unary(method.replaceNode, request, messages.member, { ...options, idempotent: false });
+    return this.#connection.unary(methods.ReplaceNode, { node }, { ...options, idempotent: false });
   }
 
   /** Decides that a replica is to move; `membership` tells when it has. @throws LogboomError PLACEMENT_INVALID, PLACEMENT_IN_PROGRESS */
@@ -191,16 +183,12 @@ export class Cluster {
     move: { readonly partition: number; readonly fromNode: number; readonly toNode: number },
     options: CallOptions = {},
   ): Promise<PartitionPlacement> {
-    const request = { message: messages.movePartitionRequest, value: move };
-    const answer = messages.partitionPlacement;
-    return this.#connection.unary(method.movePartition, request, answer, { ...options, idempotent: false });
+    return this.#connection.unary(methods.MovePartition, move, { ...options, idempotent: false });
   }
 
   /** @param value undefined: back to the default. @throws LogboomError CONFIGURATION_INVALID, REPLICATION_FACTOR_TOO_HIGH */
   async setSetting(name: string, value: string | undefined, options: CallOptions = {}): Promise<ClusterSetting> {
-    const request = { message: messages.setClusterSettingRequest, value: { name, value } };
-    const answer = messages.clusterSetting;
-    return this.#connection.unary(method.setClusterSetting, request, answer, { ...options, idempotent: true });
+    return this.#connection.unary(methods.SetClusterSetting, { name, value }, { ...options, idempotent: true });
   }
 
   /**
@@ -218,11 +206,11 @@ export class Cluster {
   ): Promise<Verification> {
     const { node, signal, deadlineMs, onProgress } = options;
     signal?.throwIfAborted();
-    const request = messages.verifyPartitionRequest.encode({ partition, node });
+    const request = methods.VerifyPartition.request.encode({ partition, node });
     const call = { what: 'VerifyPartition', idempotent: true };
     return this.#connection.retrying(call, { signal }, async (route) => {
       const { address } = route;
-      const call = this.#connection.serverStream(method.verifyPartition, request, route, deadlineMs);
+      const call = this.#connection.serverStream(methods.VerifyPartition, request, route, deadlineMs);
       const onAbort = (): void => call.cancel();
       let abandoned: Error | undefined;
       const watch = new SilenceWatch(this.#connection, route, (error) => {
@@ -233,7 +221,7 @@ export class Cluster {
       try {
         for await (const bytes of messagesOf(this.#connection, call, address)) {
           watch.heard();
-          const progress = messages.verifyPartitionResponse.decode(bytes);
+          const progress = decodeResponse(methods.VerifyPartition.response, bytes);
           if (progress.done) return progress;
           onProgress?.(progress);
         }

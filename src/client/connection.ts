@@ -3,20 +3,20 @@ import { isLogboomError, LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import { Channels } from './channels.js';
 import type { Credentials } from './credentials.js';
-import { ClientError, isClientError, isRetryable } from './errors.js';
+import { ClientError, decodeResponse, isClientError, isRetryable } from './errors.js';
 import { abortError, backoffMs, expectListeners, pause } from './retry.js';
 import type { RetryOptions } from './retry.js';
 import { MapRefresh } from './map-refresh.js';
-import { describeClusterRequest, describeClusterResponse } from './messages.js';
-import type { ClusterDescription } from './messages.js';
 import { Routes } from './routes.js';
 import type { Route } from './routes.js';
 import type { ClientPorts } from './ports.js';
-import type { Message } from './schema.js';
 import { Suspects } from './suspects.js';
 import { SilenceWatch } from './silence-watch.js';
 import { errorOfCall } from './status.js';
 import type { CallFailure } from './status.js';
+import type { Init } from '../proto/codec.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../proto/generated/logboom/v1/cluster.js';
+import { methods, type Method } from '../proto/methods.js';
 
 /** Bounds of one call; every method of the client takes them. */
 export interface CallOptions {
@@ -35,38 +35,6 @@ export interface ConnectionOptions {
   readonly random: () => number;
   readonly ports: ClientPorts;
 }
-
-const streams = '/logboom.v1.StreamService/';
-const cluster = '/logboom.v1.ClusterService/';
-/** Full paths of the methods. */
-export const method = {
-  createStream: `${streams}CreateStream`,
-  getStream: `${streams}GetStream`,
-  listStreams: `${streams}ListStreams`,
-  updateStream: `${streams}UpdateStream`,
-  deleteStream: `${streams}DeleteStream`,
-  getProducer: `${streams}GetProducer`,
-  append: `${streams}Append`,
-  appendSession: `${streams}AppendSession`,
-  read: `${streams}Read`,
-  tail: `${streams}Tail`,
-  getContext: `${streams}GetContext`,
-  describeCluster: `${cluster}DescribeCluster`,
-  listPartitions: `${cluster}ListPartitions`,
-  verifyPartition: `${cluster}VerifyPartition`,
-  createSnapshot: `${cluster}CreateSnapshot`,
-  listSnapshots: `${cluster}ListSnapshots`,
-  trim: `${cluster}Trim`,
-  transferLeadership: `${cluster}TransferLeadership`,
-  describeMembership: `${cluster}DescribeMembership`,
-  addNode: `${cluster}AddNode`,
-  drainNode: `${cluster}DrainNode`,
-  removeNode: `${cluster}RemoveNode`,
-  replaceNode: `${cluster}ReplaceNode`,
-  movePartition: `${cluster}MovePartition`,
-  setClusterSetting: `${cluster}SetClusterSetting`,
-} as const;
-export type Method = (typeof method)[keyof typeof method];
 
 /** A page may be asked up to 64 MiB, and its last batch may stick out of it. */
 const receiveBytesMax = 96 * 1024 * 1024;
@@ -221,17 +189,15 @@ export class Connection {
    * @param options.stream what the request is about
    */
   async unary<Request, Response>(
-    path: Method,
-    request: { message: Message<Request>; value: Parameters<Message<Request>['encode']>[0] },
-    response: Message<Response>,
+    method: Method<Request, Response>,
+    request: Init<Request>,
     options: UnaryOptions,
-  ): Promise<ReturnType<Message<Response>['decode']>> {
-    const bytes = await this.unaryBytes(path, request.message.encode(request.value), options);
-    return response.decode(bytes);
+  ): Promise<Response> {
+    return decodeResponse(method.response, await this.unaryBytes(method, method.request.encode(request), options));
   }
 
   /** The same with the encoded messages. */
-  async unaryBytes(path: Method, request: Buffer, options: UnaryOptions): Promise<Buffer> {
+  async unaryBytes({ path }: Method, request: Buffer, options: UnaryOptions): Promise<Buffer> {
     const { stream, idempotent, signal } = options;
     expectListeners(signal);
     const deadlineAtMs = this.clock.wallMs() + (options.deadlineMs ?? this.options.deadlineMs);
@@ -283,7 +249,7 @@ export class Connection {
   }
 
   /** Opens a bidirectional stream of encoded messages. */
-  duplex(path: Method, { address }: Route): Duplex {
+  duplex({ path }: Method, { address }: Route): Duplex {
     const metadata = this.options.credentials.metadata(address);
     const call = this.#open.lasting(address, (channel) =>
       channel.makeBidiStreamRequest(path, passThrough, passThrough, metadata, {}),
@@ -293,7 +259,12 @@ export class Connection {
   }
 
   /** Opens a stream of encoded responses. */
-  serverStream(path: Method, request: Buffer, { address }: Route, deadlineMs?: number): ClientReadableStream<Buffer> {
+  serverStream(
+    { path }: Method,
+    request: Buffer,
+    { address }: Route,
+    deadlineMs?: number,
+  ): ClientReadableStream<Buffer> {
     const options = deadlineMs === undefined ? {} : { deadline: this.clock.wallMs() + deadlineMs };
     const metadata = this.options.credentials.metadata(address);
     const call = this.#open.lasting(address, (channel) =>
@@ -389,11 +360,12 @@ export class Connection {
 
   /** @throws ClientError also when the answer takes too long: whoever is well answers at once */
   async #describe(address: string): Promise<ClusterDescription> {
-    const request = describeClusterRequest.encode({ ownView: true });
+    const method = methods.DescribeCluster;
+    const request = method.request.encode({ ownView: true });
     const deadlineAtMs = this.clock.wallMs() + describeMs;
     try {
-      const bytes = await this.#unaryOnce(method.describeCluster, request, { address, deadlineAtMs });
-      return this.#usable(describeClusterResponse.decode(bytes));
+      const bytes = await this.#unaryOnce(method.path, request, { address, deadlineAtMs });
+      return this.#usable(decodeResponse(method.response, bytes));
     } catch (error) {
       if (!isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
       throw new ClientError('CONNECTION_LOST', `the node does not answer (${address})`, { cause: error });
@@ -401,7 +373,7 @@ export class Connection {
   }
 
   /** @param options.watched the route of a request that may be given up and sent elsewhere when its node falls silent */
-  #unaryOnce(path: Method, request: Buffer, options: AttemptOptions): Promise<Buffer> {
+  #unaryOnce(path: string, request: Buffer, options: AttemptOptions): Promise<Buffer> {
     const { address, deadlineAtMs, signal, watched } = options;
     return new Promise((resolve, reject) => {
       if (signal?.aborted) return reject(abortError(signal));

@@ -1,3 +1,4 @@
+import { ProtobufError } from '../base/protobuf.js';
 import { errorRegistry, GrpcStatus, isLogboomError, LogboomError } from '../base/errors.js';
 import { neverSent } from './channels.js';
 import type { Reason } from '../base/errors.js';
@@ -108,4 +109,14 @@ function reachMessage(message: string): string {
     .replace(/^Error: /, '')
     .replace(/ \(\d{4}-[\d-]+T[\d:.]+Z\)/, '')
     .trim()}`;
+}
+
+/** @throws ClientError PROTOCOL */
+export function decodeResponse<Response>(codec: { decode(bytes: Buffer): Response }, bytes: Buffer): Response {
+  try {
+    return codec.decode(bytes);
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+    throw new ClientError('PROTOCOL', `malformed message: ${error.message}`, { cause: error });
+  }
 }

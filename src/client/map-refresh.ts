@@ -1,5 +1,5 @@
 import type { Logger } from '../base/ports/logger.js';
-import type { ClusterDescription } from './messages.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../proto/generated/logboom/v1/cluster.js';
 import type { Routes } from './routes.js';
 
 /** How old what is known of the cluster may become while it is used. */

@@ -1,13 +1,12 @@
 import type { CallOptions, Connection } from './connection.js';
-import { method } from './connection.js';
 import { ClientError } from './errors.js';
-import { getContextRequest, getContextResponse, readRequest, readResponse } from './messages.js';
 import { boundMessage, leaderNeeded } from './read-bound.js';
 import type { ReadBound } from './read-bound.js';
 import { unpackBatches } from './records.js';
 import type { BatchRecords, LogRecord } from './records.js';
 import type { Compressor } from '../base/ports/compressor.js';
 import { expectListeners } from './retry.js';
+import { methods, type ResponseOf } from '../proto/methods.js';
 
 /** Where a read begins: at most one of these; without any at the oldest record, or backward at the newest. */
 export interface ReadStart {
@@ -37,7 +36,7 @@ export interface ReadOptions extends ReadPageOptions {
   readonly limit?: number | undefined;
 }
 
-type ReadResponse = ReturnType<typeof readResponse.decode>;
+type ReadResponse = ResponseOf<'Read'>;
 
 const endOf = ({ end }: ReadResponse): Page['end'] => (end === 2 ? 'stream' : 'limit');
 
@@ -135,7 +134,7 @@ async function fetchPage(setup: ReaderSetup, stream: string, options: ReadPageOp
     expectedEpoch: options.expectedEpoch,
     bound: boundMessage(options),
   };
-  return setup.connection.unary(method.read, { message: readRequest, value }, readResponse, {
+  return setup.connection.unary(methods.Read, value, {
     stream: leaderNeeded(stream, options),
     signal: options.signal,
     deadlineMs: options.deadlineMs,
@@ -210,12 +209,12 @@ export async function readContext(
     expectedEpoch: options.expectedEpoch,
     bound: boundMessage(options),
   };
-  const response = await setup.connection.unary(
-    method.getContext,
-    { message: getContextRequest, value },
-    getContextResponse,
-    { stream: leaderNeeded(stream, options), signal: options.signal, deadlineMs: options.deadlineMs, idempotent: true },
-  );
+  const response = await setup.connection.unary(methods.GetContext, value, {
+    stream: leaderNeeded(stream, options),
+    signal: options.signal,
+    deadlineMs: options.deadlineMs,
+    idempotent: true,
+  });
   const batches = await unpackBatches(response.batches, setup.compressor);
   const { beforeCount, afterCount, moreBefore, moreAfter, firstSeq, nextSeq, streamEpoch, appliedLsn } = response;
   const records = batches.flatMap((batch) => [...batch.records()]);

@@ -2,7 +2,7 @@ import { Codec } from '../base/ports/compressor.js';
 import type { Compressor } from '../base/ports/compressor.js';
 import { ProtobufError, ProtobufReader, readVarint32, skipVarint, WireType } from '../base/protobuf.js';
 import { ClientError } from './errors.js';
-import type { BatchSliceMessage } from './messages.js';
+import type { BatchSliceMessage } from '../proto/hot-messages.js';
 
 export interface RecordAttribute {
   readonly key: string;

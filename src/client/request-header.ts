@@ -1,5 +1,5 @@
 import type { Codec } from '../base/ports/compressor.js';
-import { appendRequest } from './messages.js';
+import { appendRequest } from '../proto/hot-messages.js';
 import { varintLength, writeVarint } from './varint.js';
 
 /** What all requests of an appender have in common. */

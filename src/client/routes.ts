@@ -1,7 +1,7 @@
 import { isLogboomError } from '../base/errors.js';
 import { ClusterMap } from './cluster-map.js';
 import { isClientError } from './errors.js';
-import type { ClusterDescription } from './messages.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../proto/generated/logboom/v1/cluster.js';
 import type { Suspects } from './suspects.js';
 
 /** Where one attempt at a request goes. */

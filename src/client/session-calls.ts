@@ -7,16 +7,16 @@
  * not send a request twice, because a call may be given up for the sake of the others.
  */
 import type { Timer } from '../base/ports/clock.js';
-import { method } from './connection.js';
 import type { Connection, Duplex } from './connection.js';
-import { ClientError } from './errors.js';
+import { ClientError, decodeResponse } from './errors.js';
 import { Gathering } from './gathering.js';
 import type { GatheringLimits } from './gathering.js';
-import { appendSessionResponse } from './messages.js';
-import type { SessionAnswer } from './messages.js';
+import { appendSessionResponse } from '../proto/hot-messages.js';
+import type { SessionAnswer } from '../proto/hot-messages.js';
 import type { Route } from './routes.js';
 import { SilenceWatch } from './silence-watch.js';
 import { varintLength, writeVarint } from './varint.js';
+import { methods } from '../proto/methods.js';
 
 /** Who takes part in a call. */
 export interface SessionMember {
@@ -159,7 +159,7 @@ class SessionCall {
     this.route = route;
     this.#isWatched = isWatched;
     this.#onOver = onOver;
-    const call = connection.duplex(method.appendSession, route);
+    const call = connection.duplex(methods.AppendSession, route);
     this.#call = call;
     call.on('data', (bytes: Buffer) => this.#received(bytes));
     call.on('error', (error: Error & { code: number; details: string }) =>
@@ -279,7 +279,7 @@ class SessionCall {
   #received(bytes: Buffer): void {
     if (this.#isOver) return;
     try {
-      const answer = appendSessionResponse.decode(bytes);
+      const answer = decodeResponse(appendSessionResponse, bytes);
       this.#silenceWatch?.heard();
       this.#appendsMax ??= answer.appendsMax;
       if (answer.answers.length === 0) this.#answered(answer);

@@ -1,8 +1,7 @@
-import type { LogboomError } from '../base/errors.js';
-import { errorOfReason, errorOfStatus, ClientError } from './errors.js';
-import type { appendError } from './messages.js';
-import { errorInfo, retryInfo, rpcStatus } from './messages.js';
-import type { MessageValue } from './schema.js';
+import { errorOfReason, errorOfStatus } from './errors.js';
+import type { appendError } from '../proto/hot-messages.js';
+import { decodeErrorInfo, statusTrailer } from '../proto/status.js';
+import type { MessageValue } from '../proto/schema.js';
 
 /** A failed call as grpc-js reports it (`ServiceError`). */
 export interface CallFailure {
@@ -12,38 +11,16 @@ export interface CallFailure {
 }
 
 /**
- * The error a failed call stands for: a {@link LogboomError} with reason and facts when the server sent them (as
- * google.rpc.ErrorInfo in `grpc-status-details-bin`), otherwise a {@link ClientError}.
+ * The error a failed call stands for: a LogboomError with reason and facts when the server sent them (as
+ * google.rpc.ErrorInfo in `grpc-status-details-bin`), otherwise a ClientError.
  */
 export function errorOfCall(failure: CallFailure): Error {
-  const encoded = failure.metadata?.get('grpc-status-details-bin')[0];
-  if (Buffer.isBuffer(encoded)) {
-    try {
-      const refusal = decodeDetails(encoded, failure.details);
-      if (refusal) return refusal;
-    } catch (error) {
-      if (!(error instanceof ClientError)) throw error;
-      // Details that cannot be read leave the status, which is enough to act on.
-    }
-  }
-  return errorOfStatus(failure.code, failure.details, failure);
-}
-
-function decodeDetails(encoded: Buffer, message: string): LogboomError | undefined {
-  let reason = '';
-  let facts: Readonly<Record<string, string>> = {};
-  let retryAfterMs: number | undefined;
-  for (const detail of rpcStatus.decode(encoded).details) {
-    if (detail.typeUrl.endsWith('/google.rpc.ErrorInfo')) {
-      const info = errorInfo.decode(detail.value);
-      reason = info.reason;
-      facts = info.metadata;
-    } else if (detail.typeUrl.endsWith('/google.rpc.RetryInfo')) {
-      const delay = retryInfo.decode(detail.value).retryDelay;
-      if (delay) retryAfterMs = delay.seconds * 1000 + Math.ceil(delay.nanos / 1e6);
-    }
-  }
-  return errorOfReason(reason, message, facts, retryAfterMs);
+  const info = decodeErrorInfo(failure.metadata?.get(statusTrailer)[0]);
+  // Details that cannot be read leave the status, which is enough to act on.
+  return (
+    (info && errorOfReason(info.reason, failure.details, info.facts, info.retryAfterMs)) ??
+    errorOfStatus(failure.code, failure.details, failure)
+  );
 }
 
 /** The same for a refused append of a session. */

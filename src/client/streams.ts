@@ -1,10 +1,9 @@
-import { method } from './connection.js';
 import type { CallOptions, Connection } from './connection.js';
 import { ClientError } from './errors.js';
-import * as messages from './messages.js';
 import { boundMessage, leaderNeeded } from './read-bound.js';
 import type { ReadBound } from './read-bound.js';
-import type { MessageValue } from './schema.js';
+import { methods } from '../proto/methods.js';
+import type { Stream } from '../proto/generated/logboom/v1/streams.js';
 
 /** A stream as the server describes it. */
 export interface StreamInfo {
@@ -58,18 +57,17 @@ export class Streams {
   async create(name: string, options: CreateStreamOptions = {}): Promise<StreamInfo & { readonly created: boolean }> {
     const { retentionAgeMs = 0, retentionBytes = 0, fencingToken, ifNotExists = false } = options;
     const value = { name, config: { retentionAgeMs, retentionBytes }, fencingToken, ifNotExists };
-    const response = await this.#connection.unary(
-      method.createStream,
-      { message: messages.createStreamRequest, value },
-      messages.createStreamResponse,
-      { ...bounds(options), stream: name, idempotent: ifNotExists },
-    );
+    const response = await this.#connection.unary(methods.CreateStream, value, {
+      ...bounds(options),
+      stream: name,
+      idempotent: ifNotExists,
+    });
     return { ...infoOf(response.stream), created: response.created };
   }
 
   async get(name: string, options: CallOptions & ReadBound = {}): Promise<StreamInfo> {
-    const request = { message: messages.getStreamRequest, value: { name, bound: boundMessage(options) } };
-    const response = await this.#connection.unary(method.getStream, request, messages.getStreamResponse, {
+    const request = { name, bound: boundMessage(options) };
+    const response = await this.#connection.unary(methods.GetStream, request, {
       ...bounds(options),
       stream: leaderNeeded(name, options),
       idempotent: true,
@@ -82,12 +80,10 @@ export class Streams {
     let pageToken = '';
     do {
       const value = { prefix: options.prefix, limit: listPageMax, pageToken };
-      const response = await this.#connection.unary(
-        method.listStreams,
-        { message: messages.listStreamsRequest, value },
-        messages.listStreamsResponse,
-        { ...bounds(options), idempotent: true },
-      );
+      const response = await this.#connection.unary(methods.ListStreams, value, {
+        ...bounds(options),
+        idempotent: true,
+      });
       yield* response.streams.map(infoOf);
       pageToken = response.nextPageToken;
     } while (pageToken !== '');
@@ -97,12 +93,11 @@ export class Streams {
   async update(name: string, options: UpdateStreamOptions): Promise<StreamInfo> {
     const { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = options;
     const value = { name, retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken };
-    const response = await this.#connection.unary(
-      method.updateStream,
-      { message: messages.updateStreamRequest, value },
-      messages.updateStreamResponse,
-      { ...bounds(options), stream: name, idempotent: expectedFencingToken === undefined },
-    );
+    const response = await this.#connection.unary(methods.UpdateStream, value, {
+      ...bounds(options),
+      stream: name,
+      idempotent: expectedFencingToken === undefined,
+    });
     return infoOf(response.stream);
   }
 
@@ -112,8 +107,7 @@ export class Streams {
     options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
   ): Promise<{ readonly firstSeq: number; readonly nextSeq: number }> {
     const value = { name, expectedEpoch: options.expectedEpoch };
-    const request = { message: messages.deleteStreamRequest, value };
-    return this.#connection.unary(method.deleteStream, request, messages.deleteStreamResponse, {
+    return this.#connection.unary(methods.DeleteStream, value, {
       ...bounds(options),
       stream: name,
       idempotent: false,
@@ -123,7 +117,7 @@ export class Streams {
 
 const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
 
-function infoOf(stream: MessageValue<typeof messages.stream> | undefined): StreamInfo {
+function infoOf(stream: Stream | undefined): StreamInfo {
   if (!stream) throw new ClientError('PROTOCOL', 'an answer without the stream');
   const { config, createdUnixMs, lastAppendUnixMs, ...same } = stream;
   return {

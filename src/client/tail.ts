@@ -1,8 +1,6 @@
 import type { ClientReadableStream } from '@grpc/grpc-js';
-import { ClientError, isClientError, isRetryable } from './errors.js';
-import { method } from './connection.js';
+import { ClientError, isClientError, isRetryable, decodeResponse } from './errors.js';
 import type { CallOptions, Connection } from './connection.js';
-import { getStreamRequest, getStreamResponse, tailRequest, tailResponse } from './messages.js';
 import { boundMessage, leaderNeeded } from './read-bound.js';
 import type { ReadBound } from './read-bound.js';
 import { unpackBatches } from './records.js';
@@ -13,6 +11,7 @@ import { abortError, backoffMs, expectListeners, pause } from './retry.js';
 import type { Route } from './routes.js';
 import { SilenceWatch } from './silence-watch.js';
 import type { CallFailure } from './status.js';
+import { methods } from '../proto/methods.js';
 
 /** A bound holds for where the tail begins; what comes later comes as the replica applies it. */
 export interface TailOptions extends ReadStart, ReadBound, CallOptions {
@@ -105,9 +104,9 @@ async function resolveStart(setup: ReaderSetup, stream: string, options: TailOpt
   const { fromSeq, sinceMs, pageToken, last, signal, deadlineMs } = options;
   if (pageToken !== undefined) return { pageToken };
   if (sinceMs !== undefined) return { sinceMs: Math.trunc(sinceMs) };
-  const request = { message: getStreamRequest, value: { name: stream, bound: boundMessage(options) } };
+  const request = { name: stream, bound: boundMessage(options) };
   const bounds = { stream: leaderNeeded(stream, options), signal, deadlineMs, idempotent: true };
-  const { stream: found } = await setup.connection.unary(method.getStream, request, getStreamResponse, bounds);
+  const { stream: found } = await setup.connection.unary(methods.GetStream, request, bounds);
   if (!found) throw new ClientError('PROTOCOL', 'an answer without the stream');
   const from = fromSeq ?? Math.max(found.firstSeq, found.nextSeq - (last ?? 0));
   return { fromSeq: from, expectedEpoch: found.epoch };
@@ -126,14 +125,14 @@ async function* tailOnce(
   if (signal?.aborted) throw abortError(signal);
   const bound = boundMessage(options);
   const request = { stream, ...start, sinceUnixMs: sinceMs, maxBytes, acceptCodecs: setup.acceptCodecs, bound };
-  const call = setup.connection.serverStream(method.tail, tailRequest.encode(request), route);
+  const call = setup.connection.serverStream(methods.Tail, methods.Tail.request.encode(request), route);
   const onAbort = (): void => call.cancel();
   const watch = new SilenceWatch(setup.connection, route, onAbort, silenceMs);
   signal?.addEventListener('abort', onAbort, { once: true });
   try {
     for await (const bytes of messages(setup.connection, call, route.address)) {
       watch.heard();
-      const response = tailResponse.decode(bytes);
+      const response = decodeResponse(methods.Tail.response, bytes);
       const batches = await unpackBatches(response.batches, setup.compressor);
       yield {
         batches,

@@ -7,7 +7,7 @@ import type { Clock } from '../base/ports/clock.js';
 import type { MakeGrpcClient } from '../client/channels.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { NodeSecurity } from '../auth/node-security.js';
-import type { ClusterAccess } from '../protocols/grpc/services.js';
+import type { ClusterAccess } from '../api/services.js';
 
 export interface ClusterAccessParts {
   readonly nodeId: NodeId;
@@ -29,7 +29,6 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   const nodes = new ClusterNodes({
     nodeId,
     remote,
-    clock,
     state: () => member.state,
     termOf: (partitionId) => member.termOf(partitionId),
   });

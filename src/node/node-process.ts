@@ -22,6 +22,7 @@ import type { MakeLinks } from '../transport/index.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { Configuration } from '../config/index.js';
 import type { NodeIdentity } from '../cluster/common/data-directory.js';
+import type { Api } from '../api/api.js';
 
 export interface StartOptions {
   /** Standard error when it is not given. */
@@ -35,6 +36,8 @@ export interface StartOptions {
 }
 
 export interface RunningNode {
+  /** For callers in this process. */
+  readonly api: Api;
   readonly addresses: {
     /** `HOST:PORT` of gRPC. */
     readonly grpc: string;
@@ -119,6 +122,10 @@ class NodeProcess implements RunningNode {
     };
     this.#stops = new StopSequence(this.#environment.logger);
     this.#replay = new ReplayReporter(this.#environment);
+  }
+
+  get api(): Api {
+    return this.#started.api;
   }
 
   get identity(): NodeIdentity {

@@ -11,15 +11,19 @@ import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../platform/listen.js';
 import { NodeStorage } from './node-storage.js';
-import { NodeServices } from '../protocols/grpc/services.js';
+import { EncodedApi } from '../api/encoded-api.js';
+import { LocalApi } from '../api/local-api.js';
+import { makeServices, type Services } from '../api/services.js';
+import { grpcHandlers } from '../protocols/grpc/handlers.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/channels.js';
+import type { Api } from '../api/api.js';
 import type { AppendAdmission } from '../api/common/admission.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { ObservedReplica } from './health.js';
 import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../cluster/common/replicas.js';
-import type { MakeGrpcServer } from '../protocols/grpc/grpc-server.js';
+import type { MakeGrpcServer, ServesGrpc } from '../protocols/grpc/grpc-server.js';
 import type { NodeSecurity } from '../auth/node-security.js';
 import type { NodeFacts } from '../api/admin/cluster-service.js';
 
@@ -42,8 +46,10 @@ export class NodeServer {
   readonly #stops: StopSequence;
   readonly #drain = new AbortController();
   readonly #startedUnixMs: number;
-  #services: NodeServices | undefined;
   #freeSpace: FreeSpaceMonitor | undefined;
+  #services: Services | undefined;
+  #api: Api | undefined;
+  #grpc: ServesGrpc | undefined;
   #advertised: readonly string[] = [];
   #draining: Promise<void> | undefined;
 
@@ -73,6 +79,11 @@ export class NodeServer {
 
   get storage(): NodeStorage {
     return this.#storage;
+  }
+
+  /** From the end of `start` on. */
+  get api(): Api {
+    return opened(this.#api);
   }
 
   get clusterId(): string {
@@ -124,7 +135,7 @@ export class NodeServer {
     const { nodeId } = this.#storage.directory.identity;
     const opened = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
     this.#stops.push(() => opened.close());
-    const services = new NodeServices({
+    const services = makeServices({
       environment,
       configuration,
       partitions: member.partitions,
@@ -133,10 +144,20 @@ export class NodeServer {
       replicaOf: (id) => this.#openedManager().replicaOf(id),
       repository: this.#storage.repository?.connection,
       cluster: opened.around,
-      security,
-      makeGrpcServer,
+      authenticator: security.gate,
     });
     this.#services = services;
+    const encodedApi = new EncodedApi(services);
+    this.#api = new LocalApi(encodedApi, clock);
+    this.#grpc = makeGrpcServer({
+      host: configuration.host,
+      port: configuration.port,
+      messageBytesMax: encodedApi.requestBytesMax,
+      ...configuration.grpc,
+      credentials: security.serverCredentials,
+      gate: security.gate,
+      handlers: grpcHandlers(encodedApi, environment),
+    });
     const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
       services.admission.setDiskFull(state);
       this.#openedManager().isShortOfSpace = state !== undefined;
@@ -149,7 +170,7 @@ export class NodeServer {
   }
 
   async #listen(): Promise<string> {
-    const { grpc } = opened(this.#services);
+    const grpc = opened(this.#grpc);
     const port = await grpc.run();
     this.#stops.push(() => grpc.stop());
     this.#advertised = this.#addressesAt(port);
@@ -171,7 +192,7 @@ export class NodeServer {
       isRemoved: () => this.#storage.member?.isRemoved ?? false,
       degraded: () => (this.#state() === 'ok' ? undefined : this.#state()),
       onChange: (ready) => {
-        this.#services?.grpc.setServing(ready);
+        this.#grpc?.setServing(ready);
         logger.info('readiness has changed', { ready, reasons: health.readiness.reasons });
       },
     });
@@ -188,7 +209,7 @@ export class NodeServer {
     await this.#storage.member?.handOver();
     void services.admission.close();
     this.#drain.abort(shuttingDown());
-    const left = services.grpc.drain();
+    const left = opened(this.#grpc).drain();
     const timeout = new AbortController();
     const ended = services.calls.close().then(() => timeout.abort());
     await sleep(clock, timeoutMs, timeout.signal);

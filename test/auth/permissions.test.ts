@@ -6,8 +6,9 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { LogboomError } from '../../src/base/errors.js';
 import { streamNameOf } from '../../src/api/wire/stream-name.js';
 import { openGate } from '../../src/auth/authenticator.js';
-import { methodRequirements } from '../../src/auth/permissions.js';
-import type { MethodName } from '../../src/auth/permissions.js';
+import { methodTable } from '../../src/api/method-table.js';
+import { decodeColdRequest } from '../../src/api/wire/cold-requests.js';
+import { methods, type Method, type MethodName } from '../../src/proto/methods.js';
 import { authorizedAppends } from '../../src/api/streams/authorized-appends.js';
 import {
   decodeAppendRequest,
@@ -85,7 +86,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
 const names = [...protoMethods.keys()] as MethodName[];
 
 test('every method of the proto files has a requirement, and no other one has', () => {
-  expect(Object.keys(methodRequirements).toSorted()).toEqual(names.toSorted());
+  expect(Object.keys(methodTable).toSorted()).toEqual(names.toSorted());
   expect(Object.keys(expected).toSorted()).toEqual(names.toSorted());
 });
 
@@ -366,16 +367,18 @@ describe('the stream that is checked is the stream that is used', () => {
     expect(compared).toBeGreaterThan(1000);
   });
 
-  test.each(cold)('%s', async (method) => {
-    const { streamService } = await import('../../src/api/wire/definitions.js');
-    const { requestDeserialize } = streamService[method] as { requestDeserialize: (bytes: Buffer) => object };
+  test.each(cold)('%s', (method) => {
     let compared = 0;
     fc.assert(
       fc.property(bytesOf(method), (bytes) => {
-        const decoded = requestDeserialize(bytes) as { message?: { name?: string; stream?: string }; bytes?: Buffer };
-        if (decoded.message === undefined) return;
+        let decoded: { name?: string; stream?: string };
+        try {
+          decoded = decodeColdRequest(methods[method as MethodName] as Method<object>, bytes);
+        } catch (error) {
+          return void expect(error).toMatchObject({ reason: 'INVALID_ARGUMENT' });
+        }
         compared++;
-        expect(streamNameOf(decoded.bytes!)).toBe(decoded.message.name ?? decoded.message.stream);
+        expect(streamNameOf(bytes)).toBe(decoded.name ?? decoded.stream);
       }),
       { numRuns: 1000 },
     );

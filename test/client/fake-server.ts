@@ -10,9 +10,9 @@ import type {
 import { loadSync } from '@grpc/proto-loader';
 import { decompress } from '@cloudpss/zstd';
 import path from 'node:path';
-import { errorRegistry } from '../../src/base/errors.js';
+import { errorRegistry, LogboomError } from '../../src/base/errors.js';
 import type { Reason } from '../../src/base/errors.js';
-import { errorInfo, any, retryInfo, rpcStatus } from '../../src/client/messages.js';
+import { encodeStatus, statusTrailer } from '../../src/proto/status.js';
 
 const protoDirectory = path.join(import.meta.dirname, '..', '..', 'proto');
 export const definition = loadSync(['logboom/v1/streams.proto', 'logboom/v1/cluster.proto'], {
@@ -60,20 +60,12 @@ export class Drop extends Error {}
 function serviceError(error: unknown): Partial<ServiceError> {
   if (!(error instanceof Refusal)) return { code: 14, details: `connection dropped: ${String(error)}` };
   const code = errorRegistry[error.reason].status;
-  const details = [
-    any.encode({
-      typeUrl: 'type.googleapis.com/google.rpc.ErrorInfo',
-      value: errorInfo.encode({ reason: error.reason, domain: 'logboom', metadata: error.facts }),
-    }),
-  ];
-  if (error.retryAfterMs > 0) {
-    const retryDelay = { seconds: 0, nanos: error.retryAfterMs * 1e6 };
-    const value = retryInfo.encode({ retryDelay });
-    details.push(any.encode({ typeUrl: 'type.googleapis.com/google.rpc.RetryInfo', value }));
-  }
+  const hint = error.retryAfterMs > 0 ? { retryAfterMs: error.retryAfterMs } : {};
   const metadata = new Metadata();
-  const status = { code, message: error.message, details: details.map((detail) => any.decode(detail)) };
-  metadata.set('grpc-status-details-bin', rpcStatus.encode(status));
+  metadata.set(
+    statusTrailer,
+    encodeStatus(new LogboomError(error.reason, error.message, { facts: error.facts, ...hint })),
+  );
   return { code, details: error.message, metadata };
 }
 

@@ -6,7 +6,7 @@ import type { ClientOptions } from '../../src/client/index.js';
 import { ClusterMap } from '../../src/client/cluster-map.js';
 import { ClientError } from '../../src/client/errors.js';
 import { MapRefresh } from '../../src/client/map-refresh.js';
-import type { ClusterDescription } from '../../src/client/messages.js';
+import type { DescribeClusterResponse as ClusterDescription } from '../../src/proto/generated/logboom/v1/cluster.js';
 import { Routes } from '../../src/client/routes.js';
 import { Suspects } from '../../src/client/suspects.js';
 import { FakeCluster } from './fake-cluster.js';

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { LogboomClient } from '../../src/client/index.js';
 import type { Appender, AppenderOptions } from '../../src/client/index.js';
-import { appendSessionRequest } from '../../src/client/messages.js';
+import { appendSessionRequest } from '../../src/proto/hot-messages.js';
 import { messagesOf } from '../../src/client/session-calls.js';
 import { Drop, FakeServer, Refusal } from './fake-server.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';

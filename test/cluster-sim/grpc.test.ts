@@ -11,6 +11,7 @@ import { Sockets } from '../../cluster-sim/network/sockets.js';
 import { NodeClock } from '../../cluster-sim/nodes/node-clock.js';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
 import { openGate } from '../../src/auth/authenticator.js';
+import { methods } from '../../src/proto/methods.js';
 
 const server = 1;
 const path = '/logboom.v1.StreamService/';
@@ -61,8 +62,10 @@ function start(): SimulatedGrpcServer {
       keepaliveTimeoutMs: 1000,
       credentials: undefined as never,
       gate: openGate,
-      streamMethods: { Read: echo, Tail: tail },
-      clusterMethods: {},
+      handlers: [
+        { method: methods.Read, handle: echo },
+        { method: methods.Tail, handle: tail },
+      ],
     },
     { sockets, clock: serverClock, endpoint: { machine: server, inProcess: serverClock.inProcess } },
   );

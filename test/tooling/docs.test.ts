@@ -2,12 +2,12 @@ import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { generatedPages } from '../../scripts/generate-docs.js';
-import { methodRequirements } from '../../src/auth/permissions.js';
+import { methodTable } from '../../src/api/method-table.js';
 import type { Requirement } from '../../src/auth/permissions.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
-test('docs/configuration.md, docs/errors.md and docs/metrics.md are up to date (npx tsx scripts/generate-docs.ts)', async () => {
+test('docs/configuration.md, docs/errors.md and docs/metrics.md are up to date (npm run generate)', async () => {
   for (const [file, text] of await generatedPages()) {
     expect(await readFile(path.join(root, file), 'utf8'), file).toBe(text);
   }
@@ -28,7 +28,7 @@ test('every metric that a page names is one that a node has', async () => {
 
 test('the table of rights in docs/security.md has every call, with the right that it takes', async () => {
   const page = await readFile(path.join(root, 'docs/security.md'), 'utf8');
-  const methods = Object.keys(methodRequirements);
+  const methods = Object.keys(methodTable);
   const rows = [
     ...page.matchAll(/^\| (`append`|`read`|`admin`|any of them|`cluster: \w+`|any valid token) +\|(.*)$/gm),
   ];
@@ -37,16 +37,16 @@ test('the table of rights in docs/security.md has every call, with the right tha
     methods.filter((name) => lets.includes(`\`${name}\``)),
   ]);
   const expected = ['append', 'read', 'admin', 'any of them', 'cluster: read', 'cluster: admin', 'any valid token'].map(
-    (right) => [right, methods.filter((name) => rowsOf(name as keyof typeof methodRequirements).includes(right))],
+    (right) => [right, methods.filter((name) => rowsOf(name as keyof typeof methodTable).includes(right))],
   );
   expect(listed).toEqual(expected);
 });
 
 /** The rows in which a method stands: two that take any token tell more to those who have a right. */
-function rowsOf(name: keyof typeof methodRequirements): string[] {
+function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListStreams') return ['any of them', 'any valid token'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
-  const requirement: Exclude<Requirement, { on: 'token' }> = methodRequirements[name];
+  const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;
   const least = requirement.anyOf.includes('read') ? 'read' : requirement.anyOf[0];
   if (requirement.on === 'cluster') return [`cluster: ${least}`];
   return [requirement.anyOf.length > 1 ? 'any of them' : String(requirement.anyOf[0])];

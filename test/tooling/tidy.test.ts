@@ -23,7 +23,7 @@ function filesUnder(folder: string): readonly SourceFile[] {
   const directory = path.join(projectRoot, folder);
   if (!existsSync(directory)) return [];
   return readdirSync(directory, { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && entry.name.endsWith('.ts'))
+    .filter((entry) => entry.isFile() && entry.name.endsWith('.ts') && !entry.parentPath.includes('generated'))
     .map((entry) => {
       const file = path.join(entry.parentPath, entry.name);
       return { name: path.relative(projectRoot, file), lines: readFileSync(file, 'utf8').trimEnd().split('\n') };

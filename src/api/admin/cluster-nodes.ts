@@ -1,14 +1,10 @@
 /** Asks every other node of the cluster what only it can tell. */
-import { status as grpcStatus } from '@grpc/grpc-js';
-import { callerOf } from '../wire/definitions.js';
-import { authorizationOf, unaryCall } from '../forwarding/remote-calls.js';
-import type { ServiceError } from '@grpc/grpc-js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
-import type { Clock } from '../../base/ports/clock.js';
 import type { ClusterState, NodeView, PartitionView } from '../../metadata/index.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
 import type { CallContext } from '../common/context.js';
+import type { Method } from '../../proto/methods.js';
 
 /** A node that is well answers within milliseconds; who asks wants to see the others meanwhile. */
 const answerMs = 1000;
@@ -16,7 +12,6 @@ const answerMs = 1000;
 export interface ClusterNodesParts {
   readonly nodeId: NodeId;
   readonly remote: RemoteCalls;
-  readonly clock: Clock;
   /** The newest table; undefined before there is one. */
   readonly state: () => ClusterState | undefined;
   /** Of a partition without a replica here: the term in which it was last heard to be led. */
@@ -75,31 +70,24 @@ export class ClusterNodes {
   }
 
   /** The nodes but this one, asked for the same, with the token of the caller; each answers for itself alone. */
-  ask<Answer>(method: string, context: CallContext): Promise<NodeAnswer<Answer>[]> {
-    return Promise.all(this.known.map((node) => this.#askOne<Answer>(node, method, context)));
+  ask<Answer>(method: Method<unknown, Answer>, context: CallContext): Promise<NodeAnswer<Answer>[]> {
+    return Promise.all(this.known.map((node) => this.#askOne(node, method, context)));
   }
 
-  async #askOne<Answer>(node: NodeView, method: string, context: CallContext): Promise<NodeAnswer<Answer>> {
-    const { remote, clock } = this.#parts;
-    const { path, responseDeserialize } = callerOf('ClusterService', method);
+  async #askOne<Answer>(
+    node: NodeView,
+    method: Method<unknown, Answer>,
+    context: CallContext,
+  ): Promise<NodeAnswer<Answer>> {
     const [address] = node.advertisedAddresses;
     if (address === undefined) return { node, failure: 'it has no address' };
-    const options = { deadline: clock.wallMs() + answerMs };
+    const call = { path: method.path, authorization: context.authorization, timeoutMs: answerMs };
+    const probed = await this.#parts.remote.probe({ nodeId: node.id, address }, call);
+    if ('failure' in probed) return { node, ...probed };
     try {
-      const client = remote.client({ nodeId: node.id, address });
-      const bytes = await unaryCall(client, path, Buffer.alloc(0), remote.headers(authorizationOf(context)), options);
-      return { node, answer: responseDeserialize(bytes) as Answer };
+      return { node, answer: method.response.decode(probed.answer) };
     } catch (error) {
-      const { code, details } = error as Partial<ServiceError>;
-      const silence = `it does not answer at ${address}`;
-      if (code === grpcStatus.UNAVAILABLE) return { node, failure: `${silence}: ${causeIn(details ?? '')}` };
-      if (code === grpcStatus.DEADLINE_EXCEEDED) return { node, failure: `${silence} within ${answerMs} ms` };
-      return { node, failure: details ?? String(error) };
+      return { node, failure: String(error) };
     }
   }
-}
-
-/** Of the words of grpc-js for a call that never got a connection, those of the system. */
-function causeIn(details: string): string {
-  return /Last error: (?:Error: )?(.*?)\.?(?: Resolution note:.*)?$/s.exec(details)?.[1] ?? details;
 }

@@ -8,7 +8,6 @@ import type { ReplicaStatus } from '../../partition/index.js';
 import type { WalStats } from '../../wal/types.js';
 import type { Configuration } from '../../config/index.js';
 import type { NodeIdentity } from '../../cluster/common/data-directory.js';
-import { isForwarded } from '../forwarding/forwarding.js';
 import type { Leaders } from '../../cluster/leadership/leaders.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import { encodeClusterDescription } from '../wire/cluster-description.js';
@@ -17,6 +16,9 @@ import type { ClusterNodes, NodeAnswer } from './cluster-nodes.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
 import type { Partitions, ShownReplica, StreamsReplica } from '../../cluster/common/partitions.js';
+import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
+import type { Init } from '../../proto/codec.js';
+import { methods } from '../../proto/methods.js';
 
 /** What the node says of itself, at the moment of the question. */
 export interface NodeFacts {
@@ -43,25 +45,11 @@ export interface ClusterParts {
   readonly leaders: Pick<Leaders, 'routeOf'>;
 }
 
-/** What is used of the answers of other nodes. */
-interface NodesAnswer {
-  readonly nodes: readonly object[];
-}
-interface ReplicaAnswer {
-  readonly replicaId: number;
-  readonly [field: string]: unknown;
-}
-interface PartitionAnswer {
-  readonly id: number;
-  readonly replicas: readonly ReplicaAnswer[];
-  readonly slotCount: number;
-  readonly streamCount: number;
-}
-interface PartitionsAnswer {
-  readonly partitions: readonly PartitionAnswer[];
-  /** Null of a node of an older build. */
-  readonly metadata: PartitionAnswer | null;
-}
+type Known<Message, Fields extends keyof Message> = Init<Message> & Pick<Message, Fields>;
+type NodeMessage = Known<messages.Node, 'id'>;
+type ReplicaAnswer = Known<messages.Replica, 'replicaId'>;
+type PartitionAnswer = Omit<messages.Partition, 'replicas'> & { readonly replicas: readonly ReplicaAnswer[] };
+type Description = Omit<Init<messages.DescribeClusterResponse>, 'nodes'> & { readonly nodes: readonly NodeMessage[] };
 
 /** Damaged values that one message names. */
 const damagedMax = 1000;
@@ -74,22 +62,22 @@ export class ClusterMethods {
   }
 
   /** All nodes; asked by one of them, this one alone. */
-  async describeCluster({ ownView }: { readonly ownView: boolean }, context: CallContext): Promise<Buffer> {
+  async describeCluster({ ownView }: messages.DescribeClusterRequest, context: CallContext): Promise<Buffer> {
     // Now, as the version of the table that they are from.
     const { slotPartitions } = this.#parts.partitions;
     return encodeClusterDescription(await this.#describe(ownView, context), slotPartitions);
   }
 
-  async #describe(ownView: boolean, context: CallContext): Promise<object> {
+  async #describe(ownView: boolean, context: CallContext): Promise<Description> {
     const { caller } = context;
     // What clients need to find leaders and to cut batches, everybody is told.
     const isForClients = ownView && !caller.mayOnCluster(['read', 'admin']);
     if (!ownView) caller.require({ on: 'cluster', anyOf: ['read', 'admin'] }, '');
     const own = this.#describeSelf(isForClients);
     const { others } = this.#parts;
-    if (isForwarded(context)) return own;
+    if (context.isForwarded) return own;
     if (ownView) return { ...own, nodes: [...own.nodes, ...others.known.map(knownNode)].toSorted(byId) };
-    const answers = await others.ask<NodesAnswer>('DescribeCluster', context);
+    const answers = await others.ask(methods.DescribeCluster, context);
     const nodes = answers.map((asked) =>
       'answer' in asked
         ? (asked.answer.nodes[0] ?? unreachableNode(asked.node, 'it says nothing'))
@@ -98,7 +86,7 @@ export class ClusterMethods {
     return { ...own, nodes: [...own.nodes, ...nodes].toSorted(byId) };
   }
 
-  #describeSelf(isForClients: boolean): { readonly nodes: readonly object[]; readonly [field: string]: unknown } {
+  #describeSelf(isForClients: boolean): Description {
     const { configuration, router, nodeFacts, others } = this.#parts;
     const facts = nodeFacts();
     let streamCount = 0;
@@ -149,7 +137,7 @@ export class ClusterMethods {
   }
 
   /** Of a partition without a known leader nothing is said. */
-  #leaderOf(partitionId: PartitionId): readonly object[] {
+  #leaderOf(partitionId: PartitionId): readonly messages.PartitionLeader[] {
     const { leaders, nodeFacts, partitions, others } = this.#parts;
     const replica = partitions.replicaOf(partitionId);
     const route = leaders.routeOf(partitionId);
@@ -159,15 +147,15 @@ export class ClusterMethods {
   }
 
   /** All replicas of all nodes; asked by one of them, those of this one alone. */
-  async listPartitions(context: CallContext): Promise<object> {
+  async listPartitions(context: CallContext): Promise<Init<messages.ListPartitionsResponse>> {
     const own = await this.#ownPartitions();
     const { others } = this.#parts;
-    if (isForwarded(context)) return metadataApart(own);
+    if (context.isForwarded) return metadataApart(own);
     const found = new Map(
       [metadataPartition, ...this.#partitionIds].map((id) => [id as number, own.find((one) => one.id === id)]),
     );
     const partitions = new Map([...found].map(([id, one]) => [id, one ?? this.#partitionWithout(id)]));
-    const answers = await others.ask<PartitionsAnswer>('ListPartitions', context);
+    const answers = await others.ask(methods.ListPartitions, context);
     for (const asked of answers) {
       for (const { id, replicas, streamCount } of partitionsOf(asked, others)) {
         const known = partitions.get(id);
@@ -178,7 +166,7 @@ export class ClusterMethods {
     }
     const answer = metadataApart([...partitions.values()].map((partition) => this.#withLearners(partition)));
     // Without the replicas of nodes that do not tell of them, it would look like a group that has lost its majority.
-    const isWhole = answers.every((asked) => !('answer' in asked) || asked.answer.metadata !== null);
+    const isWhole = answers.every((asked) => !('answer' in asked) || asked.answer.metadata !== undefined);
     return isWhole ? answer : { partitions: answer.partitions };
   }
 
@@ -220,8 +208,8 @@ export class ClusterMethods {
   }
 
   async verifyPartition(
-    { partition }: { readonly partition: number },
-    sink: MessageSink<object>,
+    { partition }: messages.VerifyPartitionRequest,
+    sink: MessageSink<Init<messages.VerifyPartitionResponse>>,
     { signal }: CallContext,
   ): Promise<void> {
     const id = asPartitionId(partition);
@@ -257,7 +245,10 @@ function metadataApart(all: readonly PartitionAnswer[]): {
 
 type FoundPartition = Pick<PartitionAnswer, 'id' | 'replicas' | 'streamCount'>;
 
-function partitionsOf(asked: NodeAnswer<PartitionsAnswer>, nodes: ClusterNodes): readonly FoundPartition[] {
+function partitionsOf(
+  asked: NodeAnswer<messages.ListPartitionsResponse>,
+  nodes: ClusterNodes,
+): readonly FoundPartition[] {
   if ('answer' in asked) return [...asked.answer.partitions, ...(asked.answer.metadata ? [asked.answer.metadata] : [])];
   const nodeId = asked.node.id;
   const placed = nodes.replicas.filter((replica) => replica.nodeId === nodeId);
@@ -268,15 +259,22 @@ function partitionsOf(asked: NodeAnswer<PartitionsAnswer>, nodes: ClusterNodes):
 }
 
 /** What is known of a node without it. */
-function knownNode({ id, name, zone, softwareVersion: version, advertisedAddresses, incarnation }: NodeView): object {
+function knownNode({
+  id,
+  name,
+  zone,
+  softwareVersion: version,
+  advertisedAddresses,
+  incarnation,
+}: NodeView): NodeMessage {
   return { id, name, zone, version, advertisedAddresses, incarnation };
 }
 
-function unreachableNode(node: NodeView, failure: string): object {
+function unreachableNode(node: NodeView, failure: string): NodeMessage {
   return { ...knownNode(node), state: `unreachable: ${failure}` };
 }
 
-const byId = (left: object, right: object): number => (left as { id: number }).id - (right as { id: number }).id;
+const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;
 const byReplicaId = (left: ReplicaAnswer, right: ReplicaAnswer): number => left.replicaId - right.replicaId;
 
 /** Operators look at partitions above all when one of them does not serve. */
@@ -289,7 +287,12 @@ function streamCountOf(replica: StreamsReplica): number {
   }
 }
 
-function outcomeMessage({ values, bytes, digest, damaged }: StateStoreVerification): object {
+function outcomeMessage({
+  values,
+  bytes,
+  digest,
+  damaged,
+}: StateStoreVerification): Init<messages.VerifyPartitionResponse> {
   return { values, bytes, done: true, digest, damaged: damaged.slice(0, damagedMax) };
 }
 
@@ -332,6 +335,6 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
 function progressMessage(
   lsn: number | undefined,
   progress: NonNullable<ReplicaStatus['snapshot']>['progress'],
-): object {
+): messages.SnapshotProgress {
   return { lsn: lsn ?? 0, bytesDone: progress?.bytesDone ?? 0, bytesTotal: progress?.bytesTotal ?? 0 };
 }

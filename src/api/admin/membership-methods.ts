@@ -7,10 +7,8 @@ import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
 import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../metadata/index.js';
 import type { Membership } from '../../cluster/membership/membership.js';
-
-interface NodeRequest {
-  readonly node: number;
-}
+import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
+import type { Init } from '../../proto/codec.js';
 
 export class MembershipMethods {
   readonly #desk: Membership;
@@ -21,7 +19,7 @@ export class MembershipMethods {
     this.#random = random;
   }
 
-  async describe(): Promise<object> {
+  async describe(): Promise<messages.DescribeMembershipResponse> {
     const state = this.#desk.state();
     return {
       clusterId: state.clusterId,
@@ -41,22 +39,22 @@ export class MembershipMethods {
     };
   }
 
-  async add({ node }: NodeRequest): Promise<object> {
+  async add({ node }: messages.AddNodeRequest): Promise<Init<messages.Member>> {
     await this.#settled(this.#desk.approve(node as NodeId));
     return this.#member(node);
   }
 
-  async drain({ node, cancel }: NodeRequest & { readonly cancel: boolean }): Promise<object> {
+  async drain({ node, cancel }: messages.DrainNodeRequest): Promise<Init<messages.Member>> {
     await this.#propose({ type: 'drain-node', nodeId: node, drain: !cancel, expectedVersion: undefined });
     return this.#member(node);
   }
 
-  async remove({ node }: NodeRequest): Promise<object> {
+  async remove({ node }: messages.RemoveNodeRequest): Promise<Init<messages.Member>> {
     await this.#propose({ type: 'remove-node', nodeId: node, expectedVersion: undefined });
     return this.#member(node);
   }
 
-  async replace({ node }: NodeRequest): Promise<object> {
+  async replace({ node }: messages.ReplaceNodeRequest): Promise<Init<messages.Member>> {
     await this.#settled(this.#desk.replace(node as NodeId));
     return this.#member(node);
   }
@@ -65,11 +63,7 @@ export class MembershipMethods {
     partition: partitionId,
     fromNode,
     toNode,
-  }: {
-    readonly partition: number;
-    readonly fromNode: number;
-    readonly toNode: number;
-  }): Promise<object> {
+  }: messages.MovePartitionRequest): Promise<messages.PartitionPlacement> {
     const partition = this.#partition(partitionId);
     const current = partition.replicas.filter(({ state }) => state === 'joining' || state === 'settled');
     const isMoving = current.some(({ nodeId, state }) => nodeId === toNode && state === 'joining');
@@ -91,7 +85,7 @@ export class MembershipMethods {
     return this.#placementMessage(this.#partition(partitionId));
   }
 
-  async set({ name, value }: { readonly name: string; readonly value?: string | undefined }): Promise<object> {
+  async set({ name, value }: messages.SetClusterSettingRequest): Promise<messages.ClusterSetting> {
     await this.#propose({ type: 'set-setting', name, value, expectedVersion: undefined });
     return settingMessage(this.#desk.state(), name);
   }
@@ -121,13 +115,13 @@ export class MembershipMethods {
     throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`, { facts: { partition: id } });
   }
 
-  #member(nodeId: number): object {
+  #member(nodeId: number): Init<messages.Member> {
     const state = this.#desk.state();
     const node = state.nodes.get(nodeId as NodeId);
     return node === undefined ? { id: nodeId } : memberMessage(state, node);
   }
 
-  #placementMessage({ id, replicas }: PartitionView): object {
+  #placementMessage({ id, replicas }: PartitionView): messages.PartitionPlacement {
     return {
       partition: id,
       replicas: replicas.map(({ replicaId, nodeId: node, role, state }) => ({ replicaId, node, role, state })),
@@ -136,7 +130,7 @@ export class MembershipMethods {
   }
 }
 
-function memberMessage({ partitions }: ClusterState, node: NodeView): object {
+function memberMessage({ partitions }: ClusterState, node: NodeView): messages.Member {
   const { id, name, zone, state, stateSinceMs, linkAddress, incarnation, featureLevel } = node;
   const held = [...partitions.values()].filter((partition) => {
     // The metadata is on every node; one that is to be emptied is rid of it first where it could not be removed with it.
@@ -156,7 +150,7 @@ function memberMessage({ partitions }: ClusterState, node: NodeView): object {
   };
 }
 
-function settingMessage({ settings }: ClusterState, name: string): object {
+function settingMessage({ settings }: ClusterState, name: string): messages.ClusterSetting {
   const field = settingRules.find((rule) => rule.name === name)?.field;
   const value = field === undefined ? '' : String(clusterSettings(settings)[field]);
   return { name, value, isDefault: !settings.has(name) };

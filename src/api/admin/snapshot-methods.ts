@@ -4,6 +4,8 @@ import { noRepository } from '../../partition/index.js';
 import type { PartitionReplica, RepositoryAccess } from '../../partition/index.js';
 import type { CallContext } from '../common/context.js';
 import { orAborted } from '../../base/abort.js';
+import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
+import type { Init } from '../../proto/codec.js';
 
 type SnapshotHost = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' | 'status'>;
 
@@ -27,14 +29,20 @@ export class SnapshotMethods {
     this.#parts = parts;
   }
 
-  async create({ partition }: { readonly partition: number }, { signal }: CallEnd): Promise<object> {
+  async create(
+    { partition }: messages.CreateSnapshotRequest,
+    { signal }: CallEnd,
+  ): Promise<messages.CreateSnapshotResponse> {
     const replica = this.#parts.replicaOf(asPartitionId(partition));
     const { archivedLsn, manifest } = await orAborted(replica.snapshot(), signal);
     return { archivedLsn, manifest };
   }
 
   /** Any node that sees the repository can tell. */
-  async list({ partition }: { readonly partition: number }, { signal }: CallEnd): Promise<object> {
+  async list(
+    { partition }: messages.ListSnapshotsRequest,
+    { signal }: CallEnd,
+  ): Promise<messages.ListSnapshotsResponse> {
     const { repository, replicaOf } = this.#parts;
     const id = asPartitionId(partition);
     const { archivedManifest } = replicaOf(id).status;
@@ -51,10 +59,7 @@ export class SnapshotMethods {
     };
   }
 
-  async trim(
-    { partition, dryRun }: { readonly partition: number; readonly dryRun: boolean },
-    { signal }: CallEnd,
-  ): Promise<object> {
+  async trim({ partition, dryRun }: messages.TrimRequest, { signal }: CallEnd): Promise<Init<messages.TrimResponse>> {
     return orAborted(this.#parts.replicaOf(asPartitionId(partition)).trim({ dryRun }), signal);
   }
 }

@@ -7,6 +7,10 @@ import type { Clock } from '../../base/ports/clock.js';
 import type { RaftStatus } from '../../raft/types.js';
 import type { TransferOptions } from '../../partition/index.js';
 import type { CallContext } from '../common/context.js';
+import type {
+  TransferLeadershipRequest,
+  TransferLeadershipResponse,
+} from '../../proto/generated/logboom/v1/cluster.js';
 
 /** What is used of a replica; `Replica` is one. */
 export interface TransferredReplica {
@@ -21,12 +25,6 @@ export interface TransferParts {
   readonly replicaOf: (id: PartitionId) => TransferredReplica;
   /** Undefined of an unknown replica, and on a node that is alone. */
   readonly nodeOf: (partitionId: PartitionId, replicaId: ReplicaId) => NodeId | undefined;
-}
-
-export interface TransferRequest {
-  readonly partition: number;
-  /** 0: whichever voter lacks least. */
-  readonly node: number;
 }
 
 /** For all of it: the successor to catch up (1 s), appends under way to end (1 s), and an election timeout. */
@@ -45,7 +43,10 @@ export class TransferMethod {
    * @throws LogboomError NOT_LEADER, PARTITION_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING,
    * REPLICA_BEHIND, TRANSFER_IN_PROGRESS, TRANSFER_FAILED
    */
-  async transfer({ partition, node }: TransferRequest, context: Pick<CallContext, 'deadlineUnixMs'>): Promise<object> {
+  async transfer(
+    { partition, node }: TransferLeadershipRequest,
+    context: Pick<CallContext, 'deadlineUnixMs'>,
+  ): Promise<TransferLeadershipResponse> {
     const { clock, nodeId, replicaOf, nodeOf } = this.#parts;
     const partitionId = asPartitionId(partition);
     const replica = replicaOf(partitionId);

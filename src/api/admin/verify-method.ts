@@ -1,19 +1,19 @@
 /** VerifyPartition: on the node that is named; without a name on this one, or on the leader's where this one has no replica. */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../base/ids.js';
-import { isForwarded } from '../forwarding/forwarding.js';
-import { authorizationOf } from '../forwarding/remote-calls.js';
-import { callerOf } from '../wire/definitions.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { ForwardedCall, RemoteCalls } from '../forwarding/remote-calls.js';
 import type { ClusterNodes } from './cluster-nodes.js';
 import type { CallContext, MessageSink, StreamMethod } from '../common/context.js';
+import type { Init } from '../../proto/codec.js';
+import type {
+  VerifyPartitionRequest as VerifyRequest,
+  VerifyPartitionResponse,
+} from '../../proto/generated/logboom/v1/cluster.js';
+import { methods } from '../../proto/methods.js';
 
-export interface VerifyRequest {
-  readonly partition: number;
-  /** 0: whichever is asked. */
-  readonly node: number;
-}
+/** A Buffer is a message of another node, passed on as it came. */
+type VerifyMessage = Init<VerifyPartitionResponse> | Buffer;
 
 export interface VerifyParts {
   readonly nodeId: () => NodeId;
@@ -23,10 +23,8 @@ export interface VerifyParts {
   /** Whether this node has one of the partition, that of the metadata too. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
   /** Reads the replica here. @throws LogboomError PARTITION_NOT_FOUND */
-  readonly local: StreamMethod<VerifyRequest, object>;
+  readonly local: StreamMethod<VerifyRequest, VerifyMessage>;
 }
-
-const { path, requestSerialize } = callerOf('ClusterService', 'VerifyPartition');
 
 export class VerifyMethod {
   readonly #parts: VerifyParts;
@@ -39,7 +37,7 @@ export class VerifyMethod {
    * @throws LogboomError NODE_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_NOT_ANSWERING; without a name PARTITION_NOT_FOUND,
    * NOT_LEADER
    */
-  async verify(request: VerifyRequest, sink: MessageSink<object>, context: CallContext): Promise<void> {
+  async verify(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
     const { nodeId, hasReplica, local } = this.#parts;
     const isNamed = request.node !== 0;
     if (isNamed && request.node !== nodeId()) return this.#onNode(request, sink, context);
@@ -48,9 +46,9 @@ export class VerifyMethod {
     return this.#atLeader(request, sink, context);
   }
 
-  async #onNode(request: VerifyRequest, sink: MessageSink<object>, context: CallContext): Promise<void> {
+  async #onNode(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
     // Sent on, it could circle: whoever sent it here took this node for another one.
-    if (isForwarded(context)) throw noReplica(request);
+    if (context.isForwarded) throw noReplica(request);
     const { partition, node } = request;
     const known = this.#parts.nodes.known.find(({ id }) => id === node);
     const address = known?.advertisedAddresses[0];
@@ -68,29 +66,34 @@ export class VerifyMethod {
     }
   }
 
-  #atLeader(request: VerifyRequest, sink: MessageSink<object>, context: CallContext): Promise<void> {
+  #atLeader(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
     const { leaders, nodes, local } = this.#parts;
     const partitionId = asPartitionId(request.partition);
     const here = async (): Promise<void> => local(request, sink, context);
     // Of a partition that the cluster does not have, nobody would ever lead it.
-    if (isForwarded(context) || !nodes.partitions.some(({ id }) => id === partitionId)) return here();
+    if (context.isForwarded || !nodes.partitions.some(({ id }) => id === partitionId)) return here();
     const remote = (node: RemoteNode): Promise<void> => this.#send(node, request, sink, context);
     return leaders.run(partitionId, { signal: context.signal, isForwarded: false }, { local: here, remote });
   }
 
-  #send(node: RemoteNode, request: VerifyRequest, sink: MessageSink<object>, context: CallContext): Promise<void> {
+  #send(
+    node: RemoteNode,
+    request: VerifyRequest,
+    sink: MessageSink<VerifyMessage>,
+    context: CallContext,
+  ): Promise<void> {
     const { signal, deadlineUnixMs } = context;
     const call: ForwardedCall = {
-      path,
+      path: methods.VerifyPartition.path,
       partitionId: asPartitionId(request.partition),
       isIdempotent: true,
       // A replica that is named is read whoever leads meanwhile.
       outlivesLeadership: request.node !== 0,
       signal,
       deadlineUnixMs,
-      authorization: authorizationOf(context),
+      authorization: context.authorization,
     };
-    return this.#parts.remote.stream(node, call, requestSerialize(request), sink);
+    return this.#parts.remote.stream(node, call, methods.VerifyPartition.request.encode(request), sink);
   }
 }
 

@@ -11,8 +11,10 @@ export interface CallContext {
   readonly onFinished: (callback: () => void) => void;
   /** Milliseconds since the Unix epoch; Infinity when the caller gave none. */
   readonly deadlineUnixMs: number;
-  /** What the caller sent along under a name; undefined when there is none. */
-  readonly header: (name: string) => string | undefined;
+  /** `Bearer TOKEN`, as the caller sent it; it is shown to the node that the call is forwarded to. */
+  readonly authorization: string | undefined;
+  /** Another node sent the call: it is not forwarded again. */
+  readonly isForwarded: boolean;
   /** Who calls. That they may call the method, and on its stream, was checked; what a session's messages name was not. */
   readonly caller: Caller;
 }
@@ -21,6 +23,12 @@ export interface CallContext {
 export interface MessageSink<Message> {
   /** Resolves when the message left for the network, so that at most one is held; rejects when the caller is gone. */
   write(message: Message): Promise<void>;
+}
+
+/** The way of encoded messages to the caller, as an adapter provides it. */
+export interface MessageWriter {
+  /** Calls `onSent` when the message has left the node; never, if the call ends before. */
+  write(message: Buffer, onSent: () => void): void;
 }
 
 export type UnaryMethod<Request, Response> = (request: Request, context: CallContext) => Promise<Response>;

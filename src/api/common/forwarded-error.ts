@@ -1,19 +1,28 @@
-import { errorRegistry, LogboomError } from '../../base/errors.js';
-import type { ServiceError } from '@grpc/grpc-js';
-import type { Reason } from '../../base/errors.js';
-import type { ErrorInfo } from '../wire/status.js';
+import { errorRegistry, LogboomError, type Reason } from '../../base/errors.js';
+import type { ErrorInfo } from '../../proto/status.js';
 
-/**
- * The answer of another node, to be passed on as it came: also where it is of a newer build and has a reason that this
- * one does not know.
- */
+/** How a call failed, as it came from the network. */
+export interface RemoteStatus {
+  readonly code: number;
+  readonly message: string;
+  /** An encoded google.rpc.Status. */
+  readonly details: Buffer | undefined;
+}
+
+/** A newer node may answer with a reason that this build does not know. */
+export const knownReason = (reason: string | undefined): Reason =>
+  reason !== undefined && Object.hasOwn(errorRegistry, reason) ? (reason as Reason) : 'INTERNAL';
+
+/** The error of another node. It keeps the status, so that gRPC can pass it on as it came. */
 export class ForwardedError extends LogboomError {
-  readonly serviceError: ServiceError;
+  readonly remoteStatus: RemoteStatus;
 
-  constructor(error: ServiceError, info: ErrorInfo | undefined) {
-    const reason =
-      info !== undefined && Object.hasOwn(errorRegistry, info.reason) ? (info.reason as Reason) : 'INTERNAL';
-    super(reason, error.details, { facts: info?.facts ?? {}, cause: error });
-    this.serviceError = error;
+  constructor(remoteStatus: RemoteStatus, info: ErrorInfo | undefined) {
+    const retryAfterMs = info?.retryAfterMs;
+    super(knownReason(info?.reason), remoteStatus.message, {
+      facts: info?.facts ?? {},
+      ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
+    });
+    this.remoteStatus = remoteStatus;
   }
 }

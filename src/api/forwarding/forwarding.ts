@@ -2,7 +2,6 @@
  * Methods of StreamService that are carried out on the node that leads the partition of their stream; reads with a bound, which
  * any replica may answer, on this one where it can.
  */
-import { authorizationOf, forwardedHeader } from './remote-calls.js';
 import { ArrivedAppends } from './arrived-appends.js';
 import { RoutedAppends } from './routed-appends.js';
 import { streamNameOf } from '../wire/stream-name.js';
@@ -16,6 +15,7 @@ import type { SessionAppends } from '../common/session-appends.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { ForwardedCall, RemoteCalls } from './remote-calls.js';
 import type { CallContext, StreamMethod, UnaryMethod } from '../common/context.js';
+import { methods, type MethodName } from '../../proto/methods.js';
 
 export interface ForwardingParts {
   readonly leaders: Leaders;
@@ -31,7 +31,7 @@ export interface ForwardingParts {
 }
 
 export interface ForwardedMethod {
-  readonly name: string;
+  readonly name: MethodName;
   readonly isIdempotent: boolean;
   /** Its requests may have a ReadBound. */
   readonly takesBound?: boolean;
@@ -52,60 +52,26 @@ const replicaIsUnfit = (error: unknown): boolean =>
   isLogboomError(error, 'STATE_STORE_FAILED') ||
   isLogboomError(error, 'PARTITION_STOPPED');
 
-export const isForwarded = (context: CallContext): boolean => context.header(forwardedHeader) !== undefined;
-
-/** How a method finds the node that carries it out. */
-export interface Forward {
-  /** A method of which only the bytes are known. */
-  bytes(method: ForwardedMethod, local: UnaryMethod<Buffer, Buffer>): UnaryMethod<Buffer, Buffer>;
-  /** A method whose request was decoded. */
-  decoded<Request, Response>(
-    method: ForwardedMethod,
-    streamOf: (request: Request) => string,
-    local: UnaryMethod<Request, Response>,
-  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer>;
-  /** A method of ClusterService that the leader of the partition it names carries out. */
-  ofPartition<Request, Response>(
-    method: ForwardedMethod,
-    partitionOf: (request: Request) => PartitionId,
-    local: UnaryMethod<Request, Response>,
-  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer>;
-  tail(local: StreamMethod<Buffer, Buffer>): StreamMethod<Buffer, Buffer>;
-  /** @param local carries out what is led here */
-  session(local: SessionAppends, context: CallContext): SessionAppends;
-}
-
-export class Forwarding implements Forward {
+/** Each method wraps `local`, which carries a request out on this node, in the way to the node that is to do so. */
+export class Forwarding {
   readonly #parts: ForwardingParts;
 
   constructor(parts: ForwardingParts) {
     this.#parts = parts;
   }
 
+  /** For a request that names a stream. */
   bytes(method: ForwardedMethod, local: UnaryMethod<Buffer, Buffer>): UnaryMethod<Buffer, Buffer> {
     return (bytes, context) => this.#unary(method, streamNameOf(bytes), bytes, context, () => local(bytes, context));
   }
 
-  decoded<Request, Response>(
+  /** For a method that the leader of a partition carries out. */
+  ofPartition(
     method: ForwardedMethod,
-    streamOf: (request: Request) => string,
-    local: UnaryMethod<Request, Response>,
-  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer> {
-    return (request, bytes, context) =>
-      this.#unary<Response | Buffer>(method, streamOf(request), bytes, context, () => local(request, context));
-  }
-
-  ofPartition<Request, Response>(
-    method: ForwardedMethod,
-    partitionOf: (request: Request) => PartitionId,
-    local: UnaryMethod<Request, Response>,
-  ): (request: Request, bytes: Buffer, context: CallContext) => Promise<Response | Buffer> {
-    return (request, bytes, context) => {
-      const call = { ...method, service: 'ClusterService' as const };
-      return this.#toLeader<Response | Buffer>(call, partitionOf(request), bytes, context, () =>
-        local(request, context),
-      );
-    };
+    partitionId: PartitionId,
+    local: UnaryMethod<Buffer, Buffer>,
+  ): UnaryMethod<Buffer, Buffer> {
+    return (bytes, context) => this.#toLeader(method, partitionId, bytes, context, () => local(bytes, context));
   }
 
   tail(local: StreamMethod<Buffer, Buffer>): StreamMethod<Buffer, Buffer> {
@@ -122,7 +88,7 @@ export class Forwarding implements Forward {
         },
       };
       await this.#untilDrained(context.signal, async (signal) => {
-        const method = { name: 'Tail', isIdempotent: true };
+        const method = { name: 'Tail', isIdempotent: true } as const;
         const forwarded = {
           ...forwardedCall(method, partitionId, context, signal),
           beginsWithinMs: tailBeginsWithinMs,
@@ -133,7 +99,7 @@ export class Forwarding implements Forward {
           return carry();
         };
         const here = (): Promise<void> => once(() => local(bytes, counting, context));
-        const call = { signal, isForwarded: isForwarded(context) };
+        const call = { signal, isForwarded: context.isForwarded };
         const there = (node: RemoteNode): Promise<void> => once(() => remote.stream(node, forwarded, bytes, counting));
         // Not waited for when it would be in vain.
         const atLeader = (): Promise<void> =>
@@ -147,26 +113,26 @@ export class Forwarding implements Forward {
   }
 
   session(local: SessionAppends, context: CallContext): SessionAppends {
-    if (isForwarded(context)) return new ArrivedAppends(this.#parts, local);
+    if (context.isForwarded) return new ArrivedAppends(this.#parts, local);
     const { leaders, remote, admission, clock, partitionOf, publicError } = this.#parts;
-    const authorization = authorizationOf(context);
+    const { authorization } = context;
     // Field by field: every append looks at them, and what a spread makes takes V8 longer.
     return new RoutedAppends({ local, leaders, remote, admission, clock, partitionOf, publicError, authorization });
   }
 
-  #unary<Answer>(
+  #unary(
     method: ForwardedMethod,
     stream: string | undefined,
     bytes: Buffer,
     context: CallContext,
-    local: () => Promise<Answer>,
-  ): Promise<Answer | Buffer> {
+    local: () => Promise<Buffer>,
+  ): Promise<Buffer> {
     if (stream === undefined) return local();
     const partitionId = this.#parts.partitionOf(stream);
-    const atLeader = (signal = context.signal): Promise<Answer | Buffer> =>
+    const atLeader = (signal = context.signal): Promise<Buffer> =>
       this.#toLeader(method, partitionId, bytes, { ...context, signal }, local);
     return method.takesBound === true && this.#isForAnyReplica(bytes, partitionId)
-      ? this.#nearest<Answer | Buffer>(partitionId, context, local, atLeader)
+      ? this.#nearest(partitionId, context, local, atLeader)
       : atLeader();
   }
 
@@ -188,7 +154,7 @@ export class Forwarding implements Forward {
     try {
       return await here();
     } catch (error) {
-      const isLast = isForwarded(context) || leaders.routeOf(partitionId)?.type !== 'remote';
+      const isLast = context.isForwarded || leaders.routeOf(partitionId)?.type !== 'remote';
       if (isLast || !replicaIsUnfit(error)) throw error;
       try {
         return await withTimeout(clock, context, () => error, atLeader);
@@ -198,18 +164,18 @@ export class Forwarding implements Forward {
     }
   }
 
-  #toLeader<Answer>(
-    method: ForwardedMethod & { readonly service?: 'ClusterService' },
+  #toLeader(
+    method: ForwardedMethod,
     partitionId: PartitionId,
     bytes: Buffer,
     context: CallContext,
-    local: () => Promise<Answer>,
-  ): Promise<Answer | Buffer> {
+    local: () => Promise<Buffer>,
+  ): Promise<Buffer> {
     const { leaders, remote } = this.#parts;
     const { signal } = context;
-    return leaders.run<Answer | Buffer>(
+    return leaders.run(
       partitionId,
-      { signal, isForwarded: isForwarded(context) },
+      { signal, isForwarded: context.isForwarded },
       {
         local,
         remote: async (node) => {
@@ -246,20 +212,14 @@ export class Forwarding implements Forward {
 }
 
 function forwardedCall(
-  {
-    name,
-    isIdempotent,
-    service,
-    outlivesLeadership = false,
-  }: ForwardedMethod & { readonly service?: 'ClusterService' },
+  { name, isIdempotent, outlivesLeadership = false }: ForwardedMethod,
   partitionId: PartitionId,
   context: CallContext,
   signal: AbortSignal,
 ): ForwardedCall {
-  const { deadlineUnixMs } = context;
-  const authorization = authorizationOf(context);
+  const { deadlineUnixMs, authorization } = context;
   return {
-    path: `/logboom.v1.${service ?? 'StreamService'}/${name}`,
+    path: methods[name].path,
     partitionId,
     isIdempotent,
     outlivesLeadership,

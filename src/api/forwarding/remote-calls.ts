@@ -6,7 +6,7 @@ import type { EventEmitter } from 'node:events';
 import { Metadata, status } from '@grpc/grpc-js';
 import { LogboomError } from '../../base/errors.js';
 import { neverSent } from '../../client/channels.js';
-import { decodeErrorInfo } from '../wire/status.js';
+import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateAnswerMs } from '../../cluster/leadership/leaders.js';
 import type { CallOptions, Client, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
@@ -14,13 +14,10 @@ import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { Channels } from '../../client/channels.js';
-import type { CallContext, MessageSink } from '../common/context.js';
+import type { MessageSink } from '../common/context.js';
 
 /** Says that another node sent the call, and which one. */
 export const forwardedHeader = 'logboom-forwarded-by';
-
-/** What the caller showed of itself, to be shown to the next node. */
-export const authorizationOf = (context: CallContext): string | undefined => context.header('authorization');
 
 const passThrough = (bytes: Buffer): Buffer => bytes;
 
@@ -53,7 +50,7 @@ export class RemoteCalls {
     this.#parts = parts;
   }
 
-  client(node: RemoteNode): Client {
+  #client(node: RemoteNode): Client {
     return this.#parts.channels.to(node.address);
   }
 
@@ -74,7 +71,7 @@ export class RemoteCalls {
   async unary(node: RemoteNode, call: ForwardedCall, request: Buffer): Promise<Buffer> {
     const ending = this.#ending(node, call);
     try {
-      return await unaryCall(this.client(node), call.path, request, this.headers(call.authorization), {
+      return await unaryCall(this.#client(node), call.path, request, this.headers(call.authorization), {
         deadline: call.deadlineUnixMs,
         signal: ending.signal,
       });
@@ -83,6 +80,24 @@ export class RemoteCalls {
       throw this.failureOf(error as ServiceError, node, call);
     } finally {
       ending.end();
+    }
+  }
+
+  /** Asks a node about itself, with an empty request. A failure is put in words for an operator. */
+  async probe(
+    node: RemoteNode,
+    { path, authorization, timeoutMs }: Pick<ForwardedCall, 'path' | 'authorization'> & { readonly timeoutMs: number },
+  ): Promise<{ readonly answer: Buffer } | { readonly failure: string }> {
+    const options = { deadline: this.#parts.clock.wallMs() + timeoutMs };
+    try {
+      const headers = this.headers(authorization);
+      return { answer: await unaryCall(this.#client(node), path, Buffer.alloc(0), headers, options) };
+    } catch (error) {
+      const { code, details } = error as Partial<ServiceError>;
+      const silence = `it does not answer at ${node.address}`;
+      if (code === status.UNAVAILABLE) return { failure: `${silence}: ${causeIn(details ?? '')}` };
+      if (code === status.DEADLINE_EXCEEDED) return { failure: `${silence} within ${timeoutMs} ms` };
+      return { failure: details ?? String(error) };
     }
   }
 
@@ -119,13 +134,15 @@ export class RemoteCalls {
   /** What the caller is told of a failed call: the other node's own words, or that it cannot be reached. */
   failureOf(error: ServiceError, node: RemoteNode, call: Pick<ForwardedCall, 'partitionId' | 'isIdempotent'>): Error {
     if (typeof error.code !== 'number') return error;
-    const info = decodeErrorInfo(error.metadata?.get('grpc-status-details-bin')[0]);
-    if (info !== undefined) return new ForwardedError(error, info);
+    const [trailer] = error.metadata?.get(statusTrailer) ?? [];
+    const remoteStatus = { code: error.code, message: error.details, details: trailer as Buffer | undefined };
+    const info = decodeErrorInfo(trailer);
+    if (info !== undefined) return new ForwardedError(remoteStatus, info);
     if (error.code === status.DEADLINE_EXCEEDED) {
       return new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
     }
     const isConnectionLost = [status.UNAVAILABLE, status.CANCELLED, status.INTERNAL].includes(error.code);
-    if (!isConnectionLost) return new ForwardedError(error, undefined);
+    if (!isConnectionLost) return new ForwardedError(remoteStatus, undefined);
     const facts = { partition: call.partitionId };
     if (neverSent.test(error.details) || call.isIdempotent) {
       const message = `node ${node.nodeId} (${node.address}) led partition ${call.partitionId} and does not answer`;
@@ -196,4 +213,9 @@ export function unaryCall(
 function limitReadAhead(stream: ClientReadableStream<Buffer>): void {
   const { _readableState: state } = stream as unknown as { _readableState?: { highWaterMark: number } };
   if (state) state.highWaterMark = 1;
+}
+
+/** Of the words of grpc-js for a call that never got a connection, those of the system. */
+function causeIn(details: string): string {
+  return /Last error: (?:Error: )?(.*?)\.?(?: Resolution note:.*)?$/s.exec(details)?.[1] ?? details;
 }

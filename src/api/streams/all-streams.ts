@@ -1,28 +1,15 @@
 /** ListStreams over all partitions of the cluster: of those that have no replica here, nodes that lead them are asked. */
-import { status as grpcStatus } from '@grpc/grpc-js';
-import { callerOf } from '../wire/definitions.js';
-import { isForwarded } from '../forwarding/forwarding.js';
-import { authorizationOf, unaryCall } from '../forwarding/remote-calls.js';
 import { readLimits } from '../../streams/index.js';
 import { streamsPageToken } from './list-streams.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
-import type { ListStreamsRequest } from './list-streams.js';
 import type { CallContext, UnaryMethod } from '../common/context.js';
+import type { ListStreamsRequest, ListStreamsResponse } from '../../proto/generated/logboom/v1/streams.js';
+import { methods } from '../../proto/methods.js';
 
-/** As in the answer; only the name is looked at here. */
-export interface ListedStream {
-  readonly name: string;
-  readonly [field: string]: unknown;
-}
-
-export interface StreamsPage {
-  readonly streams: readonly ListedStream[];
-  /** Empty after the last page. */
-  readonly nextPageToken: string;
-}
+export type ListStreams = UnaryMethod<ListStreamsRequest, ListStreamsResponse>;
 
 export interface AllStreamsParts {
   readonly crc32: Crc32;
@@ -31,16 +18,16 @@ export interface AllStreamsParts {
   /** Of streams, without a replica here. */
   readonly elsewhere: () => readonly PartitionId[];
   /** Those of the replicas here. */
-  readonly local: UnaryMethod<ListStreamsRequest, StreamsPage>;
+  readonly local: ListStreams;
 }
 
 /** @throws LogboomError INVALID_ARGUMENT, PAGE_TOKEN_INVALID, NOT_LEADER */
-export function allStreams(parts: AllStreamsParts): UnaryMethod<ListStreamsRequest, StreamsPage> {
+export function allStreams(parts: AllStreamsParts): ListStreams {
   return async (request, context) => {
     const own = await parts.local(request, context);
-    const elsewhere = isForwarded(context) ? [] : parts.elsewhere();
+    const elsewhere = context.isForwarded ? [] : parts.elsewhere();
     if (elsewhere.length === 0) return own;
-    const asked = new Map<number, Promise<StreamsPage>>();
+    const asked = new Map<number, Promise<ListStreamsResponse>>();
     const others = await Promise.all(elsewhere.map((id) => askLeader(parts, { id, request, context, asked })));
     return merged([own, ...others], request, parts.crc32);
   };
@@ -51,10 +38,10 @@ interface Question {
   readonly request: ListStreamsRequest;
   readonly context: CallContext;
   /** By node: it answers for all that it has. */
-  readonly asked: Map<number, Promise<StreamsPage>>;
+  readonly asked: Map<number, Promise<ListStreamsResponse>>;
 }
 
-function askLeader(parts: AllStreamsParts, { id, request, context, asked }: Question): Promise<StreamsPage> {
+function askLeader(parts: AllStreamsParts, { id, request, context, asked }: Question): Promise<ListStreamsResponse> {
   const { leaders, local } = parts;
   const { signal } = context;
   return leaders.run(
@@ -78,23 +65,28 @@ async function askNode(
   node: RemoteNode,
   partitionId: PartitionId,
   { request, context }: Pick<Question, 'request' | 'context'>,
-): Promise<StreamsPage> {
-  const { path, requestSerialize, responseDeserialize } = callerOf('StreamService', 'ListStreams');
-  const headers = remote.headers(authorizationOf(context));
-  const options = { deadline: context.deadlineUnixMs, signal: context.signal };
-  try {
-    const bytes = await unaryCall(remote.client(node), path, requestSerialize(request), headers, options);
-    return responseDeserialize(bytes) as StreamsPage;
-  } catch (error) {
-    if (context.signal.aborted) throw context.signal.reason;
-    const isServiceError = error instanceof Error && 'code' in error && error.code !== grpcStatus.OK;
-    if (!isServiceError) throw error;
-    throw remote.failureOf(error as never, node, { partitionId, isIdempotent: true });
-  }
+): Promise<ListStreamsResponse> {
+  const { path, request: requestCodec, response } = methods.ListStreams;
+  const { signal, deadlineUnixMs, authorization } = context;
+  // The node answers for all of its partitions, whoever leads this one meanwhile.
+  const call = {
+    path,
+    partitionId,
+    isIdempotent: true,
+    outlivesLeadership: true,
+    signal,
+    deadlineUnixMs,
+    authorization,
+  };
+  return response.decode(await remote.unary(node, call, requestCodec.encode(request)));
 }
 
 /** Each page holds the first names of its node, so the first of all of them are the first of the cluster. */
-function merged(pages: readonly StreamsPage[], { limit }: ListStreamsRequest, crc32: Crc32): StreamsPage {
+function merged(
+  pages: readonly ListStreamsResponse[],
+  { limit }: ListStreamsRequest,
+  crc32: Crc32,
+): ListStreamsResponse {
   const byName = new Map(pages.flatMap(({ streams }) => streams.map((stream) => [stream.name, stream] as const)));
   const all = [...byName.values()].toSorted((left, right) => (left.name < right.name ? -1 : 1));
   const streams = all.slice(0, limit ?? readLimits.listDefault);

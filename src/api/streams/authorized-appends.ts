@@ -1,9 +1,11 @@
 import { LogboomError } from '../../base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
-import { methodRequirements } from '../../auth/permissions.js';
+import type { Requirement } from '../../auth/permissions.js';
 import { encodeAppendSessionError } from '../wire/responses.js';
 import type { Caller } from '../../auth/authenticator.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+
+export const sessionRequirement: Requirement = { on: 'each-message', anyOf: ['append'] };
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -34,7 +36,7 @@ class AuthorizedAppends implements SessionAppends {
 
   answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
     try {
-      this.#caller.require(methodRequirements.AppendSession, this.#streamOf(request.append));
+      this.#caller.require(sessionRequirement, this.#streamOf(request.append));
     } catch (error) {
       turn.done();
       return Promise.resolve(encodeAppendSessionError(request.requestId, this.#publicError(error)));

@@ -4,12 +4,7 @@ import { listStreams, readLimits } from '../../streams/index.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import type { StreamView } from '../../streams/index.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-
-export interface ListStreamsRequest {
-  readonly prefix: string;
-  readonly limit?: number | undefined;
-  readonly pageToken: string;
-}
+import type { ListStreamsRequest } from '../../proto/generated/logboom/v1/streams.js';
 
 export interface ListedStreams {
   readonly streams: readonly { readonly replica: StreamsReplica; readonly stream: StreamView }[];

@@ -114,6 +114,11 @@ export class Reads {
     });
   }
 
+  /** Takes the share of the read budget that a page of `maxBytes` needs; resolves with the function that gives it back. */
+  reserve(maxBytes: number | undefined, signal: AbortSignal): Promise<() => void> {
+    return this.#parts.budget.acquire(pageBytes(maxBytes, this.#parts.recordBytesMax), signal);
+  }
+
   /** The replica of a stream once it shows what the read must see. */
   async #replicaFor({ stream, minLsn }: Bounded, context: CallContext): Promise<StreamsReplica> {
     const { router, bounds } = this.#parts;
@@ -143,7 +148,7 @@ export class Reads {
     { signal, onFinished }: CallContext,
     read: () => Promise<Buffer>,
   ): Promise<Buffer> {
-    const release = await this.#parts.budget.acquire(pageBytes(maxBytes, this.#parts.recordBytesMax), signal);
+    const release = await this.reserve(maxBytes, signal);
     const page = read();
     page.then(() => onFinished(release), release);
     return orAborted(page, signal);

@@ -15,40 +15,12 @@ import type { StreamView, StreamsCommand, StreamsLimits, StreamsResult } from '.
 import type { AppendAdmission } from '../common/admission.js';
 import { listAllStreams } from './list-streams.js';
 import { streamRights } from '../../auth/permissions.js';
-import type { ListedStream, StreamsPage } from './all-streams.js';
-import type { ListStreamsRequest } from './list-streams.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-
-/** Messages as proto-loader decodes them: 64-bit numbers as text, fields that are not set and have no default left out. */
-export interface CreateStreamRequest {
-  readonly name: string;
-  readonly config: { readonly retentionAgeMs: string; readonly retentionBytes: string } | null;
-  readonly fencingToken: string;
-  readonly ifNotExists: boolean;
-}
-export interface GetStreamRequest {
-  readonly name: string;
-  readonly bound?: { readonly atLeastLsn?: string; readonly stale?: boolean } | null;
-}
-export interface UpdateStreamRequest {
-  readonly name: string;
-  readonly retentionAgeMs?: string;
-  readonly retentionBytes?: string;
-  readonly fencingToken?: string;
-  readonly expectedFencingToken?: string;
-}
-export interface DeleteStreamRequest {
-  readonly name: string;
-  readonly expectedEpoch?: string;
-}
-export interface GetProducerRequest {
-  readonly stream: string;
-  readonly producerId: string;
-}
+import type * as messages from '../../proto/generated/logboom/v1/streams.js';
 
 export interface StreamServiceParts {
   readonly environment: Environment;
@@ -71,14 +43,10 @@ export class StreamMethods {
     this.#parts = parts;
   }
 
-  async createStream(request: CreateStreamRequest): Promise<object> {
+  async createStream(request: messages.CreateStreamRequest): Promise<messages.CreateStreamResponse> {
     const { router, admission, limits, environment } = this.#parts;
     admission.assertDiskHasRoom();
-    const config = {
-      retentionAgeMs: unsigned(request.config?.retentionAgeMs ?? '0', 'config.retention_age_ms'),
-      retentionBytes: unsigned(request.config?.retentionBytes ?? '0', 'config.retention_bytes'),
-    };
-    const { name, fencingToken, ifNotExists } = request;
+    const { name, config = { retentionAgeMs: 0, retentionBytes: 0 }, fencingToken, ifNotExists } = request;
     const epoch = nextIdentity(environment.random);
     const command = createStreamCommand({ name, config, fencingToken, ifNotExists }, epoch, limits);
     const replica = router.replicaOfStream(name);
@@ -88,10 +56,13 @@ export class StreamMethods {
     return { stream: streamMessage(stream, replica), created };
   }
 
-  async getStream({ name, bound }: GetStreamRequest, context: CallContext): Promise<object> {
+  async getStream(
+    { name, bound }: messages.GetStreamRequest,
+    context: CallContext,
+  ): Promise<messages.GetStreamResponse> {
     const { router, bounds } = this.#parts;
     const replica = router.replicaOfStream(name);
-    const minLsn = bound?.stale ? 0 : optionalUnsigned(bound?.atLeastLsn, 'bound.at_least_lsn');
+    const minLsn = bound?.stale ? 0 : bound?.atLeastLsn;
     await bounds.reached(replica, minLsn, context);
     return bounds.look(replica, minLsn, context, () => ({
       stream: streamMessage(requireStream(replica.machine, name), replica),
@@ -100,7 +71,10 @@ export class StreamMethods {
   }
 
   /** Those of the partitions that have a replica here. */
-  async listStreams(request: ListStreamsRequest, { signal, caller }: CallContext): Promise<StreamsPage> {
+  async listStreams(
+    request: messages.ListStreamsRequest,
+    { signal, caller }: CallContext,
+  ): Promise<messages.ListStreamsResponse> {
     const replicas = [...this.#parts.router.replicas()];
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
     const isVisible = caller.isUnlimited ? undefined : (name: string): boolean => caller.mayOn(name, streamRights);
@@ -108,15 +82,14 @@ export class StreamMethods {
     return { streams: streams.map(({ replica, stream }) => streamMessage(stream, replica)), nextPageToken };
   }
 
-  async updateStream(request: UpdateStreamRequest, { signal }: CallContext): Promise<object> {
+  async updateStream(
+    request: messages.UpdateStreamRequest,
+    { signal }: CallContext,
+  ): Promise<messages.UpdateStreamResponse> {
     const { router, limits } = this.#parts;
     const replica = router.replicaOfStream(request.name);
-    const changes = {
-      retentionAgeMs: optionalUnsigned(request.retentionAgeMs, 'retention_age_ms'),
-      retentionBytes: optionalUnsigned(request.retentionBytes, 'retention_bytes'),
-      fencingToken: request.fencingToken,
-      expectedFencingToken: request.expectedFencingToken,
-    };
+    const { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = request;
+    const changes = { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken };
     const command = await fromNewestState(
       replica,
       () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
@@ -126,19 +99,24 @@ export class StreamMethods {
     return { stream: streamMessage(updated.stream, replica) };
   }
 
-  async deleteStream(request: DeleteStreamRequest, { signal }: CallContext): Promise<object> {
+  async deleteStream(
+    request: messages.DeleteStreamRequest,
+    { signal }: CallContext,
+  ): Promise<messages.DeleteStreamResponse> {
     const replica = this.#parts.router.replicaOfStream(request.name);
-    const expectedEpoch = optionalUnsigned(request.expectedEpoch, 'expected_epoch');
     const command = await fromNewestState(
       replica,
-      () => deleteStreamCommand(requireStream(replica.machine, request.name), expectedEpoch),
+      () => deleteStreamCommand(requireStream(replica.machine, request.name), request.expectedEpoch),
       signal,
     );
     const { firstSeq, nextSeq } = expectResult(await this.#propose(replica, command), 'stream-deleted');
     return { firstSeq, nextSeq };
   }
 
-  async getProducer(request: GetProducerRequest, { signal }: CallContext): Promise<object> {
+  async getProducer(
+    request: messages.GetProducerRequest,
+    { signal }: CallContext,
+  ): Promise<messages.GetProducerResponse> {
     const replica = this.#parts.router.replicaOfStream(request.stream);
     await replica.awaitLinearizable(signal);
     const stream = requireStream(replica.machine, request.stream);
@@ -169,7 +147,7 @@ export class StreamMethods {
   }
 }
 
-function streamMessage(stream: StreamView, replica: StreamsReplica): ListedStream {
+function streamMessage(stream: StreamView, replica: StreamsReplica): messages.Stream {
   return {
     name: stream.name,
     epoch: stream.epoch,
@@ -183,17 +161,4 @@ function streamMessage(stream: StreamView, replica: StreamsReplica): ListedStrea
     fencingToken: stream.fencingToken,
     producerCount: stream.producerCount,
   };
-}
-
-/** @throws LogboomError INVALID_ARGUMENT beyond 2^53 - 1 */
-function unsigned(text: string, field: string): number {
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value >= 0) return value;
-  throw new LogboomError('INVALID_ARGUMENT', `${field} is ${text}; it must not be beyond 2^53 - 1`, {
-    facts: { field, value: text },
-  });
-}
-
-function optionalUnsigned(text: string | undefined, field: string): number | undefined {
-  return text === undefined ? undefined : unsigned(text, field);
 }

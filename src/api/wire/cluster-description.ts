@@ -1,14 +1,19 @@
 /** The answer of DescribeCluster. Every client asks for it when a leader changes, and nearly all of it is slots, which hardly ever do. */
 import type { PartitionId } from '../../base/ids.js';
-import { callerOf } from './definitions.js';
+import type { Init } from '../../proto/codec.js';
+import type { DescribeClusterResponse } from '../../proto/generated/logboom/v1/cluster.js';
+import { methods } from '../../proto/methods.js';
 
-const { responseSerialize } = callerOf('ClusterService', 'DescribeCluster');
+const { response } = methods.DescribeCluster;
 const encodedSlots = new WeakMap<readonly PartitionId[], Buffer>();
 
 /** @param rest all fields of DescribeClusterResponse but the slots */
-export function encodeClusterDescription(rest: object, slotPartitions: readonly PartitionId[]): Buffer {
-  const slots = encodedSlots.get(slotPartitions) ?? responseSerialize({ slotPartitions });
+export function encodeClusterDescription(
+  rest: Init<DescribeClusterResponse>,
+  slotPartitions: readonly PartitionId[],
+): Buffer {
+  const slots = encodedSlots.get(slotPartitions) ?? response.encode({ slotPartitions });
   encodedSlots.set(slotPartitions, slots);
   // Two messages in a row are one with the fields of both.
-  return Buffer.concat([responseSerialize(rest), slots]);
+  return Buffer.concat([response.encode(rest), slots]);
 }

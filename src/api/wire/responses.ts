@@ -1,7 +1,7 @@
 /** Responses of the hot methods, written to the wire; payloads are copied once, into the message that goes out. */
 import { ProtobufWriter } from '../../base/protobuf.js';
 import { errorRegistry } from '../../base/errors.js';
-import { boundedFacts, boundedText } from './status.js';
+import { boundedFacts, boundedText } from '../../proto/status.js';
 import type { LogboomError } from '../../base/errors.js';
 import type { AppendedResult, ContextPage, Page, PageSlice } from '../../streams/index.js';
 

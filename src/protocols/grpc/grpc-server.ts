@@ -1,14 +1,17 @@
 /** The gRPC server of a node: services, health, reflection. */
 import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
-import { HealthImplementation } from 'grpc-health-check';
+import { HealthImplementation, protoPath as healthProtoPath } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../client/pings.js';
 import { formatAddress, listenError } from '../../platform/listen.js';
-import { clusterService, reflectedDefinition, streamService } from '../../api/wire/definitions.js';
+import { descriptors } from '../../api/wire/descriptors.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
 import { http2ServersOf, widenWindows } from './flow-control.js';
-import type { ServerCredentials, ServiceDefinition, UntypedServiceImplementation } from '@grpc/grpc-js';
+import type { ServerCredentials } from '@grpc/grpc-js';
 import type { Authenticator } from '../../auth/authenticator.js';
+import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
+import { allMethods } from '../../proto/methods.js';
+import type { GrpcHandler } from './handlers.js';
 
 export interface GrpcServerParts {
   readonly host: string;
@@ -20,8 +23,7 @@ export interface GrpcServerParts {
   readonly keepaliveTimeoutMs: number;
   readonly credentials: ServerCredentials;
   readonly gate: Authenticator;
-  readonly streamMethods: UntypedServiceImplementation;
-  readonly clusterMethods: UntypedServiceImplementation;
+  readonly handlers: readonly GrpcHandler[];
 }
 
 /** What a node asks of its gRPC server. */
@@ -42,7 +44,17 @@ export interface ServesGrpc {
 
 export type MakeGrpcServer = (parts: GrpcServerParts) => ServesGrpc;
 
-const healthServices = ['', 'logboom.v1.StreamService', 'logboom.v1.ClusterService'];
+const healthServices = ['', ...new Set(allMethods.map(({ service }) => service))];
+
+const reflected = { ...oneTypeOf(descriptors), ...oneTypeOf(loadSync(healthProtoPath, { keepCase: true })) };
+
+/** Each type carries the descriptors of all files, and reflection would decode them for each: a tenth of the time that a start takes. */
+function oneTypeOf(definition: PackageDefinition): PackageDefinition {
+  const types = Object.entries(definition).filter(([, each]) => 'fileDescriptorProtos' in each);
+  return Object.fromEntries(types.slice(0, 1));
+}
+
+const asIs = (bytes: Buffer): Buffer => bytes;
 
 export class GrpcServer implements ServesGrpc {
   readonly #parts: GrpcServerParts;
@@ -61,13 +73,13 @@ export class GrpcServer implements ServesGrpc {
       'grpc.enable_channelz': 0,
       ...(parts.gate.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.gate)] }),
     });
-    this.#server.addService(streamService as unknown as ServiceDefinition, parts.streamMethods);
-    this.#server.addService(clusterService as unknown as ServiceDefinition, parts.clusterMethods);
+    for (const { method, handle } of parts.handlers)
+      this.#server.register(method.path, handle, asIs, asIs, method.kind);
     this.#health = new HealthImplementation(
       Object.fromEntries(healthServices.map((service) => [service, 'NOT_SERVING' as const])),
     );
     this.#health.addToServer(this.#server);
-    new ReflectionService(reflectedDefinition).addToServer(this.#server);
+    new ReflectionService(reflected).addToServer(this.#server);
   }
 
   run(): Promise<number> {

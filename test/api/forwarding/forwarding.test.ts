@@ -31,9 +31,9 @@ test('an append that was passed on counted as in flight until its client took th
     hasReplica: () => false,
   } as unknown as ForwardingParts);
   // Its client takes nothing.
-  const context = { header: () => undefined, onFinished: () => {} } as unknown as CallContext;
+  const context = { isForwarded: false, onFinished: () => {} } as unknown as CallContext;
   const request = Buffer.from(new ProtobufWriter().string(1, 's').finish());
-  const call = async (name: string, answersPages: boolean): Promise<void> => {
+  const call = async (name: 'Append' | 'Read', answersPages: boolean): Promise<void> => {
     const reserve = (): (() => void) => (held.add(name), () => void held.delete(name));
     const method = forwarding.bytes({ name, isIdempotent: false, answersPages, reserve }, async () => request);
     expect(String(await method(request, context))).toBe('there');
@@ -57,7 +57,7 @@ test('a read that comes back to this node, which has come to lead, does not wait
   const releases: (() => void)[] = [];
   const context = {
     signal: AbortSignal.timeout(1000),
-    header: () => undefined,
+    isForwarded: false,
     deadlineUnixMs: Infinity,
     onFinished: (release: () => void) => releases.push(release),
   } as unknown as CallContext;
@@ -97,7 +97,7 @@ test('a tail that was passed on to a leader that does not answer was waited for 
   const request = Buffer.from(new ProtobufWriter().string(1, 's').finish());
   const context = {
     signal: new AbortController().signal,
-    header: () => undefined,
+    isForwarded: false,
     deadlineUnixMs: Infinity,
   } as unknown as CallContext;
   const sink = { write: () => Promise.resolve() };

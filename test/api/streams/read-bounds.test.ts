@@ -97,7 +97,8 @@ function contextOf({ deadlineMs = Infinity, isForwarded = false } = {}): CallCon
     signal: new AbortController().signal,
     onFinished: (callback) => callback(),
     deadlineUnixMs: clock.wallMs() + deadlineMs,
-    header: () => (isForwarded ? '2' : undefined),
+    authorization: undefined,
+    isForwarded,
     caller: undefined as never,
   };
 }

@@ -46,7 +46,7 @@ function servicesOf(partition: TestPartition, confirm: () => void) {
   const bytes = streamCodecs('Append').encodeRequest({ stream: 's', batch });
   return {
     append: () => appender.append(bytes, context.signal),
-    update: () => streams.updateStream({ name: 's', retentionBytes: '1000000' }, context),
+    update: () => streams.updateStream({ name: 's', retentionBytes: 1_000_000 }, context),
     remove: () => streams.deleteStream({ name: 's' }, context),
     confirmations: () => confirmations,
   };

@@ -9,7 +9,7 @@ import { ArrivedAppends } from '../../../src/api/forwarding/arrived-appends.js';
 import { Leaders } from '../../../src/cluster/leadership/leaders.js';
 import { RoutedAppends, type RoutedAppendsParts } from '../../../src/api/forwarding/routed-appends.js';
 import { streamNameOf } from '../../../src/api/wire/stream-name.js';
-import { decodeErrorInfo, encodeStatus } from '../../../src/api/wire/status.js';
+import { decodeErrorInfo, encodeStatus } from '../../../src/proto/status.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import type { PartitionId } from '../../../src/base/ids.js';
 import type { ClusterView } from '../../../src/cluster/leadership/leaders.js';
@@ -193,6 +193,7 @@ test('the reason and the facts of an error come back from its encoding', () => {
   expect(decodeErrorInfo(encodeStatus(error))).toEqual({
     reason: 'NOT_LEADER',
     facts: { partition: '1', leader_node: '2' },
+    retryAfterMs: 5,
   });
   expect(decodeErrorInfo(Buffer.from('00', 'hex'))).toBeUndefined();
   expect(decodeErrorInfo(undefined)).toBeUndefined();

@@ -3,11 +3,12 @@ import { GrpcStatus, LogboomError, errorRegistry } from '../../../src/base/error
 import type { Reason } from '../../../src/base/errors.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
 import type { LogFields } from '../../../src/base/ports/logger.js';
-import { ErrorReporter, toServiceError } from '../../../src/protocols/grpc/errors.js';
+import { toServiceError } from '../../../src/protocols/grpc/errors.js';
 import { decodeAppendSessionRequest } from '../../../src/api/wire/requests.js';
 import { encodeAppendSessionError } from '../../../src/api/wire/responses.js';
-import { encodeStatus } from '../../../src/api/wire/status.js';
+import { encodeStatus } from '../../../src/proto/status.js';
 import { decodeStatusDetails, streamCodecs } from '../../support/proto-codecs.js';
+import { ErrorReporter } from '../../../src/api/common/error-reporter.js';
 
 const reasons = Object.keys(errorRegistry) as Reason[];
 

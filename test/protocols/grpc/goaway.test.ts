@@ -10,6 +10,7 @@ import { unaryCall } from '../../../src/api/forwarding/remote-calls.js';
 import { GrpcServer } from '../../../src/protocols/grpc/grpc-server.js';
 import { startProxy } from '../../transport/support/proxy.js';
 import type { Authenticator } from '../../../src/auth/authenticator.js';
+import { methods } from '../../../src/proto/methods.js';
 
 const neverMs = 3_600_000;
 const oftenMs = 10;
@@ -27,8 +28,9 @@ async function startServer(keepaliveMs = neverMs) {
     keepaliveTimeoutMs: neverMs,
     credentials: ServerCredentials.createInsecure(),
     gate: { isOpen: true } as Authenticator,
-    streamMethods: { Append: (_: unknown, respond: sendUnaryData<Buffer>) => void waiting.push(respond) },
-    clusterMethods: {},
+    handlers: [
+      { method: methods.Append, handle: (_: unknown, respond: sendUnaryData<Buffer>) => void waiting.push(respond) },
+    ],
   });
   onTestFinished(() => server.stop());
   return { server, waiting, port: await server.run() };

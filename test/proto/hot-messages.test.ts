@@ -1,7 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import * as tables from '../../src/client/messages.js';
-import type { Field } from '../../src/client/schema.js';
-import { definition } from './fake-server.js';
+import * as tables from '../../src/proto/hot-messages.js';
+import type { Field } from '../../src/proto/schema.js';
+import { definition } from '../client/fake-server.js';
+import { decodeColdRequest } from '../../src/api/wire/cold-requests.js';
+import { ProtobufError } from '../../src/base/protobuf.js';
+import { allMethods, methods } from '../../src/proto/methods.js';
 
 interface ProtoField {
   readonly name: string;
@@ -11,9 +14,6 @@ interface ProtoField {
   readonly proto3Optional?: boolean;
   readonly typeName?: string;
 }
-
-/** Outside of proto/logboom: fixed by Google, and exercised by the tests of errors. */
-const foreign = new Set(['any', 'rpcStatus', 'errorInfo', 'duration', 'retryInfo']);
 
 const types = new Map<
   string,
@@ -26,7 +26,7 @@ const typeNameOf = (table: string): string => `${table[0]?.toUpperCase()}${table
 const camel = (name: string): string => name.replace(/_([a-z])/g, (_, letter: string) => letter.toUpperCase());
 
 describe('tables of messages', () => {
-  const names = Object.keys(tables).filter((name) => !foreign.has(name));
+  const names = Object.keys(tables);
 
   test.each(names)('%s is as proto/ has it', (name) => {
     const proto = types.get(typeNameOf(name));
@@ -55,10 +55,10 @@ describe('tables of messages', () => {
     expect(comparable).toEqual(expected.sort(byNumber));
   });
 
-  test('every message of the API has a table, apart from those that hold records', () => {
-    const described = new Set(names.map(typeNameOf));
-    const missing = [...types.keys()].filter((name) => !described.has(name) && !name.includes('.'));
-    expect(missing.sort()).toEqual(['Attribute', 'Record', 'RecordSet']);
+  test('every method of the API has codecs', () => {
+    const services = Object.values(definition).filter((entry) => !('format' in entry));
+    const paths = services.flatMap((service) => Object.values(service).map(({ path }: { path: string }) => path));
+    expect(allMethods.map(({ path }) => path).sort()).toEqual(paths.sort());
   });
 
   test('fields whose presence matters track it', () => {
@@ -70,7 +70,11 @@ describe('tables of messages', () => {
 
   test('numbers beyond 2^53 are refused, never rounded', () => {
     const beyond = Buffer.from('08ffffffffffffffffff01', 'hex');
-    expect(() => tables.getProducerResponse.decode(beyond)).toThrow(/beyond 2\^53/);
-    expect(() => tables.getProducerResponse.encode({ epoch: 2 ** 53 })).toThrow();
+    expect(() => tables.appendResponse.decode(beyond)).toThrow(/beyond 2\^53/);
+    expect(() => tables.appendResponse.encode({ firstSeq: 2 ** 53 })).toThrow(ProtobufError);
+    expect(() => methods.GetProducer.response.decode(beyond)).toThrow(ProtobufError);
+    // The generated codec writes it exactly, and the server refuses it by name.
+    const request = methods.DeleteStream.request.encode({ expectedEpoch: 2 ** 53 });
+    expect(() => decodeColdRequest(methods.DeleteStream, request)).toThrow('expected_epoch is 9007199254740992');
   });
 });

@@ -4,16 +4,14 @@
  * - Answers go out in the order of the requests, one each; a refused append is answered and does not end the session.
  *   Appends that came in one message are answered in one.
  * - In flight is an append from its arrival until its answer has left for the network, so that a client that sends and
- *   does not read is held back as well. At the limits the session is not read from, and HTTP/2 flow control holds back
+ *   does not read is held back as well. At the limits the session is not read from, and the adapter's flow control holds back
  *   the client.
  * - Batches are verified side by side and proposed in the order received.
  */
-import { isForwarded } from '../../api/forwarding/forwarding.js';
-import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../../api/wire/requests.js';
-import { encodeAppendSessionAnswers, withAppendsMax } from '../../api/wire/responses.js';
-import type { ServerDuplexStream } from '@grpc/grpc-js';
-import type { SessionAppends, SessionRequest } from '../../api/common/session-appends.js';
-import type { CallContext } from '../../api/common/context.js';
+import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../wire/requests.js';
+import { encodeAppendSessionAnswers, withAppendsMax } from '../wire/responses.js';
+import type { SessionAppends, SessionRequest } from '../common/session-appends.js';
+import type { CallContext, MessageWriter } from '../common/context.js';
 
 export interface AppendSessionOptions {
   readonly inFlightBytesMax: number;
@@ -22,22 +20,36 @@ export interface AppendSessionOptions {
   readonly drain: AbortSignal;
 }
 
-type SessionCall = ServerDuplexStream<Buffer, Buffer>;
+/** The two directions of a session, as an adapter provides them. Messages are encoded. */
+export interface SessionChannel extends MessageWriter {
+  listen(listener: SessionListener): void;
+  /** No more messages are delivered until `resume`. */
+  pause(): void;
+  resume(): void;
+}
+
+export interface SessionListener {
+  readonly onMessage: (message: Buffer) => void;
+  /** The caller sends no more. */
+  readonly onEnd: () => void;
+}
+
+export type RunSession = (channel: SessionChannel, context: CallContext) => Promise<void>;
 
 const noBytes = new Uint8Array(0);
 
 /** Resolves when the client has ended its side and everything is answered; rejects to end the call with an error. */
 export function runAppendSession(
-  call: SessionCall,
+  channel: SessionChannel,
   context: CallContext,
   appends: SessionAppends,
   options: AppendSessionOptions,
 ): Promise<void> {
-  return new AppendSession(call, context, appends, options).run();
+  return new AppendSession(channel, context, appends, options).run();
 }
 
 class AppendSession {
-  readonly #call: SessionCall;
+  readonly #channel: SessionChannel;
   readonly #context: CallContext;
   readonly #appends: SessionAppends;
   readonly #options: AppendSessionOptions;
@@ -54,26 +66,24 @@ class AppendSession {
   #finish: { resolve: () => void; reject: (error: unknown) => void } | undefined;
   #failure: unknown;
 
-  constructor(call: SessionCall, context: CallContext, appends: SessionAppends, options: AppendSessionOptions) {
-    this.#call = call;
+  constructor(channel: SessionChannel, context: CallContext, appends: SessionAppends, options: AppendSessionOptions) {
+    this.#channel = channel;
     this.#context = context;
     this.#appends = appends;
     this.#options = options;
     this.#appendsMax = Math.min(messageAppendsMax, options.inFlightItemsMax);
     // A node that forwards relays answers as they are: an older one would promise its client what it cannot take.
-    this.#owesAppendsMax = !isForwarded(context);
+    this.#owesAppendsMax = !context.isForwarded;
   }
 
   run(): Promise<void> {
     const { signal } = this.#context;
     const { drain } = this.#options;
-    limitReadAhead(this.#call);
     const onDrain = (): void => this.#end(drain.reason);
     const onAbort = (): void => this.#finish?.reject(signal.reason);
     const promise = new Promise<void>((resolve, reject) => {
       this.#finish = { resolve, reject };
-      this.#call.on('data', (message: Buffer) => this.#receive(message));
-      this.#call.on('end', () => this.#end(undefined));
+      this.#channel.listen({ onMessage: (message) => this.#receive(message), onEnd: () => this.#end(undefined) });
       signal.addEventListener('abort', onAbort, { once: true });
       drain.addEventListener('abort', onDrain, { once: true });
       if (drain.aborted) onDrain();
@@ -125,7 +135,7 @@ class AppendSession {
   #write(answer: Buffer): Promise<void> {
     const message = this.#owesAppendsMax ? withAppendsMax(answer, this.#appendsMax) : answer;
     this.#owesAppendsMax = false;
-    return new Promise((resolve) => this.#call.write(message, () => resolve()));
+    return new Promise((resolve) => this.#channel.write(message, () => resolve()));
   }
 
   #release(bytes: number, items: number): void {
@@ -140,7 +150,7 @@ class AppendSession {
     if (this.#ended) return;
     this.#ended = true;
     this.#failure = failure;
-    this.#call.pause();
+    this.#channel.pause();
     if (this.#items === 0) this.#settle();
   }
 
@@ -154,8 +164,8 @@ class AppendSession {
     const full = this.#bytes >= inFlightBytesMax || this.#items >= inFlightItemsMax;
     if (full === this.#paused || this.#ended) return;
     this.#paused = full;
-    if (full) this.#call.pause();
-    else this.#call.resume();
+    if (full) this.#channel.pause();
+    else this.#channel.resume();
   }
 }
 
@@ -171,13 +181,4 @@ function requestsOf(message: Buffer, appendsMax: number): readonly SessionReques
     const one = decodeSessionAppend(bytes);
     return { message: bytes as Buffer, requestId: one.requestId, append: one.append ?? noBytes };
   });
-}
-
-/**
- * A paused stream of objects still reads sixteen messages ahead, up to sixteen times the largest batch. One is enough: the
- * rest waits in the HTTP/2 window. Node has no public way to say so after the stream was made.
- */
-function limitReadAhead(call: SessionCall): void {
-  const { _readableState: state } = call as unknown as { _readableState?: { highWaterMark: number } };
-  if (state) state.highWaterMark = 1;
 }

@@ -3,8 +3,7 @@ import { Duplex } from 'node:stream';
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../src/base/errors.js';
 import { ProtobufWriter } from '../../../src/base/protobuf.js';
-import { forwardedHeader } from '../../../src/api/forwarding/remote-calls.js';
-import { runAppendSession } from '../../../src/protocols/grpc/append-session.js';
+import { runAppendSession } from '../../../src/api/streams/append-session.js';
 import { authorizedAppends } from '../../../src/api/streams/authorized-appends.js';
 import { decodeAppendRequest } from '../../../src/api/wire/requests.js';
 import { encodeAppendSessionError, encodeAppendSessionOk } from '../../../src/api/wire/responses.js';
@@ -14,6 +13,7 @@ import type { Caller } from '../../../src/auth/authenticator.js';
 import type { AppendTurn, SessionRequest } from '../../../src/api/common/session-appends.js';
 import type { Message } from '../../support/proto-codecs.js';
 import type { CallContext } from '../../../src/api/common/context.js';
+import { channelOf } from '../../../src/protocols/grpc/handlers.js';
 
 const { encodeRequest, decodeResponse } = streamCodecs('AppendSession');
 const one = (stream: string): Buffer => encodeRequest({ requestId: 1, append: { stream } });
@@ -58,7 +58,8 @@ class Session {
       signal: new AbortController().signal,
       onFinished: () => {},
       deadlineUnixMs: Infinity,
-      header: (name) => (isForwarded && name === forwardedHeader ? '2' : undefined),
+      authorization: undefined,
+      isForwarded,
       caller,
     };
     const appends = authorizedAppends(
@@ -67,9 +68,12 @@ class Session {
       (error) => error as LogboomError,
     );
     const options = { inFlightBytesMax: 1 << 20, inFlightItemsMax, drain: this.drain.signal };
-    runAppendSession(this.#call as unknown as ServerDuplexStream<Buffer, Buffer>, context, appends, options).catch(
-      (error: unknown) => (this.failure = error),
-    );
+    runAppendSession(
+      channelOf(this.#call as unknown as ServerDuplexStream<Buffer, Buffer>),
+      context,
+      appends,
+      options,
+    ).catch((error: unknown) => (this.failure = error));
   }
 
   send(...messages: Buffer[]): Promise<void> {

@@ -1,10 +1,6 @@
-/**
- * Protocol buffer messages described by tables, so that the client needs neither a parser of .proto files nor generated
- * code at run time: a command line that starts in a tenth of a second cannot load one. test/client/messages.test.ts
- * proves every table against proto/.
- */
+/** Protocol buffer messages described by tables. test/proto/hot-messages.test.ts checks the tables against proto/. */
 import { ProtobufError, ProtobufReader, ProtobufWriter, readVarint32, skipVarint, WireType } from '../base/protobuf.js';
-import { ClientError } from './errors.js';
+import { asBuffer } from './codec.js';
 
 /** Scalar and message types, by the names of the protocol buffer language; `enum` values are numbers. */
 export type Kind = 'string' | 'bytes' | 'bool' | 'uint32' | 'uint64' | 'int32' | 'int64' | 'enum' | 'message';
@@ -39,7 +35,7 @@ export interface Message<F> {
   readonly fields: F;
   /** @throws ProtobufError when a number is out of range */
   encode(value: Encodable<F>): Buffer;
-  /** Bytes fields are views of `bytes`. @throws ClientError PROTOCOL */
+  /** Bytes fields are views of `bytes`. @throws ProtobufError */
   decode(bytes: Buffer): Decoded<F>;
   write(value: Encodable<F>): ProtobufWriter;
   read(reader: ProtobufReader): Decoded<F>;
@@ -72,18 +68,9 @@ export function message<F extends Fields>(fields: F): Message<F> {
     write,
     read,
     encode: (value) => asBuffer(write(value).finish()),
-    decode: (bytes) => {
-      try {
-        return read(new ProtobufReader(bytes));
-      } catch (error) {
-        if (!(error instanceof ProtobufError)) throw error;
-        throw new ClientError('PROTOCOL', `malformed message: ${error.message}`, { cause: error });
-      }
-    },
+    decode: (bytes) => read(new ProtobufReader(bytes)),
   };
 }
-
-const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 const noBytes = Buffer.alloc(0);
 
@@ -172,17 +159,14 @@ function list<Value>(number: number, scalar: Scalar<Value>): Field<readonly Valu
   };
 }
 
-/** Packed uint32 or enum values. */
+/** Packed enum values. */
 function unpack(bytes: Uint8Array): number[] {
-  // A cluster has thousands of slots: the list is made once, with room for a value a byte.
-  const values = new Array<number>(bytes.length);
-  let count = 0;
+  const values: number[] = [];
   for (let at = 0; at < bytes.length; at = skipVarint(bytes, at, bytes.length)) {
     const value = readVarint32(bytes, at, bytes.length);
     if (value < 0) throw new ProtobufError(`packed value at byte ${at} is truncated or no 32-bit varint`);
-    values[count++] = value;
+    values.push(value);
   }
-  values.length = count;
   return values;
 }
 
@@ -215,8 +199,6 @@ export const field = {
   optionalUint32: (number: number) => present(number, unsignedType('uint32')),
   optionalUint64: (number: number) => present(number, unsignedType('uint64')),
   optionalInt64: (number: number) => present(number, signedType('int64')),
-  strings: (number: number) => list(number, stringType),
-  uint32s: (number: number) => list(number, unsignedType('uint32')),
   enums: (number: number) => list(number, unsignedType('enum')),
   messages: <F>(number: number, inner: Message<F>) => list(number, embedded(inner)),
   /** `map<string, string>` */

@@ -1,0 +1,19 @@
+# `npm run generate` writes src/proto/generated from proto/. The options keep messages plain objects with numbers.
+version: v2
+clean: true
+inputs:
+  - directory: proto
+plugins:
+  - local: protoc-gen-ts_proto
+    out: src/proto/generated
+    opt:
+      - annotateFilesWithVersion=false
+      - enumsAsLiterals=true
+      - env=node
+      - exportCommonSymbols=false
+      - importSuffix=.js
+      - outputJsonMethods=false
+      - outputServices=generic-definitions
+      - unrecognizedEnum=false
+      - useExactTypes=false
+      - useReadonlyTypes=true

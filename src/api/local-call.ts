@@ -1,0 +1,80 @@
+import { LogboomError } from '../base/errors.js';
+import type { Clock, Timer } from '../base/ports/clock.js';
+import { ProtobufError } from '../base/protobuf.js';
+import type { Codec } from '../proto/codec.js';
+import { callerGaveUp, deadlinePassed, type IncomingCall } from './common/calls.js';
+import type { RequestContext } from './api.js';
+
+/** A timer of Node that is set for longer fires at once. */
+const timerMsMax = 2 ** 31 - 1;
+
+/** A call from inside the node. It ends with its context, or by `end`. */
+export class LocalCall implements IncomingCall {
+  readonly authorization: string | undefined;
+  readonly isForwarded = false;
+  readonly deadlineUnixMs: number;
+  readonly #clock: Clock;
+  readonly #source: AbortSignal | undefined;
+  readonly #controller = new AbortController();
+  #timer: Timer | undefined;
+
+  constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity }: RequestContext) {
+    // What no header could carry to the leader is no token.
+    this.authorization = authorization === undefined || /^[ -~]*$/.test(authorization) ? authorization : '';
+    this.deadlineUnixMs = deadlineUnixMs;
+    this.#clock = clock;
+    this.#source = signal;
+    signal?.addEventListener('abort', this.end, { once: true });
+    if (signal?.aborted) this.end();
+    else if (deadlineUnixMs !== Infinity) this.#checkDeadline();
+  }
+
+  /** Aborts when the call has ended, with CANCELLED or DEADLINE_EXCEEDED. */
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  onEnded(callback: (reason: LogboomError) => void): void {
+    const { signal } = this;
+    const notify = (): void => callback(signal.reason as LogboomError);
+    if (signal.aborted) notify();
+    else signal.addEventListener('abort', notify, { once: true });
+  }
+
+  disconnect(): void {
+    this.end();
+  }
+
+  readonly end = (): void => this.#end(callerGaveUp);
+
+  #checkDeadline(): void {
+    const leftMs = this.deadlineUnixMs - this.#clock.wallMs();
+    if (leftMs > 0) this.#timer = this.#clock.setTimer(Math.min(leftMs, timerMsMax), () => this.#checkDeadline());
+    else this.#end(deadlinePassed);
+  }
+
+  #end(reason: LogboomError): void {
+    this.#timer?.cancel();
+    this.#source?.removeEventListener('abort', this.end);
+    this.#controller.abort(reason);
+  }
+}
+
+/** @throws LogboomError INVALID_ARGUMENT; BATCH_TOO_LARGE for a request that the leader's gRPC server would not take */
+export function encodeRequest(codec: Codec<unknown>, request: object, bytesMax: number): Buffer {
+  let bytes: Buffer;
+  try {
+    bytes = codec.encode(request);
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+    throw new LogboomError('INVALID_ARGUMENT', `the request cannot be encoded: ${error.message}`, { cause: error });
+  }
+  if (bytes.length <= bytesMax) return bytes;
+  throw new LogboomError(
+    'BATCH_TOO_LARGE',
+    `the request has ${bytes.length} bytes, more than limits.batchBytes allows`,
+    {
+      facts: { bytes: bytes.length },
+    },
+  );
+}

@@ -1,0 +1,189 @@
+/**
+ * Every method of the API: the right that it requires, the node that carries it out, and its implementation. The compiler
+ * demands a row for each method of proto/, and every adapter serves what is here.
+ */
+import type { ClusterRight, Requirement, StreamRight } from '../auth/permissions.js';
+import type { Init } from '../proto/codec.js';
+import type {
+  HotMethodName,
+  MethodName,
+  RequestOf,
+  ResponseOf,
+  ServerStreamMethodName,
+  UnaryMethodName,
+} from '../proto/methods.js';
+import type { CallContext, MessageSink } from './common/context.js';
+import * as routes from './routes.js';
+import type { Services } from './services.js';
+import type { SessionChannel } from './streams/append-session.js';
+import { sessionRequirement } from './streams/authorized-appends.js';
+import { decodeGetContextRequest, decodeReadRequest } from './wire/requests.js';
+
+export interface UnaryRow<Request, Response> {
+  readonly requires: Requirement;
+  readonly route: routes.Route<Request>;
+  readonly handle: (services: Services, request: Request, context: CallContext) => Promise<Response>;
+}
+
+/** A stream finds its own way to another node. */
+export interface StreamRow<Request, Response> {
+  readonly requires: Requirement;
+  readonly handle: (
+    services: Services,
+    request: Request,
+    sink: MessageSink<Response>,
+    context: CallContext,
+  ) => Promise<void>;
+}
+
+interface SessionRow {
+  readonly requires: Requirement;
+  readonly handle: (services: Services, channel: SessionChannel, context: CallContext) => Promise<void>;
+}
+
+/** Methods that carry records take and give bytes: objects were measured to cost a quarter of the throughput. */
+type Input<Name extends MethodName> = Name extends HotMethodName ? Buffer : RequestOf<Name>;
+/** A Buffer is a message that is encoded already. */
+type Output<Name extends MethodName> = Name extends HotMethodName ? Buffer : Init<ResponseOf<Name>> | Buffer;
+
+type MethodTable = {
+  readonly [Name in MethodName]: Name extends UnaryMethodName
+    ? UnaryRow<Input<Name>, Output<Name>>
+    : Name extends ServerStreamMethodName
+      ? StreamRow<Input<Name>, Output<Name>>
+      : SessionRow;
+};
+
+const anyToken: Requirement = { on: 'token' };
+const onStream = (...anyOf: StreamRight[]): Requirement => ({ on: 'stream', anyOf });
+const onCluster = (...anyOf: ClusterRight[]): Requirement => ({ on: 'cluster', anyOf });
+
+export const methodTable: MethodTable = {
+  CreateStream: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ streams }, request) => streams.createStream(request),
+  },
+  GetStream: {
+    // Whoever may do anything with a stream may know where it stands.
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true, takesBound: true }),
+    handle: ({ streams }, request, context) => streams.getStream(request, context),
+  },
+  ListStreams: {
+    // Lists the streams on which the token has any right.
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ listStreams }, request, context) => listStreams(request, context),
+  },
+  UpdateStream: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ streams }, request, context) => streams.updateStream(request, context),
+  },
+  DeleteStream: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ streams }, request, context) => streams.deleteStream(request, context),
+  },
+  GetProducer: {
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ streams }, request, context) => streams.getProducer(request, context),
+  },
+  Append: {
+    requires: onStream('append'),
+    route: routes.appendLeader,
+    handle: ({ appender }, bytes, { signal }) => appender.appendUnary(bytes, signal),
+  },
+  AppendSession: {
+    requires: sessionRequirement,
+    handle: ({ runSession }, channel, context) => runSession(channel, context),
+  },
+  Read: {
+    requires: onStream('read'),
+    route: routes.pageSource(decodeReadRequest),
+    handle: ({ reads }, bytes, context) => reads.read(bytes, context),
+  },
+  Tail: {
+    requires: onStream('read'),
+    handle: ({ forwarding, tails }, ...call) => forwarding.tail((...local) => tails.tail(...local))(...call),
+  },
+  GetContext: {
+    requires: onStream('read'),
+    route: routes.pageSource(decodeGetContextRequest),
+    handle: ({ reads }, bytes, context) => reads.getContext(bytes, context),
+  },
+
+  DescribeCluster: {
+    // Clients look for leaders and limits with it; the rest of the answer takes a right on the cluster.
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ cluster }, request, context) => cluster.describeCluster(request, context),
+  },
+  ListPartitions: {
+    requires: onCluster('read', 'admin'),
+    route: routes.thisNode,
+    handle: ({ cluster }, _request, context) => cluster.listPartitions(context),
+  },
+  VerifyPartition: {
+    requires: onCluster('admin'),
+    handle: ({ verification }, request, sink, context) => verification.verify(request, sink, context),
+  },
+  CreateSnapshot: {
+    requires: onCluster('admin'),
+    route: routes.partitionLeader({ isIdempotent: true }),
+    handle: ({ snapshots }, request, context) => snapshots.create(request, context),
+  },
+  ListSnapshots: {
+    requires: onCluster('read', 'admin'),
+    route: routes.anyReplica,
+    handle: ({ snapshots }, request, context) => snapshots.list(request, context),
+  },
+  Trim: {
+    requires: onCluster('admin'),
+    route: routes.partitionLeader({ isIdempotent: true }),
+    handle: ({ snapshots }, request, context) => snapshots.trim(request, context),
+  },
+  TransferLeadership: {
+    requires: onCluster('admin'),
+    // Not idempotent: a second attempt may meet another leader, which would transfer once more.
+    route: routes.partitionLeader({ isIdempotent: false, outlivesLeadership: true }),
+    handle: ({ transfers }, request, context) => transfers.transfer(request, context),
+  },
+  DescribeMembership: {
+    requires: onCluster('read', 'admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }) => membership.describe(),
+  },
+  AddNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: false }),
+    handle: ({ membership }, request) => membership.add(request),
+  },
+  DrainNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }, request) => membership.drain(request),
+  },
+  RemoveNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }, request) => membership.remove(request),
+  },
+  ReplaceNode: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: false }),
+    handle: ({ membership }, request) => membership.replace(request),
+  },
+  MovePartition: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: false }),
+    handle: ({ membership }, request) => membership.move(request),
+  },
+  SetClusterSetting: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ membership }, request) => membership.set(request),
+  },
+};

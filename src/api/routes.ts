@@ -1,0 +1,55 @@
+/** Which node carries out a unary method. */
+import { asPartitionId } from '../base/ids.js';
+import { metadataPartition } from '../cluster/common/replicas.js';
+import type { MethodName } from '../proto/methods.js';
+import type { UnaryMethod } from './common/context.js';
+import type { ForwardedMethod } from './forwarding/forwarding.js';
+import type { Services } from './services.js';
+
+type Encoded = UnaryMethod<Buffer, Buffer>;
+
+/** Wraps `local`, which carries the request out on this node, in the way to the node that is to do so. */
+export type Route<Request> = (services: Services, name: MethodName, local: Encoded, request: Request) => Encoded;
+
+type Forwarded = Omit<ForwardedMethod, 'name'>;
+
+interface OfPartition {
+  readonly partition: number;
+}
+
+/** The node that was asked; the method may ask others itself. */
+export const thisNode: Route<unknown> = (_services, _name, local) => local;
+
+/** The leader of the partition of the stream that the request names in field 1. */
+export const streamLeader =
+  (how: Forwarded): Route<unknown> =>
+  ({ forwarding }, name, local) =>
+    forwarding.bytes({ name, ...how }, local);
+
+/** The same for an append, which counts against this node's limits while it is passed on. */
+export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, local) =>
+  forwarding.bytes({ name, isIdempotent: false, reserve: (bytes) => admission.admit(bytes.length) }, local);
+
+/** The same for a page, which counts against this node's read budget. With a bound, the replica here answers if it can. */
+export const pageSource =
+  (decode: (bytes: Buffer) => { readonly maxBytes: number | undefined }): Route<Buffer> =>
+  ({ forwarding, reads }, name, local) => {
+    const reserve: Forwarded['reserve'] = (bytes, { signal }) => reads.reserve(decode(bytes).maxBytes, signal);
+    return forwarding.bytes({ name, isIdempotent: true, takesBound: true, answersPages: true, reserve }, local);
+  };
+
+export const partitionLeader =
+  (how: Forwarded): Route<OfPartition> =>
+  ({ forwarding }, name, local, { partition }) =>
+    forwarding.ofPartition({ name, ...how }, asPartitionId(partition), local);
+
+/** This node if it has a replica of the partition, otherwise the leader. For methods that change nothing. */
+export const anyReplica: Route<OfPartition> = (services, name, local, request) =>
+  services.hasReplica(asPartitionId(request.partition))
+    ? local
+    : partitionLeader({ isIdempotent: true })(services, name, local, request);
+
+export const metadataLeader =
+  (how: Forwarded): Route<unknown> =>
+  ({ forwarding }, name, local) =>
+    forwarding.ofPartition({ name, ...how }, metadataPartition, local);

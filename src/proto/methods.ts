@@ -1,0 +1,69 @@
+/** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
+import { codecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
+import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
+import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
+import * as hot from './hot-messages.js';
+
+const services = [StreamServiceDefinition, ClusterServiceDefinition] as const;
+
+/** These carry records, which the generated codecs would decode one by one. */
+const hotCodecs = {
+  Append: { request: hot.appendRequest, response: hot.appendResponse },
+  AppendSession: { request: hot.appendSessionRequest, response: hot.appendSessionResponse },
+  Read: { request: hot.readRequest, response: hot.readResponse },
+  Tail: { request: hot.tailRequest, response: hot.tailResponse },
+  GetContext: { request: hot.getContextRequest, response: hot.getContextResponse },
+};
+
+type DefinitionsOf<Service> = Service extends { readonly methods: infer Methods } ? Methods[keyof Methods] : never;
+type Definition = DefinitionsOf<(typeof services)[number]>;
+type Named<Name> = Extract<Definition, { readonly name: Name }>;
+type NamesOf<Shape> = Extract<Definition, Shape>['name'];
+
+export type MethodName = Definition['name'];
+export type HotMethodName = keyof typeof hotCodecs;
+export type UnaryMethodName = NamesOf<{ requestStream: false; responseStream: false }>;
+export type ServerStreamMethodName = NamesOf<{ requestStream: false; responseStream: true }>;
+
+type Codecs = {
+  [Name in MethodName]: Name extends HotMethodName
+    ? (typeof hotCodecs)[Name]
+    : { request: Named<Name>['requestType']; response: Named<Name>['responseType'] };
+};
+export type RequestOf<Name extends MethodName> = { [Each in MethodName]: ValueOf<Codecs[Each]['request']> }[Name];
+export type ResponseOf<Name extends MethodName> = { [Each in MethodName]: ValueOf<Codecs[Each]['response']> }[Name];
+/** A request as a caller writes it. */
+export type RequestInit<Name extends MethodName> = Requests[Name];
+type Requests = { [Name in MethodName]: Init<RequestOf<Name>> };
+
+export interface Method<Request = unknown, Response = unknown> {
+  readonly name: MethodName;
+  /** With its package: `logboom.v1.StreamService`. */
+  readonly service: string;
+  /** Of a gRPC call: `/logboom.v1.StreamService/Append`. */
+  readonly path: string;
+  /** Which sides send a stream of messages: neither, the server, both. */
+  readonly kind: 'unary' | 'serverStream' | 'bidi';
+  /** It carries records. */
+  readonly isHot: boolean;
+  readonly request: Codec<Request>;
+  readonly response: Codec<Response>;
+}
+
+function methodOf(service: string, definition: Definition): Method {
+  const { name, requestStream, responseStream } = definition;
+  const codecs = (hotCodecs as Partial<Record<MethodName, Pick<Method, 'request' | 'response'>>>)[name] ?? {
+    request: codecOf(definition.requestType as GeneratedMessage<unknown>),
+    response: codecOf(definition.responseType as GeneratedMessage<unknown>),
+  };
+  const kind = requestStream ? 'bidi' : responseStream ? 'serverStream' : 'unary';
+  return { name, service, path: `/${service}/${name}`, kind, isHot: name in hotCodecs, ...codecs };
+}
+
+export const allMethods: readonly Method[] = services.flatMap(({ fullName, methods }) =>
+  Object.values<Definition>(methods).map((definition) => methodOf(fullName, definition)),
+);
+
+export const methods = Object.fromEntries(allMethods.map((method) => [method.name, method])) as {
+  readonly [Name in MethodName]: Method<RequestOf<Name>, ResponseOf<Name>>;
+};
