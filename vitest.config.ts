@@ -38,29 +38,33 @@ const sameAsInCi = isSoak ? filesWith(/^/).filter((file) => !varying.has(file)) 
  * changes in the process.
  */
 const shared = { isolate: false, restoreMocks: true, unstubEnvs: true, unstubGlobals: true };
+const bundled = { globalSetup: ['test/support/bundle-server.ts'] };
+
+// Not inherited from the root, whose number of workers would then win over `--maxWorkers`.
+const common = {
+  // Processes, not threads: native modules, and process-wide state such as signal handlers, stay apart.
+  pool: 'forks',
+  setupFiles: ['test/support/seed-fast-check.ts'],
+  testTimeout,
+  hookTimeout: testTimeout,
+  expect: { poll: { timeout: patienceMs } },
+};
 
 const project = (name: string, include: string[], exclude: string[], options = {}) => ({
-  extends: true as const,
-  test: { name, include, exclude, ...options },
+  test: { ...common, name, include, exclude, ...options },
 });
 
 export default defineConfig({
   test: {
-    // Processes, not threads: native modules, and process-wide state such as signal handlers, stay apart.
-    pool: 'forks',
     // More than there are cores: many tests wait for a disk, a timer or an election.
-    maxWorkers: availableParallelism() + 2,
-    setupFiles: ['test/support/seed-fast-check.ts'],
-    testTimeout,
-    hookTimeout: testTimeout,
-    expect: { poll: { timeout: patienceMs } },
+    maxWorkers: availableParallelism() + 1,
     projects: [
       project('unit', unit, [...mocked, ...sameAsInCi], shared),
       project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
       project('mocked', mocked, sameAsInCi),
-      project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi]),
-      project('long', long, sameAsInCi),
-      project('third-party', thirdParty, []),
+      project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
+      project('long', long, sameAsInCi, bundled),
+      project('third-party', thirdParty, sameAsInCi, bundled),
       project('upgrade', upgrade, []),
     ],
   },

@@ -12,6 +12,8 @@ import { temporaryDirectory } from './temporary-directory.js';
 import { patienceMs } from '../../support/patience.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
+/** The `logboom` command: the bundle of test/support/bundle-server.ts where there is one. */
+export const launcher: string = process.env['LOGBOOM_TEST_LAUNCHER'] ?? 'bin/logboom.cjs';
 /** Kept of what a process writes to standard error. */
 const logCharactersMax = 1_000_000;
 
@@ -162,7 +164,7 @@ export class ServerHost {
   readonly address: string;
   settings: Settings;
   /** What is run, unless a run is told otherwise: arguments of Node.js before `--config`. */
-  program: readonly string[] = ['bin/logboom.cjs', 'server'];
+  program: readonly string[] = [launcher, 'server'];
   readonly #configPath: string;
   #process: ServerProcess | undefined;
 
@@ -228,7 +230,9 @@ export class ServerHost {
   }
 
   async metrics(): Promise<MetricsPage> {
-    const response = await fetch(`http://127.0.0.1:${this.port + 1}/metrics`, { signal: AbortSignal.timeout(5000) });
+    const response = await fetch(`http://127.0.0.1:${this.port + 1}/metrics`, {
+      signal: AbortSignal.timeout(patienceMs),
+    });
     return new MetricsPage(await response.text());
   }
 }
