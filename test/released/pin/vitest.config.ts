@@ -1,0 +1,12 @@
+// Pinning runs under vitest because the helpers that start nodes clean up with its hooks. See docs/compatibility.md.
+import { defineConfig } from 'vitest/config';
+
+export default defineConfig({
+  test: {
+    root: import.meta.dirname,
+    include: ['*.pin.ts'],
+    fileParallelism: false,
+    testTimeout: 300_000,
+    expect: { poll: { timeout: 20_000 } },
+  },
+});
