@@ -1,0 +1,21 @@
+/** Records the facts that surface.test.ts holds later builds to. */
+import { writeFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { declaredFacts, missingFacts } from '../surface/facts.js';
+import { sessionFacts } from '../surface/session.js';
+import { outputFile, release } from './release.js';
+
+function write(name: string, facts: readonly string[]): void {
+  writeFileSync(outputFile(name), `${[...new Set(facts)].toSorted().join('\n')}\n`);
+}
+
+test('what the release declares', async () => {
+  write('surface-declared.txt', await declaredFacts(release));
+});
+
+test('what the release shows when it runs', async () => {
+  const runs: string[][] = [];
+  for (let run = 0; run < 3; run++) runs.push(await sessionFacts(release, release));
+  write('surface-session.txt', runs.flat());
+  for (const run of runs) expect(missingFacts(runs.flat(), run), 'facts that depend on timing').toEqual([]);
+});

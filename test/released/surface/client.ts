@@ -1,0 +1,144 @@
+/**
+ * The client library as its declarations describe it. Types are followed by structure, so that renaming or moving a type
+ * that is not exported changes no fact.
+ */
+import { readFileSync } from 'node:fs';
+import ts from 'typescript';
+import type { Build } from '../support/build.js';
+
+/** Constructors that programs call, and how many of their parameters. The rest take internal parts. */
+const publicParameters: Readonly<Record<string, number>> = { LogboomClient: 1, LogboomError: 3, ClientError: 3 };
+
+/** Who makes a value: the program, the library, or either. */
+type Maker = 'program' | 'library' | 'either';
+const opposite = { program: 'library', library: 'program', either: 'either' } as const;
+
+export async function clientFacts(build: Build): Promise<string[]> {
+  const manifest = JSON.parse(readFileSync(build.path('package.json'), 'utf8')) as {
+    exports: { '.': { types: string } };
+  };
+  const library = await build.library();
+  return [
+    ...Object.entries(library).map(([name, value]) => `client export ${name}: ${typeof value}`),
+    ...Object.entries(library.errorRegistry).map(
+      ([reason, { status, retryable }]) => `error ${reason}: status ${status}, ${retryable ? 'retryable' : 'final'}`,
+    ),
+    ...new Declarations(build, build.path(manifest.exports['.'].types), Object.keys(library.errorRegistry)).facts(),
+  ];
+}
+
+class Declarations {
+  readonly #program: ts.Program;
+  readonly #checker: ts.TypeChecker;
+  readonly #exports: readonly (readonly [name: string, symbol: ts.Symbol])[];
+  /** As literal types. Each is a fact of its own, which is not repeated wherever a reason is taken. */
+  readonly #reasons: ReadonlySet<string>;
+  readonly #facts: string[] = [];
+  /** The types on the way to the present one: a type may contain itself. */
+  readonly #open = new Set<ts.Type>();
+
+  constructor(build: Build, entry: string, reasons: readonly string[]) {
+    this.#reasons = new Set(reasons.map((reason) => `"${reason}"`));
+    this.#program = ts.createProgram([entry], {
+      strict: true,
+      module: ts.ModuleKind.NodeNext,
+      lib: ['lib.es2023.d.ts'],
+      types: ['node'],
+      typeRoots: [build.path('node_modules/@types')],
+    });
+    const checker = (this.#checker = this.#program.getTypeChecker());
+    const module = checker.getSymbolAtLocation(this.#program.getSourceFile(entry)!)!;
+    this.#exports = checker
+      .getExportsOfModule(module)
+      .map((symbol) => [symbol.name, symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol]);
+  }
+
+  facts(): string[] {
+    const checker = this.#checker;
+    for (const [name, symbol] of this.#exports) {
+      this.#facts.push(`client name ${name}`);
+      // Its type has the explanations, which may be reworded.
+      if (name === 'errorRegistry') continue;
+      if (symbol.flags & ts.SymbolFlags.Class) {
+        this.#members(name, checker.getDeclaredTypeOfSymbol(symbol), 'library');
+        const count = publicParameters[name];
+        const [signature] = checker.getTypeOfSymbol(symbol).getConstructSignatures();
+        if (count !== undefined) this.#parameters(`new ${name}`, signature!.parameters.slice(0, count), 'program');
+      } else if (symbol.flags & ts.SymbolFlags.Value) this.#type(name, checker.getTypeOfSymbol(symbol), 'library');
+      else this.#type(name, checker.getDeclaredTypeOfSymbol(symbol), 'either');
+    }
+    return this.#facts;
+  }
+
+  #type(place: string, type: ts.Type, maker: Maker): void {
+    const checker = this.#checker;
+    const symbol = type.getSymbol();
+    const exported = this.#exports.find(([, one]) => one === symbol && one.flags & ts.SymbolFlags.Class);
+    if (exported) return this.#is(place, exported[0]);
+    if (type.isUnion()) {
+      for (const one of type.types) if (!(one.flags & ts.TypeFlags.Undefined)) this.#type(place, one, maker);
+      return;
+    }
+    if (type.flags & ts.TypeFlags.BooleanLiteral) return this.#is(place, 'boolean');
+    if (!(type.flags & (ts.TypeFlags.Object | ts.TypeFlags.Intersection))) {
+      return this.#is(place, checker.typeToString(type));
+    }
+    if (symbol && symbol.flags & (ts.SymbolFlags.Interface | ts.SymbolFlags.Class) && this.#isForeign(symbol)) {
+      const name = symbol.name.replace('ReadonlyArray', 'Array');
+      if (!/^(Array|Promise|Generator|(Async)?(Iterable|Iterator|Generator)+)$/.test(name))
+        return this.#is(place, name);
+      return this.#type(`${place}<${name}>`, checker.getTypeArguments(type as ts.TypeReference)[0]!, maker);
+    }
+    if (this.#open.has(type)) return this.#is(place, 'as above');
+    this.#open.add(type);
+    for (const signature of type.getCallSignatures()) {
+      this.#parameters(place, signature.parameters, opposite[maker]);
+      this.#type(`${place}()`, signature.getReturnType(), maker);
+    }
+    this.#members(place, type, maker);
+    this.#open.delete(type);
+  }
+
+  #members(place: string, type: ts.Type, maker: Maker): void {
+    const checker = this.#checker;
+    const required: string[] = [];
+    for (const member of type.getProperties()) {
+      // Of the members of Error and the like, only the iterator is the library's own.
+      const name = member.name.replace(/^__@(\w+)@\d+$/, '[$1]');
+      if (name.startsWith('#') || (this.#isForeign(member) && !name.startsWith('['))) continue;
+      const memberType = checker.getTypeOfSymbol(member);
+      if (!mayBeUndefined(memberType)) required.push(name);
+      this.#type(`${place}.${name}`, memberType, maker);
+    }
+    const indexed = type.getStringIndexType();
+    if (indexed) this.#type(`${place}.*`, indexed, maker);
+    if (maker === 'library') this.#facts.push(...required.map((name) => `client ${place}.${name} is always there`));
+    if (maker === 'program' && type.getProperties().length > 0) this.#needs(place, required);
+  }
+
+  #parameters(place: string, parameters: readonly ts.Symbol[], maker: Maker): void {
+    const required: string[] = [];
+    for (const [index, parameter] of parameters.entries()) {
+      const type = this.#checker.getTypeOfSymbol(parameter);
+      if (!mayBeUndefined(type)) required.push(`${index}`);
+      this.#type(`${place}(${index})`, type, maker);
+    }
+    if (maker === 'program') this.#needs(`${place}(…)`, required);
+  }
+
+  #is(place: string, type: string): void {
+    this.#facts.push(`client ${place}: ${this.#reasons.has(type) ? 'Reason' : type}`);
+  }
+
+  #needs(place: string, names: readonly string[]): void {
+    this.#facts.push(`client ${place} needs [${names.toSorted().join(' ')}]`);
+  }
+
+  /** Declared by the language or by Node.js. */
+  #isForeign({ declarations = [] }: ts.Symbol): boolean {
+    return declarations.some((declaration) => declaration.getSourceFile().fileName.includes('/node_modules/'));
+  }
+}
+
+const mayBeUndefined = (type: ts.Type): boolean =>
+  type.isUnion() && type.types.some(({ flags }) => flags & ts.TypeFlags.Undefined);

@@ -1,0 +1,25 @@
+/** Settings and metrics, from the pages of docs/ that are generated from the code and kept up to date by a test. */
+import { readFileSync } from 'node:fs';
+import type { Build } from '../support/build.js';
+
+/** The cells of every table row that begins with a name in backquotes, that name without them. */
+function rowsOf(build: Build, page: string): string[][] {
+  return readFileSync(build.path(page), 'utf8')
+    .split('\n')
+    .filter((line) => line.startsWith('| `'))
+    .map((line) => line.split(/(?<!\\)\|/).slice(1, -1))
+    .map(([name = '', ...cells]) => [name.replaceAll('`', ''), ...cells].map((cell) => cell.trim()));
+}
+
+export function settingFacts(build: Build): string[] {
+  return rowsOf(build, 'docs/configuration.md').flatMap(([name, form = '', byDefault = '', , spellings = '']) => [
+    ...(spellings.match(/[^` ]+/g) ?? []).map((spelling) => `setting ${name}: ${spelling}`),
+    ...(/^\w+(, \w+)+$/.test(form) ? form.split(', ').map((choice) => `setting ${name} may be ${choice}`) : []),
+    // A default of several words is a description, which may be reworded.
+    ...(byDefault.includes(' ') ? [] : [`setting ${name} is by default ${byDefault}`]),
+  ]);
+}
+
+export function metricFacts(build: Build): string[] {
+  return rowsOf(build, 'docs/metrics.md').map(([name, kind]) => `metric ${name}: ${kind}`);
+}

@@ -1,0 +1,186 @@
+/** What only running nodes show: the JSON and exit codes of commands, HTTP answers, and the labels of metrics. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect } from 'vitest';
+import type { LogboomClient } from '../../../src/client/index.js';
+import { ClusterHosts } from '../../integration/support/cluster-hosts.js';
+import { freePorts } from '../../integration/support/free-ports.js';
+import type { ServerHost } from '../../integration/support/server-process.js';
+import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { jsonLines } from '../support/build.js';
+import type { Build, CommandOptions } from '../support/build.js';
+import { fixtureSettings, withRepository } from '../support/contents.js';
+
+/** Fields whose values scripts compare. */
+const codes = /\.(error\.reason|held\[\]\.kind|findings\[\]\.severity|settings\[\]\.name|event|end|mode)$/;
+/** Only there while a replica or a snapshot is on its way, which is a matter of timing. */
+const transient = /\.(behind\[\]|replicas\[\]\.(snapshot|bootstrap)\b)/;
+
+/** Runs commands with `--output json`, and notes the fields of what they print. */
+class Session {
+  readonly facts: string[] = [];
+  readonly #build: Build;
+  readonly #env: Record<string, string>;
+
+  constructor(build: Build, addresses: readonly string[]) {
+    this.#build = build;
+    this.#env = { LOGBOOM_ADDRESS: addresses.join(','), LOGBOOM_OUTPUT: 'json' };
+  }
+
+  /** A command that must succeed. */
+  async run(command: string, args: readonly string[] = [], options: CommandOptions = {}): Promise<string> {
+    const env = { ...this.#env, ...options.env };
+    const output = await this.#build.output([...command.split(' '), ...args], { ...options, env });
+    for (const line of jsonLines(output)) this.facts.push(...jsonFacts(`json ${command} `, line));
+    return output;
+  }
+
+  async fail(command: string): Promise<void> {
+    const { code, stderr } = await this.#build.run(command.split(' '), { env: this.#env });
+    this.facts.push(`exit ${command}: ${code}`, ...jsonFacts(`json ${command} `, JSON.parse(stderr)));
+  }
+}
+
+function jsonFacts(place: string, value: unknown): string[] {
+  if (transient.test(place)) return [];
+  if (Array.isArray(value)) return [`${place}: array`, ...value.flatMap((item) => jsonFacts(`${place}[]`, item))];
+  if (value === null) return [`${place}: null`];
+  if (typeof value === 'object') {
+    return Object.entries(value).flatMap(([name, inner]) => jsonFacts(`${place}.${name}`, inner));
+  }
+  return [`${place}: ${codes.test(place) ? JSON.stringify(value) : typeof value}`];
+}
+
+/** The command line of one build against three nodes of another, or of the same. */
+export async function sessionFacts(commandLine: Build, server: Build): Promise<string[]> {
+  const repository = temporaryDirectory();
+  const cluster = await ClusterHosts.make({
+    ...fixtureSettings,
+    ...withRepository(repository),
+    trim: { delayMs: '1h' },
+    // So that a replica has somewhere to move to.
+    cluster: { replicationFactor: 2 },
+  });
+  for (const host of cluster.hosts) host.program = server.server;
+  await cluster.start();
+  const session = new Session(
+    commandLine,
+    cluster.hosts.map(({ address }) => address),
+  );
+  const directory = temporaryDirectory();
+
+  await useStreams(session, await commandLine.client({ address: cluster.node(1).address }));
+  await useSnapshots(session, repository, directory);
+  await administer(session, cluster, directory);
+  const http = await Promise.all(cluster.hosts.map(httpFacts));
+  await cluster.killAll();
+  await useTokens(session, directory);
+  await useLocalCluster(session, directory);
+  return [...session.facts, ...http.flat()];
+}
+
+async function useStreams(session: Session, client: LogboomClient): Promise<void> {
+  await session.run('stream create', ['web', '--retention-age', '7d']);
+  await session.run('append', ['web', '--producer', 'shipper'], { stdin: 'one\ntwo\nunfinished' });
+  await client.append('web', [{ value: Buffer.of(0xff), timestampNanos: 1n, attributes: { level: 'warn' } }]);
+  await session.run('read', ['web']);
+  await session.run('read', ['web', '--limit', '1']);
+  await session.run('read', ['web', '--to', '1']);
+  await session.run('tail', ['web', '--limit', '3']);
+  await session.run('context', ['web', '1']);
+  await session.run('stream update', ['web', '--retention-bytes', '1GiB']);
+  await session.run('stream describe', ['web']);
+  await session.run('stream list');
+  await session.run('stream create', ['other']);
+  await session.run('stream delete', ['other']);
+  await session.fail('read other');
+  await session.fail('read');
+}
+
+async function useSnapshots(session: Session, repository: string, directory: string): Promise<void> {
+  await expect.poll(() => session.run('trim explain', ['1'])).toContain('NO_SNAPSHOT');
+  await session.run('trim', ['1', '--dry-run']);
+  await session.run('status');
+  await session.run('cluster status');
+  await session.run('snapshot create', ['--all']);
+  await session.run('snapshot list');
+  await expect.poll(() => session.run('trim explain', ['1'])).toContain('DELAY');
+  await session.run('snapshot verify', ['--repository', repository]);
+  const restored = ['--data-dir', path.join(directory, 'restored'), '--partitions', `${fixtureSettings.partitions}`];
+  await session.run('snapshot restore', ['--repository', repository, ...restored]);
+}
+
+async function administer(session: Session, cluster: ClusterHosts, directory: string): Promise<void> {
+  const config = path.join(directory, 'node.json');
+  const { settings, port } = cluster.node(1);
+  writeFileSync(config, JSON.stringify({ ...settings, port }));
+  await session.run('cluster init', ['--config', config]);
+  await session.run('cluster set');
+  // Nothing moves by itself from here on.
+  await session.run('cluster set', ['moves-max', '0']);
+  await session.run('partition list', ['--watch'], { interruptWhen: () => true });
+  await session.run('partition verify', ['1']);
+  await session.run('partition transfer-leader', ['1']);
+
+  const partitions = jsonLines<{ id: number; replicas: { node_id: number }[] }>(await session.run('partition list'));
+  const holders = partitions.find(({ id }) => id === 2)!.replicas.map((replica) => replica.node_id);
+  const free = [1, 2, 3].find((id) => !holders.includes(id));
+  await session.run('partition move', ['2', '--from', `${holders[0]}`, '--to', `${free}`]);
+  await session.run('cluster drain', [`${holders[0]}`]);
+}
+
+async function useTokens(session: Session, directory: string): Promise<void> {
+  const file = path.join(directory, 'tokens.yaml');
+  const rights = ['--grant', 'read:web-*', '--cluster', 'read', '--expires', '1d'];
+  const created = await session.run('token create', ['--name', 'reader', ...rights, '--add-to', file]);
+  await session.run('token list', [file]);
+  await session.run('token check', [file], {
+    env: { LOGBOOM_TOKEN: (JSON.parse(created) as { token: string }).token },
+  });
+}
+
+async function useLocalCluster(session: Session, directory: string): Promise<void> {
+  const place = ['--data-dir', path.join(directory, 'local')];
+  const small = ['--partitions', '1', '--wal-segment-bytes', '32MiB', '--disk-low-water-mark-bytes', '0'];
+  let acting: Promise<unknown> | undefined;
+  const act = async (): Promise<void> => {
+    await session.run('cluster local list', place);
+    await session.run('cluster local stop', ['n1', ...place]);
+  };
+  await session.run('cluster local', ['--port', `${await freePorts(23)}`, ...place, ...small], {
+    interruptWhen: async (output) => {
+      if (!output.includes('"ready"')) return false;
+      // Interrupted after a failure too, so that no node is left behind.
+      return (acting ??= act()).then(
+        () => output.includes('"event":"node"'),
+        () => true,
+      );
+    },
+  });
+  await acting;
+}
+
+async function httpFacts({ port }: ServerHost): Promise<string[]> {
+  const get = (route: string): Promise<Response> => fetch(`http://127.0.0.1:${port + 1}${route}`);
+  const facts: string[] = [];
+  for (const route of ['/healthz', '/readyz', '/metrics']) {
+    await expect.poll(async () => (await get(route)).status).toBe(200);
+    const response = await get(route);
+    const type = response.headers.get('content-type');
+    facts.push(`http GET ${route}: ${type}`);
+    if (type === 'application/json') facts.push(...jsonFacts(`http GET ${route} `, await response.json()));
+    else facts.push(...labelFacts(await response.text()));
+  }
+  // The texts in these lists come and go.
+  return facts.filter((fact) => !fact.includes('[]'));
+}
+
+function labelFacts(page: string): string[] {
+  return [...page.matchAll(/^(logboom_\w+)(?:\{(.*)\})? /gm)].flatMap(([, name, labels = '']) => [
+    `series ${name}`,
+    ...[...labels.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)].map(
+      ([, label, value]) =>
+        `series ${name} ${label}${name === 'logboom_partition_lsn' && label === 'kind' ? `=${value}` : ''}`,
+    ),
+  ]);
+}
