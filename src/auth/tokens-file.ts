@@ -102,6 +102,12 @@ export function parseTokensFile(path: string, text: string): readonly TokenEntry
   return repetitions.length === 0 ? entries : refuse(path, repetitions);
 }
 
+/** What a node would refuse of one entry, by the names of its fields; empty when it is valid. */
+export function entryProblems(entry: TokenEntry): string[] {
+  const parsed = entrySchema.safeParse(plainEntry(entry), { reportInput: true });
+  return parsed.success ? [] : parsed.error.issues.flatMap(problemsOf);
+}
+
 function readYaml(path: string, text: string): unknown {
   // Every scalar is text: a name that looks like a number stays a name.
   const document = parseDocument(text, { schema: 'failsafe', uniqueKeys: true });
@@ -119,7 +125,7 @@ function refuse(path: string, problems: readonly string[]): never {
   const shown = problems.slice(0, shownProblemsMax);
   const more = problems.length > shown.length ? [`and ${problems.length - shown.length} more`] : [];
   throw new LogboomError('CONFIGURATION_INVALID', `the tokens file ${path}: ${[...shown, ...more].join('; ')}`, {
-    facts: { file: path, problems: problems.length },
+    facts: { setting: 'security.tokensFile', file: path, problems: problems.length },
   });
 }
 

@@ -112,13 +112,13 @@ interface Failure {
 }
 
 /** What to do next where that depends on more than the reason. */
-function hintOf({ reason, message, facts }: LogboomError): string | undefined {
-  if (reason === 'FENCING_TOKEN_MISMATCH' && /carries no fencing token/.test(message))
+function hintOf({ reason, facts }: LogboomError): string | undefined {
+  if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')
     return 'Leave the token out: the stream has none. `logboom stream update NAME --fencing-token TOKEN` gives it one.';
   // A file of a data directory, which no running node could look at.
   if (reason === 'DATA_CORRUPT' && facts['file'] !== undefined)
     return 'Copy the directory before anything else; see docs/recovery.md.';
-  if (reason === 'CONFIGURATION_INVALID' && message.startsWith('the tokens file'))
+  if (reason === 'CONFIGURATION_INVALID' && facts['setting'] === 'security.tokensFile')
     return 'See docs/security.md for what stands in it; `logboom token list FILE` checks it.';
   return hints[reason];
 }

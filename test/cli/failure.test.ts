@@ -1,15 +1,19 @@
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
+import { parseTokensFile } from '../../src/auth/tokens-file.js';
+import { fencingMismatch } from '../../src/streams/commands/apply-context.js';
 import { describeFailure } from '../../src/cli/failure.js';
 
 describe('a hint fits what happened', () => {
   const hintOf = (error: LogboomError): string | undefined => describeFailure(error).hint;
 
   test('of fencing tokens: a stream that has none, and one that has another', () => {
-    const mismatch = (what: string): LogboomError =>
-      new LogboomError('FENCING_TOKEN_MISMATCH', `Stream "s" carries ${what}.`);
-    expect(hintOf(mismatch('no fencing token'))).toMatch(/^Leave the token out/);
-    expect(hintOf(mismatch('another fencing token'))).toMatch(/--fencing-token\).*--expected-fencing-token/);
+    const mismatch = (fencingToken: string): LogboomError => {
+      const { reason, facts } = fencingMismatch({ name: 's', fencingToken } as Parameters<typeof fencingMismatch>[0]);
+      return new LogboomError(reason, 'any words', { facts });
+    };
+    expect(hintOf(mismatch(''))).toMatch(/^Leave the token out/);
+    expect(hintOf(mismatch('other'))).toMatch(/--fencing-token\).*--expected-fencing-token/);
   });
 
   test('of damage: in a file that a node does not start on, and in values of one that runs', () => {
@@ -19,7 +23,13 @@ describe('a hint fits what happened', () => {
   });
 
   test('of a tokens file: no setting of a server', () => {
-    const error = new LogboomError('CONFIGURATION_INVALID', 'the tokens file t.yaml: tokens[0]: no name');
-    expect(hintOf(error)).toMatch(/security\.md/);
+    const hint = (): string | undefined => {
+      try {
+        return void parseTokensFile('t.yaml', 'version: 1\ntokens:\n  - sha256: ab\n');
+      } catch (error) {
+        return describeFailure(error).hint;
+      }
+    };
+    expect(hint()).toMatch(/security\.md/);
   });
 });

@@ -139,7 +139,9 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
     cluster: (cluster === undefined ? [] : wordsOf(cluster)) as TokenEntry['cluster'],
   };
   // What the node would refuse is refused here.
-  const text = await inTheirWords(() => file.withTokenEntry('to be made', '', entry), 'the token');
+  const problems = file.entryProblems(entry);
+  if (problems.length > 0) throw new UsageError(`the token: ${problems.join('; ')}`);
+  const text = file.withTokenEntry('to be made', '', entry);
   if (addTo !== undefined) await addToFile(addTo, entry);
   const context = makeContext(io, options.output);
   if (expiresUnixMs !== undefined && expiresUnixMs <= Date.now())
@@ -243,15 +245,4 @@ const readText = (path: string): Promise<string> =>
 function fileError(error: unknown): unknown {
   const problem = describeFileProblem(error);
   return problem === undefined ? error : new UsageError(problem);
-}
-
-async function inTheirWords<Result>(action: () => Result, what: string): Promise<Result> {
-  const { isLogboomError } = await import('../../base/errors.js');
-  try {
-    return action();
-  } catch (error) {
-    if (!isLogboomError(error, 'CONFIGURATION_INVALID')) throw error;
-    // It speaks of a file that is not there yet.
-    throw new UsageError(error.message.replace(/^the tokens file [^:]*: /, `${what}: `).replaceAll('tokens[0].', ''));
-  }
 }

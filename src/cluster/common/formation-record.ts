@@ -47,6 +47,7 @@ export interface MetadataSeat {
 const areDistinct = (nodes: readonly NodeDescription[]): boolean =>
   new Set(nodes.map(({ id }) => id)).size === nodes.length;
 const twins = 'two nodes have the same id';
+const twinsIssue = { error: twins, params: { twins: true } };
 
 const identity = z.string().regex(/^[0-9a-f]{14}$/);
 
@@ -67,7 +68,7 @@ export const formationRecordSchema: z.ZodType<FormationRecord> = z.object({
   formedUnixMs: z.number(),
   partitionCount: z.int().min(1),
   replicationFactor: z.int().min(1),
-  members: z.array(nodeDescriptionSchema).min(1).refine(areDistinct, twins),
+  members: z.array(nodeDescriptionSchema).min(1).refine(areDistinct, twinsIssue),
   seat: z
     .object({
       replicaId: z.int().min(1).transform(asReplicaId),
@@ -75,7 +76,7 @@ export const formationRecordSchema: z.ZodType<FormationRecord> = z.object({
       replicas: z.array(
         z.object({ replicaId: z.int().min(1).transform(asReplicaId), nodeId: z.int().min(1).transform(asNodeId) }),
       ),
-      nodes: z.array(nodeDescriptionSchema).refine(areDistinct, twins),
+      nodes: z.array(nodeDescriptionSchema).refine(areDistinct, twinsIssue),
     })
     .optional(),
 });
@@ -112,7 +113,8 @@ function parseRecord(file: string, fields: unknown): FormationRecord {
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   // Of a build that formed such clusters. They never had partitions.
-  if (issue?.message === twins) throw damaged(file, `${issue.path.join('.')}: ${twins}`, adviceOnTwins);
+  if (issue?.code === 'custom' && issue.params?.['twins'] === true)
+    throw damaged(file, `${issue.path.join('.')}: ${twins}`, adviceOnTwins);
   throw damaged(file, `${issue?.path.join('.')} is not what it should be`, advice);
 }
 

@@ -16,6 +16,9 @@ export interface SnapshotUnderWay {
   readonly progress: SnapshotProgress | undefined;
 }
 
+export type BootstrapProblemCode =
+  'DISK_FULL' | 'LEADER_DAMAGED' | 'NO_MAJORITY' | 'NO_REPOSITORY' | 'NO_SNAPSHOT' | 'OTHER';
+
 /** A replica that is fetching a snapshot. */
 export interface BootstrapStatus {
   /** The leader's log begins behind it. */
@@ -31,6 +34,7 @@ export interface BootstrapStatus {
   readonly isWaiting: boolean;
   /** Why the last attempt failed; empty before the first one has. */
   readonly problem: string;
+  readonly problemCode: BootstrapProblemCode | undefined;
 }
 
 export interface ReplicaStatus {

@@ -12,11 +12,12 @@ import type { LogStart } from '../../raft/types.js';
 import type { ChunkSource, Manifest, PartitionArchive, SnapshotProgress } from '../../snapshot/index.js';
 import { noRepository } from '../archive/archiver.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
+import { bootstrapProblemCode } from './bootstrap-problem.js';
 import type { ImportPermits } from './import-permits.js';
 import type { ImportedStart } from './installation.js';
 import type { SnapshotReceiver } from './snapshot-receiver.js';
 import type { RepositoryAccess } from '../archive/repository-access.js';
-import type { BootstrapStatus } from '../common/types.js';
+import type { BootstrapProblemCode, BootstrapStatus } from '../common/types.js';
 
 export interface BootstrapParts {
   readonly partitionId: PartitionId;
@@ -58,7 +59,7 @@ const repositoryTries = 3;
 /** ... and that a replica is waited for which does not answer, and of whose state something is imported already. */
 const peerTries = 3;
 
-type Status = Omit<BootstrapStatus, 'problem'>;
+type Status = Omit<BootstrapStatus, 'problem' | 'problemCode'>;
 
 export class Bootstrap {
   readonly #parts: BootstrapParts;
@@ -71,6 +72,7 @@ export class Bootstrap {
   #status: BootstrapStatus | undefined;
   /** Why the last attempt failed. */
   #problem = '';
+  #problemCode: BootstrapProblemCode | undefined;
   /** Attempts at a repository that did not answer, since the bootstrap began. */
   #repositoryFailures = 0;
   /** A replica of whose state something is imported, and attempts to go on with it that failed since. */
@@ -151,6 +153,7 @@ export class Bootstrap {
     const { logger, clock } = environment;
     let delayMs = retryMsMin;
     this.#problem = '';
+    this.#problemCode = undefined;
     this.#repositoryFailures = 0;
     let isTold = false;
     while (!signal.aborted && isNeeded(start)) {
@@ -172,6 +175,7 @@ export class Bootstrap {
         if (signal.aborted) return;
         if (abort.signal.aborted) continue;
         this.#problem = messageOf(error);
+        this.#problemCode = bootstrapProblemCode(error);
         metrics.bootstrapFailed();
         logger.warn('the replica cannot be brought up to date yet', { error: this.#problem, retryInMs: delayMs });
         if (isLogboomError(error, 'DISK_FULL') && this.#parts.places.isInTheWay(this.#parts.partitionId)) {
@@ -190,7 +194,7 @@ export class Bootstrap {
   }
 
   #show(status: Status): void {
-    this.#status = { ...status, problem: this.#problem };
+    this.#status = { ...status, problem: this.#problem, problemCode: this.#problemCode };
   }
 
   /** The leader may have trimmed on since. */
@@ -278,12 +282,12 @@ export class Bootstrap {
   /** @param failure why the repository has nothing */
   async #fromLeader(failure: unknown, start: LogStart, signal: AbortSignal): Promise<boolean> {
     const leader = this.#parts.leader();
-    if (leader === undefined) throw nothingThere(failure, 'the leader of the group is not known');
+    if (leader === undefined) throw nothingThere(failure, 'NO_LEADER', 'the leader of the group is not known');
     try {
       return await this.#fromPeer(leader, start, signal);
     } catch (error) {
       if (signal.aborted || !isOfPeer(error)) throw error;
-      throw nothingThere(failure, `from replica ${leader}, which leads the group: ${messageOf(error)}`);
+      throw nothingThere(failure, error.reason, `from replica ${leader}, which leads the group: ${messageOf(error)}`);
     }
   }
 
@@ -368,11 +372,18 @@ const ownReasons: readonly Reason[] = ['DISK_FULL', 'STATE_STORE_FAILED', 'PARTI
 const isAbout = (error: unknown, reasons: readonly Reason[]): boolean =>
   isLogboomError(error) && reasons.includes(error.reason);
 
-const isOfPeer = (error: unknown): boolean => isLogboomError(error) && !ownReasons.includes(error.reason);
+const isOfPeer = (error: unknown): error is LogboomError => isLogboomError(error) && !ownReasons.includes(error.reason);
 
-function nothingThere(repositoryFailure: unknown, peerProblem: string): LogboomError {
+function nothingThere(
+  repositoryFailure: unknown,
+  leaderReason: Reason | 'NO_LEADER',
+  peerProblem: string,
+): LogboomError {
   const reason = isLogboomError(repositoryFailure) ? repositoryFailure.reason : 'SNAPSHOT_NOT_FOUND';
-  return new LogboomError(reason, `${messageOf(repositoryFailure)}; ${peerProblem}`, { cause: repositoryFailure });
+  return new LogboomError(reason, `${messageOf(repositoryFailure)}; ${peerProblem}`, {
+    facts: { leader_reason: leaderReason },
+    cause: repositoryFailure,
+  });
 }
 
 function noSnapshot(partition: PartitionId, lsn: Lsn): LogboomError {

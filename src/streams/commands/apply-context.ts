@@ -32,6 +32,9 @@ export function epochMismatch(stream: StreamState, expectedEpoch: number): Refus
 }
 
 export function fencingMismatch(stream: StreamState): RefusedResult {
-  const carried = stream.fencingToken === '' ? 'no fencing token' : 'another fencing token';
-  return refused('FENCING_TOKEN_MISMATCH', `Stream ${JSON.stringify(stream.name)} carries ${carried}.`);
+  const isFenced = stream.fencingToken !== '';
+  const carried = isFenced ? 'another fencing token' : 'no fencing token';
+  return refused('FENCING_TOKEN_MISMATCH', `Stream ${JSON.stringify(stream.name)} carries ${carried}.`, {
+    has_fencing_token: String(isFenced),
+  });
 }

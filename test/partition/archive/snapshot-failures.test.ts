@@ -491,6 +491,7 @@ describe('a bootstrap', () => {
       };
       await away.start();
       await group.until(() => away.replica.status.bootstrap?.problem.includes('ENOSPC'));
+      expect(away.replica.status.bootstrap?.problemCode).toBe('DISK_FULL');
       await expectEqualReplicas(group);
       expect(full).toBeLessThanOrEqual(0);
       expect(away.replica.stopped).toBeUndefined();

@@ -110,6 +110,7 @@ describe('a replica without a repository', () => {
       const problem = await problemOf(group, away);
       expect(problem).toContain('no snapshot repository is configured: set snapshots.repository on every node');
       expect(problem).toContain(`from replica ${leader.id}, which leads the group: no link to node ${leader.id}`);
+      expect(away.replica.status.bootstrap?.problemCode).toBe('NO_REPOSITORY');
       await group.world.sleep(20_000);
       expect(away.replica.status.appliedLsn).toBe(0);
       group.onAsk = () => (answer) => answer;
@@ -314,6 +315,7 @@ describe('what is streamed', () => {
       await changeMembers(group, [['add-learner', 4]]);
       const problem = await problemOf(group, away);
       expect(problem).toMatch(/^restoring the snapshot of LSN \d+ into .* takes \d+ bytes, \d+ are free$/);
+      expect(away.replica.status.bootstrap?.problemCode).toBe('DISK_FULL');
       await group.world.sleep(20_000);
       expect(away.replica.status.appliedLsn).toBe(0);
       away.disk.capacityBytes = Number.POSITIVE_INFINITY;
@@ -408,6 +410,7 @@ describe('what is streamed', () => {
       expect(await problemOf(group, away)).toContain(`from replica ${leader.id}, which leads the group: `);
       await group.world.sleep(10_000);
       expect(away.replica.status.bootstrap?.problem).toMatch(/damaged|checksum/);
+      expect(away.replica.status.bootstrap?.problemCode).toBe('LEADER_DAMAGED');
       expect(away.replica.status.appliedLsn).toBe(0);
       const other = group.nodes.find((node) => node !== leader && node !== away)!;
       leader.replica.transferLeader(asReplicaId(other.id));
