@@ -41,7 +41,7 @@ function misplacedReplica(cluster: Cluster, { id, replicas }: PartitionView): st
 }
 
 function misled(node: SimulatedNode, version: number): string | undefined {
-  const known = node.memberProgram?.member?.state?.tableVersion ?? 0;
+  const known = node.memberProgram?.member?.view.state?.tableVersion ?? 0;
   if (!node.isUp) return `node ${node.id} is ${node.keptDown ?? node.state}`;
   return known === version ? undefined : `node ${node.id} knows table ${known}, the newest is ${version}`;
 }

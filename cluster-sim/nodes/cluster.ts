@@ -310,7 +310,7 @@ export class Cluster implements Surroundings {
 
   /** The metadata may be archived before it holds anything: the nodes know by then what they have formed. */
   get #formedClusterId(): string {
-    const ids = this.nodes.map(({ memberProgram }) => memberProgram?.member?.clusterId);
+    const ids = this.nodes.map(({ memberProgram }) => memberProgram?.member?.enrollment.record?.clusterId);
     return this.tables.newest?.clusterId ?? ids.find((id) => id !== undefined) ?? '';
   }
 

@@ -29,11 +29,11 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   const nodes = new ClusterNodes({
     nodeId,
     remote,
-    state: () => member.state,
-    termOf: (partitionId) => member.termOf(partitionId),
+    state: () => member.view.state,
+    termOf: (partitionId) => member.leadership.gossip.termOf(partitionId),
   });
   return {
-    around: { leaders, remote, nodes, membership, featureLevel: () => member.featureLevel },
+    around: { leaders, remote, nodes, membership, featureLevel: () => member.view.featureLevel },
     close: () => channels.close(),
   };
 }

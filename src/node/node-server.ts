@@ -87,7 +87,7 @@ export class NodeServer {
   }
 
   get clusterId(): string {
-    return this.#storage.member?.clusterId ?? '';
+    return this.#storage.member?.enrollment.record?.clusterId ?? '';
   }
 
   /** What clients are told; empty before the node listens. */
@@ -188,7 +188,7 @@ export class NodeServer {
     const health = new Health({
       clock,
       replicas: () => this.#observedReplicas(),
-      silentNodes: () => this.#storage.member?.silentNodes ?? [],
+      silentNodes: () => this.#storage.member?.view.silentNodes ?? [],
       isRemoved: () => this.#storage.member?.isRemoved ?? false,
       degraded: () => (this.#state() === 'ok' ? undefined : this.#state()),
       onChange: (ready) => {
@@ -206,7 +206,7 @@ export class NodeServer {
     logger.info('the node drains', { timeoutMs });
     this.#health.setPhase('draining');
     // While requests are still sent on, so that they find the new leaders.
-    await this.#storage.member?.handOver();
+    await this.#storage.member?.leadership.resign();
     void services.admission.close();
     this.#drain.abort(shuttingDown());
     const left = opened(this.#grpc).drain();
@@ -231,8 +231,8 @@ export class NodeServer {
     for (const replica of this.#manager?.replicas ?? []) {
       const { partitionId, lsns, leader, fault, waitsForSpace } = replica;
       // One that comes or goes is no reason to send clients elsewhere: its group does not count on it.
-      if (member?.isSettled(partitionId) === false) continue;
-      const catchesUp = member?.isBehind(partitionId) ?? false;
+      if (member?.view.isSettled(partitionId) === false) continue;
+      const catchesUp = member?.leadership.isBehind(partitionId) ?? false;
       const { commit: commitLsn, applied: appliedLsn } = lsns;
       yield { partitionId, commitLsn, appliedLsn, hasLeader: leader !== 0, catchesUp, fault, waitsForSpace };
     }

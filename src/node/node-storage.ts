@@ -94,15 +94,8 @@ export class NodeStorage {
     const directory = await this.#openDirectory();
     await this.#parts.onDirectory?.();
     const member = this.#makeMember(directory);
-    const record = await member.join();
-    const manager = await this.#openPartitions(directory, {
-      clusterId: record.clusterId,
-      replicas: member.placements(record),
-      transport: member.transport,
-      presence: member.presence,
-      nodesKnown: () => member.nodesKnown,
-      recordedRepository: (partitionId, replicaId) => member.repositoryOf(partitionId, replicaId),
-    });
+    const record = await member.enrollment.join();
+    const manager = await this.#openPartitions(directory, member.partitionOptions(record));
     this.#stops.push(() => member.detach());
     await member.attach(manager, record);
   }
@@ -196,7 +189,7 @@ export class NodeStorage {
     const { environment, configuration } = this.#parts;
     const retention = new RetentionTask(environment, replica, {
       limits: streamsLimitsOf(configuration),
-      featureLevel: () => this.#member?.featureLevel ?? firstFeatureLevel,
+      featureLevel: () => this.#member?.view.featureLevel ?? firstFeatureLevel,
     });
     return this.#retention.add(retention);
   }

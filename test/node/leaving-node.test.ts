@@ -34,7 +34,7 @@ test('a node that stops is not given back the leaderships that it has handed ove
     // All have been there for long enough that leaderships may come back to them.
     await world.sleep(minuteMs);
     const leaving = cluster.nodes.find((node) => node !== cluster.leaderOf(0))!;
-    await leaving.memberProgram!.member!.handOver();
+    await leaving.memberProgram!.member!.leadership.resign();
     for (const endMs = world.nowMs + minuteMs; world.nowMs < endMs; await world.sleep(100)) {
       expect(ledBy(leaving)).toEqual([]);
     }

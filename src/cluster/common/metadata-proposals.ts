@@ -6,7 +6,8 @@ import type { NodeId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { AppliedResult, MetadataCommand } from '../../metadata/index.js';
 import type { CallMethod } from '../../transport/index.js';
-import type { MetadataReplica } from './replicas.js';
+import type { ClusterView } from './cluster-view.js';
+import type { LocalReplicas } from './local-replicas.js';
 
 export const reportMethod = 'report-replicas';
 
@@ -22,13 +23,9 @@ export type ReplicaReport = z.infer<typeof reportSchema>;
 export interface MetadataProposalsParts {
   readonly clock: Clock;
   readonly nodeId: NodeId;
-  /** Undefined when this node has none, or it has stopped. */
-  readonly replica: () => MetadataReplica | undefined;
-  /** The cluster's, as far as known. */
-  readonly featureLevel: () => number;
-  /** The node that leads the metadata group, as far as known. */
-  readonly leader: () => NodeId | undefined;
-  readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
+  readonly view: Pick<ClusterView, 'featureLevel' | 'metadataLeader'>;
+  readonly replicas: Pick<LocalReplicas, 'metadata'>;
+  readonly links: { call(nodeId: NodeId, method: string, request: Uint8Array): Promise<unknown> };
 }
 
 export class MetadataProposals {
@@ -39,7 +36,7 @@ export class MetadataProposals {
   }
 
   get isLeader(): boolean {
-    return this.#parts.replica()?.isLeader === true;
+    return this.#parts.replicas.metadata?.isLeader === true;
   }
 
   /**
@@ -48,19 +45,19 @@ export class MetadataProposals {
    * @throws LogboomError NOT_LEADER, FEATURE_LEVEL_UNSUPPORTED; the reason of a refusal
    */
   async propose(command: MetadataCommand): Promise<AppliedResult> {
-    const { replica: own, clock, featureLevel } = this.#parts;
-    const replica = own();
+    const { replicas, clock, view } = this.#parts;
+    const replica = replicas.metadata;
     if (replica?.isLeader !== true) throw notLeader();
-    const entry = encodeCommand(command, { timeMs: clock.wallMs(), featureLevel: featureLevel() });
+    const entry = encodeCommand(command, { timeMs: clock.wallMs(), featureLevel: view.featureLevel });
     return expectApplied((await replica.propose(entry)).result);
   }
 
   /** From any node. @throws LogboomError NOT_LEADER, NODE_UNREACHABLE; the reason of a refusal */
   async report(reports: readonly ReplicaReport[]): Promise<void> {
     if (this.isLeader) return this.#proposeAll(reports);
-    const nodeId = this.#parts.leader();
+    const nodeId = this.#parts.view.metadataLeader;
     if (nodeId === undefined || nodeId === this.#parts.nodeId) throw notLeader();
-    await this.#parts.call(nodeId, new TextEncoder().encode(JSON.stringify(reports)));
+    await this.#parts.links.call(nodeId, reportMethod, new TextEncoder().encode(JSON.stringify(reports)));
   }
 
   get handler(): CallMethod {

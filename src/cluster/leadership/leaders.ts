@@ -23,8 +23,8 @@ export interface LeadingReplica {
   watchLeadership(onChange: () => void): () => void;
 }
 
-/** What this node knows of the cluster. */
-export interface ClusterView {
+/** What routing needs to know of the cluster. */
+export interface RoutingView {
   readonly nodeId: NodeId;
   /** False of a partition that the cluster does not have; true as long as this node does not know the cluster. */
   hasPartition(partitionId: PartitionId): boolean;
@@ -63,10 +63,10 @@ export const isSameRoute = (one: Route, other: Route | undefined): boolean =>
   other?.type === 'remote' && one.type === 'remote' ? one.nodeId === other.nodeId : one.type === other?.type;
 
 export class Leaders {
-  readonly #view: ClusterView;
+  readonly #view: RoutingView;
   readonly #clock: Clock;
 
-  constructor(view: ClusterView, clock: Clock) {
+  constructor(view: RoutingView, clock: Clock) {
     this.#view = view;
     this.#clock = clock;
   }
@@ -86,6 +86,12 @@ export class Leaders {
     if (nodeId === undefined || nodeId === this.#view.nodeId) return undefined;
     const address = this.#view.addressOf(nodeId);
     return address === undefined ? undefined : { type: 'remote', nodeId, address };
+  }
+
+  /** The node that leads a partition, this one included; undefined when none is known. */
+  leaderOf(partitionId: PartitionId): NodeId | undefined {
+    const route = this.routeOf(partitionId);
+    return route?.type === 'local' ? this.#view.nodeId : route?.nodeId;
   }
 
   /** Calls back when the route may have changed, until the answered function is called. */

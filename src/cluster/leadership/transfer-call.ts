@@ -2,9 +2,8 @@
 import { z } from 'zod';
 import { asPartitionId, asReplicaId } from '../../base/ids.js';
 import { LogboomError } from '../../base/errors.js';
-import type { PartitionId } from '../../base/ids.js';
 import type { CallMethod } from '../../transport/index.js';
-import type { NodeReplica } from '../common/replicas.js';
+import type { LocalReplicas } from '../common/local-replicas.js';
 
 export const transferMethod = 'transfer-leader';
 
@@ -21,14 +20,13 @@ export type TransferRequest = z.infer<typeof requestSchema>;
 export const encodeTransferRequest = (request: TransferRequest): Uint8Array =>
   new TextEncoder().encode(JSON.stringify(request));
 
-/** @param replicaOf of this node */
-export function transferHandler(replicaOf: (partitionId: PartitionId) => NodeReplica | undefined): CallMethod {
+export function transferHandler(replicas: LocalReplicas): CallMethod {
   return {
     kind: 'unary',
     access: 'members',
     requestBytesMax,
     handle: async (bytes) => {
-      await handOverHere(replicaOf, requestSchema.parse(JSON.parse(new TextDecoder().decode(bytes))));
+      await handOverHere(replicas, requestSchema.parse(JSON.parse(new TextDecoder().decode(bytes))));
       return new Uint8Array(0);
     },
   };
@@ -36,10 +34,10 @@ export function transferHandler(replicaOf: (partitionId: PartitionId) => NodeRep
 
 /** Resolves when the other replica leads. @throws LogboomError NOT_LEADER, or why it cannot lead now */
 export async function handOverHere(
-  replicaOf: (partitionId: PartitionId) => NodeReplica | undefined,
+  replicas: LocalReplicas,
   { partitionId, replicaId }: TransferRequest,
 ): Promise<void> {
-  const replica = replicaOf(partitionId);
+  const replica = replicas.find(partitionId);
   if (replica === undefined) {
     throw new LogboomError('NOT_LEADER', `partition ${partitionId} has no replica here`, {
       facts: { partition: partitionId },

@@ -12,6 +12,7 @@ import {
   decodeJoinRequest,
   encodeJoinAnswer,
   encodeJoinRequest,
+  joinForwardedMethod,
   joinRequestBytesMax,
 } from './join-call.js';
 import { notLeader } from '../common/metadata-proposals.js';
@@ -22,9 +23,12 @@ import { sleep } from '../../base/ports/clock.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { ClusterState, NodeDescription, NodeView, ReplicaView } from '../../metadata/index.js';
 import type { CallMethod } from '../../transport/index.js';
-import type { FormationRecord } from '../common/formation-record.js';
 import type { JoinAnswer, JoinRequest, JoinTrust } from './join-call.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { Enrollment } from './enrollment.js';
+import type { ScaleOut } from './scale-out.js';
 
 /** A node that waits asks every second. */
 const pendingMs = 10_000;
@@ -47,17 +51,12 @@ export interface JoinHandlerParts {
   readonly clock: Clock;
   readonly nodeId: NodeId;
   readonly proposals: MetadataProposals;
-  readonly state: () => ClusterState | undefined;
-  /** What the cluster was formed of; undefined while this node is no member. */
-  readonly record: () => FormationRecord | undefined;
-  readonly leader: () => NodeId | undefined;
-  /** Nodes that answer now. */
-  readonly connected: () => readonly NodeId[];
+  readonly view: Pick<ClusterView, 'leaderState' | 'metadataLeader'>;
+  readonly enrollment: Pick<Enrollment, 'record'>;
+  readonly links: Pick<ClusterLinks, 'connected' | 'call'>;
   /** Name that the certificates of all nodes carry on links, and nobody else's; empty: each carries its host. */
   readonly sharedName: string;
-  readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<Uint8Array>;
-  /** What the first node to join has to wait for; undefined: nothing. @throws LogboomError why none can */
-  readonly prepare: () => string | undefined;
+  readonly scaleOut: Pick<ScaleOut, 'prepare'>;
 }
 
 export class JoinHandler {
@@ -117,10 +116,10 @@ export class JoinHandler {
 
   /** An operator lets in a node that waits. @throws LogboomError NODE_NOT_FOUND; the reason of a refusal */
   async approve(nodeId: NodeId): Promise<void> {
-    const clusterId = this.#parts.record()?.clusterId ?? '';
+    const clusterId = this.#parts.enrollment.record?.clusterId ?? '';
     const node = await this.#asked(nodeId, 'add');
     if (this.#isFull) throw new LogboomError('NODE_LIMIT_REACHED', fullText, { facts: { node: nodeId } });
-    const because = this.#parts.prepare();
+    const because = this.#parts.scaleOut.prepare();
     if (because !== undefined) {
       throw new LogboomError('SNAPSHOT_PENDING', `node ${nodeId} cannot be let in yet: ${because}`, {
         retryAfterMs: 1000,
@@ -162,7 +161,7 @@ export class JoinHandler {
 
   /** A leader that was just elected has applied nothing yet of what it is asked about. @throws LogboomError NOT_LEADER */
   #known(): ClusterState {
-    const state = this.#parts.state();
+    const state = this.#parts.view.leaderState;
     if (state === undefined) throw notLeader();
     return state;
   }
@@ -199,17 +198,17 @@ export class JoinHandler {
   }
 
   async #passOn(node: NodeDescription, trust: JoinTrust): Promise<JoinAnswer> {
-    const { record, proposals, leader, nodeId, call } = this.#parts;
-    if (record() === undefined) {
+    const { enrollment, proposals, view, nodeId, links } = this.#parts;
+    if (enrollment.record === undefined) {
       throw new LogboomError('CLUSTER_NOT_FORMED', 'this node does not belong to a cluster yet', {
         retryAfterMs: 1000,
       });
     }
     if (proposals.isLeader) return this.#decide({ node, trust });
-    const to = leader();
+    const to = view.metadataLeader;
     if (to === undefined || to === nodeId) throw notLeader();
     try {
-      return decodeJoinAnswer(await call(to, encodeJoinRequest(node, trust)));
+      return decodeJoinAnswer(await links.call(to, joinForwardedMethod, encodeJoinRequest(node, trust)));
     } catch (error) {
       // This node itself is turned away, removed for one: that says nothing of the node that asks, which would end by it.
       const isOwn = isLogboomError(error) && error.facts['node'] === nodeId && node.id !== nodeId;
@@ -228,8 +227,8 @@ export class JoinHandler {
   }
 
   async #judge({ node, trust }: JoinRequest): Promise<JoinAnswer> {
-    const { proposals, state: stateOf, record } = this.#parts;
-    const [state, formed] = [stateOf(), record()];
+    const { proposals, view, enrollment } = this.#parts;
+    const [state, formed] = [view.leaderState, enrollment.record];
     if (!proposals.isLeader || state === undefined || formed === undefined) throw notLeader();
     const known = state.nodes.get(node.id);
     const isNew = known === undefined || (known.state === 'removed' && known.incarnation !== node.incarnation);
@@ -248,13 +247,13 @@ export class JoinHandler {
 
   /** Registered all the same, a node would wait for ever for its replica of the metadata. */
   get #isFull(): boolean {
-    const state = this.#parts.state();
+    const state = this.#parts.view.leaderState;
     return state !== undefined && presentNodes(state).length >= metadataLimits.nodesMax;
   }
 
   /** While the group has a replica under this id, a new node would be taken for it: with an empty log, and without its vote. */
   #holdsMetadata(nodeId: NodeId, isMeant: (replica: ReplicaView) => boolean = () => true): boolean {
-    const replicas = this.#parts.state()?.partitions.get(metadataPartition)?.replicas ?? [];
+    const replicas = this.#parts.view.leaderState?.partitions.get(metadataPartition)?.replicas ?? [];
     return replicas.some((replica) => replica.nodeId === nodeId && isMeant(replica));
   }
 
@@ -266,7 +265,7 @@ export class JoinHandler {
     if (trust === 'certificate') {
       return this.#await(node, 'add', `an operator has to approve it: "logboom cluster add ${node.id}"`);
     }
-    const because = this.#parts.prepare();
+    const because = this.#parts.scaleOut.prepare();
     if (because !== undefined) return this.#await(node, 'none', because);
     try {
       await this.#parts.proposals.propose({ type: 'register-node', clusterId, node });
@@ -280,12 +279,12 @@ export class JoinHandler {
 
   /** The one that the same data directory was registered as. */
   #otherNodeOf({ incarnation }: NodeDescription): NodeView | undefined {
-    const state = this.#parts.state();
+    const state = this.#parts.view.leaderState;
     return state && presentNodes(state).find((known) => known.incarnation === incarnation);
   }
 
   #otherIncarnation(known: NodeView, node: NodeDescription): JoinAnswer {
-    if (this.#parts.nodeId === node.id || this.#parts.connected().includes(node.id)) {
+    if (this.#parts.nodeId === node.id || this.#parts.links.connected.includes(node.id)) {
       throw new LogboomError(
         'NODE_INCARNATION_MISMATCH',
         `node ${node.id} is in the cluster and answers, at ${known.linkAddress}, with another data directory: two nodes cannot ` +

@@ -6,9 +6,10 @@ import { nodeDescriptionSchema } from '../common/formation-record.js';
 import { notLeader } from '../common/metadata-proposals.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
-import type { ClusterState, NodeDescription, NodeView, UpdateNodeCommand } from '../../metadata/index.js';
+import type { NodeDescription, NodeView, UpdateNodeCommand } from '../../metadata/index.js';
 import type { CallMethod } from '../../transport/index.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
+import type { ClusterView } from '../common/cluster-view.js';
 
 export const registrationMethod = 'register-node';
 
@@ -22,11 +23,8 @@ export interface RegistrationParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly clusterId: string;
   readonly self: NodeDescription;
-  /** The newest table. */
-  readonly known: () => ClusterState | undefined;
+  readonly view: Pick<ClusterView, 'state' | 'metadataLeader'>;
   readonly proposals: MetadataProposals;
-  /** The node that leads the metadata group; undefined when none is known. */
-  readonly leader: () => NodeId | undefined;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
   readonly signal: AbortSignal;
 }
@@ -36,8 +34,8 @@ export async function registerSelf(parts: RegistrationParts): Promise<void> {
   const { environment, self, signal } = parts;
   while (!signal.aborted) {
     try {
-      const known = parts.known()?.nodes.get(self.id);
-      // Which repository it has proved to see is told on its own (repository-proof.ts), and outlives a restart.
+      const known = parts.view.state?.nodes.get(self.id);
+      // Which repository it has proved to see is told on its own (repository-verification.ts), and outlives a restart.
       const described = { ...self, repositoryId: known?.repositoryId ?? '' };
       if (known !== undefined && isSame(known, described)) return;
       if (known !== undefined) await register({ ...parts, self: described });
@@ -53,7 +51,7 @@ export async function registerSelf(parts: RegistrationParts): Promise<void> {
 }
 
 /** Proposes what another member says of itself, on the leader. */
-export function registrationHandler(parts: () => Omit<RegistrationParts, 'self' | 'known'> | undefined): CallMethod {
+export function registrationHandler(parts: () => Omit<RegistrationParts, 'self'> | undefined): CallMethod {
   return {
     kind: 'unary',
     access: 'members',
@@ -85,12 +83,12 @@ function decodeDescription(request: Uint8Array): z.infer<typeof requestSchema> |
 }
 
 /** @throws LogboomError NOT_LEADER, NODE_UNREACHABLE; the reason of a refusal */
-async function register({ self, proposals, clusterId, leader, call }: RegistrationParts): Promise<void> {
+async function register({ self, proposals, clusterId, view, call }: RegistrationParts): Promise<void> {
   if (proposals.isLeader) {
     await proposals.propose({ type: 'register-node', clusterId, node: self });
     return;
   }
-  const nodeId = leader();
+  const nodeId = view.metadataLeader;
   if (nodeId !== undefined) await call(nodeId, new TextEncoder().encode(JSON.stringify(self)));
 }
 
@@ -102,14 +100,14 @@ async function register({ self, proposals, clusterId, leader, call }: Registrati
  * @throws LogboomError METADATA_VERSION_MISMATCH; NOT_LEADER, NODE_UNREACHABLE
  */
 export async function registerRepository(
-  { proposals, leader, call }: Pick<RegistrationParts, 'proposals' | 'leader' | 'call'>,
+  { proposals, view, call }: Pick<RegistrationParts, 'proposals' | 'view' | 'call'>,
   known: NodeView,
 ): Promise<void> {
   if (proposals.isLeader) {
     await proposals.propose(repositoryUpdate(known, known.version));
     return;
   }
-  const nodeId = leader();
+  const nodeId = view.metadataLeader;
   // A leader of an older build reads the whole description.
   const request = { ...known, repositoryOfVersion: known.version };
   if (nodeId !== undefined) await call(nodeId, new TextEncoder().encode(JSON.stringify(request)));

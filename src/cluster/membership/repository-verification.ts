@@ -44,7 +44,7 @@ export async function keepRepositoryVerified(
   while (!signal.aborted) {
     const seen = repository?.recordableId;
     if (seen !== '') seenMs = clock.monotonicMs();
-    const known = parts.known()?.nodes.get(self.id);
+    const known = parts.view.state?.nodes.get(self.id);
     if (known?.incarnation === self.incarnation && known.state !== 'removed') {
       const blindForMs = clock.monotonicMs() - seenMs;
       const repositoryId = provenRepository({ recorded: known.repositoryId, seen, blindForMs });

@@ -2,7 +2,7 @@
  * What a node that was alone does before it takes a second one: a log that was trimmed to what the node itself had persisted tells
  * a new replica nothing of what is gone. So trimming to the persisted LSN is off from the moment a node asks to join. With a
  * repository, that node waits until each partition has an archived snapshot from which its log goes on. Without one it is let in at
- * once, and its replicas begin with the state that the leader streams to them (snapshot-supplier.ts).
+ * once, and its replicas begin with the state that the leader streams to them (snapshot-sender.ts).
  *
  * Whoever is killed on the way, what was given to a new replica has its sequel in the log: that state is of an LSN behind the entry by
  * which the replica came into its group, and a log is trimmed to the persisted LSN by a replica alone in its group only. One that begins
@@ -12,6 +12,7 @@ import { isLogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
+import type { ClusterView } from '../common/cluster-view.js';
 
 /** After that long without a node that asks, the node is alone as before. A node that waits asks every second. */
 const askedMs = 60_000;
@@ -30,10 +31,9 @@ export interface GrowingReplica {
 export interface ScaleOutParts {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly replicas: () => readonly GrowingReplica[];
+  readonly replicas: { readonly all: readonly GrowingReplica[] };
   readonly hasRepository: boolean;
-  /** Whether this node is the only one of its cluster. */
-  readonly isAlone: () => boolean;
+  readonly view: Pick<ClusterView, 'presentNodes' | 'isSingleNode'>;
 }
 
 export class ScaleOut {
@@ -50,13 +50,19 @@ export class ScaleOut {
     return this.#parts.clock.monotonicMs() - this.#askedAtMs < askedMs;
   }
 
+  /** The number of nodes, with one that is about to join a single node. Before there is a table, a second one is assumed. */
+  get nodesKnown(): number {
+    const known = this.#parts.view.presentNodes?.length ?? 2;
+    return Math.max(known, this.hasBegun ? 2 : 1);
+  }
+
   /** What a second node has to wait for; undefined: nothing. Begins what has to be done. */
   prepare(): string | undefined {
-    const { replicas, isAlone, hasRepository, clock } = this.#parts;
-    if (!isAlone()) return undefined;
+    const { replicas, view, hasRepository, clock } = this.#parts;
+    if (!view.isSingleNode) return undefined;
     this.#askedAtMs = clock.monotonicMs();
     if (!hasRepository) return undefined;
-    const all = replicas();
+    const all = replicas.all;
     const missing = all.filter(lacksSnapshot);
     if (missing.length === 0) return undefined;
     for (const replica of missing) this.#archive(replica);

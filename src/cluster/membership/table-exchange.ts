@@ -10,6 +10,7 @@ import type { LogboomError } from '../../base/errors.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { ClusterState } from '../../metadata/index.js';
 import type { CallMethod } from '../../transport/index.js';
+import type { ClusterView } from '../common/cluster-view.js';
 
 export const tableMethod = 'cluster-table';
 
@@ -19,13 +20,13 @@ const looksPerRound = 5;
 const versionBytes = 8;
 
 /** Answers the newest table of this node when it is newer than the caller's, otherwise nothing. */
-export function tableHandler(state: () => ClusterState | undefined): CallMethod {
+export function tableHandler(view: Pick<ClusterView, 'state'>): CallMethod {
   return {
     kind: 'unary',
     access: 'members',
     requestBytesMax: versionBytes,
     handle: async (request) => {
-      const table = state();
+      const table = view.state;
       const known = request.length === versionBytes ? Number(viewOf(request).getBigUint64(0)) : 0;
       return table === undefined || table.tableVersion <= known ? new Uint8Array(0) : encodePartitionTable(table);
     },
@@ -34,9 +35,7 @@ export function tableHandler(state: () => ClusterState | undefined): CallMethod 
 
 export interface TableExchangeParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
-  readonly state: () => ClusterState | undefined;
-  /** Whether the own replica of the metadata is known not to bring the newest. */
-  readonly isStale: () => boolean;
+  readonly view: Pick<ClusterView, 'state' | 'isStale'>;
   /** `HOST:PORT` of links of other nodes, of any age. */
   readonly addresses: () => readonly string[];
   readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
@@ -64,10 +63,10 @@ export class TableExchange {
   }
 
   async #look(signal: AbortSignal): Promise<void> {
-    const { environment, isStale, addresses } = this.#parts;
+    const { environment, view, addresses } = this.#parts;
     const known = addresses();
     this.#looks += 1;
-    if (isStale()) {
+    if (view.isStale) {
       await Promise.all(known.map((address) => this.#askAt(address, signal)));
     } else if (this.#looks % looksPerRound === 0 && known.length > 0) {
       await this.#askAt(known[environment.random.nextUint32() % known.length] as string, signal);
@@ -75,9 +74,9 @@ export class TableExchange {
   }
 
   async #askAt(address: string, signal: AbortSignal): Promise<void> {
-    const { ask, state, onTable, onRemoved, environment } = this.#parts;
+    const { ask, view, onTable, onRemoved, environment } = this.#parts;
     const request = new Uint8Array(versionBytes);
-    viewOf(request).setBigUint64(0, BigInt(state()?.tableVersion ?? 0));
+    viewOf(request).setBigUint64(0, BigInt(view.state?.tableVersion ?? 0));
     try {
       const answer = await ask(address, request);
       if (answer.length > 0 && !signal.aborted) onTable(decodePartitionTable(answer));

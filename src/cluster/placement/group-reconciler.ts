@@ -9,7 +9,9 @@ import type { Environment } from '../../base/ports/environment.js';
 import type { PartitionView, ReconcileStep } from '../../metadata/index.js';
 import type { ConfState } from '../../raft/types.js';
 import type { NodeReplica } from '../common/replicas.js';
-import type { ReplicaReport } from '../common/metadata-proposals.js';
+import type { MetadataProposals, ReplicaReport } from '../common/metadata-proposals.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { LocalReplicas } from '../common/local-replicas.js';
 
 const lookEveryMs = 100;
 /** While there is nothing to do: what comes up then comes by the metadata, whose own looks are no closer. */
@@ -21,10 +23,9 @@ const transferPauseMsMax = 60_000;
 export interface GroupReconcilerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly electionTimeoutMs: number;
-  readonly replicas: () => readonly NodeReplica[];
-  /** As the newest table has it. */
-  readonly desired: (partitionId: PartitionId) => PartitionView | undefined;
-  readonly report: (reports: readonly ReplicaReport[]) => Promise<void>;
+  readonly view: Pick<ClusterView, 'partition'>;
+  readonly replicas: Pick<LocalReplicas, 'all'>;
+  readonly proposals: Pick<MetadataProposals, 'report'>;
 }
 
 /** What is remembered of a group for as long as this node leads it. */
@@ -87,7 +88,7 @@ export class GroupReconciler {
   #lookAtAll(): void {
     this.#isSettled = true;
     const { environment, replicas } = this.#parts;
-    for (const replica of replicas()) {
+    for (const replica of replicas.all) {
       try {
         if (replica.isLeader) this.#isSettled = this.#look(replica) && this.#isSettled;
         else this.#groups.delete(replica.partitionId);
@@ -102,9 +103,9 @@ export class GroupReconciler {
 
   /** Answers whether there is nothing to do. */
   #look(replica: NodeReplica): boolean {
-    const { environment, desired: desiredOf, electionTimeoutMs } = this.#parts;
+    const { environment, view, electionTimeoutMs } = this.#parts;
     const { partitionId, confState, term } = replica;
-    const desired = desiredOf(partitionId);
+    const desired = view.partition(partitionId);
     const known = this.#groups.get(partitionId);
     if (known?.settled !== undefined && isSame(known.settled, { term, desired, confState })) return true;
     const { raftStatus } = replica;
@@ -194,7 +195,7 @@ export class GroupReconciler {
     });
     for (const [key, atMs] of this.#reportedMs) if (nowMs - atMs > 60_000) this.#reportedMs.delete(key);
     if (due.length === 0) return;
-    this.#parts.report(due).catch((error: unknown) => {
+    this.#parts.proposals.report(due).catch((error: unknown) => {
       this.#parts.environment.logger.debug('the metadata could not be told', { error });
     });
   }

@@ -16,7 +16,10 @@ import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { ClusterState, LeaderTransfer, Liveness } from '../../metadata/index.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
-import type { TransferRequest } from '../leadership/transfer-call.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { Leaders } from '../leadership/leaders.js';
+import type { NodeLeadership } from '../leadership/node-leadership.js';
+import type { JoinHandler } from '../membership/join-handler.js';
 
 const lookEveryMs = 500;
 /** Each is an interruption of a partition; and the next are better decided when these have come to pass. */
@@ -33,17 +36,12 @@ export interface PlacementControllerParts {
   readonly proposals: MetadataProposals;
   /** The highest that this node's build supports. */
   readonly featureLevel: number;
-  /** What this node's own replica of the metadata has applied; undefined while it may not be asked as the leader. */
-  readonly leaderState: () => ClusterState | undefined;
-  /** Nodes, besides this one, of which there is a sign of life now, and what they say that they support. */
-  readonly connected: () => ReadonlyMap<NodeId, { readonly featureLevel: number }>;
-  /** Others of which there is one, though they cannot be connected to yet. */
-  readonly arriving: () => readonly NodeId[];
-  /** Whether a node may be given leaderships, as far as known; this one, too. */
-  readonly mayLead: (nodeId: NodeId) => boolean;
-  /** The node that leads a partition, as far as known. */
-  readonly leaderOf: (partitionId: PartitionId) => NodeId | undefined;
-  readonly transfer: (nodeId: NodeId, request: TransferRequest) => Promise<void>;
+  readonly view: Pick<ClusterView, 'leaderState'>;
+  /** The other nodes that are connected now, and the feature level that each supports. */
+  readonly links: { readonly hellos: ReadonlyMap<NodeId, { readonly featureLevel: number }> };
+  readonly joins: Pick<JoinHandler, 'arriving'>;
+  readonly leadership: Pick<NodeLeadership, 'mayLead' | 'transfer'>;
+  readonly leaders: Pick<Leaders, 'leaderOf'>;
 }
 
 /** What a plan is made of. With nothing to do, and nothing of it changed, there is nothing to do the next time. */
@@ -78,7 +76,7 @@ export class PlacementController {
   }
 
   async #lookWhereLed(): Promise<void> {
-    const state = this.#parts.leaderState();
+    const state = this.#parts.view.leaderState;
     if (state !== undefined) await this.#look(state).catch((error: unknown) => this.#failed(error));
     else {
       this.#liveness.reset();
@@ -87,10 +85,11 @@ export class PlacementController {
   }
 
   async #look(state: ClusterState): Promise<void> {
-    const { environment, nodeId, connected, arriving, mayLead } = this.#parts;
+    const { environment, nodeId, links, joins, leadership } = this.#parts;
     const present = presentNodes(state).map(({ id }) => id);
     const nowMs = environment.clock.monotonicMs();
-    const alive = new Map([nodeId, ...connected().keys(), ...arriving()].map((id) => [id, { mayLead: mayLead(id) }]));
+    const heard = [nodeId, ...links.hellos.keys(), ...joins.arriving];
+    const alive = new Map(heard.map((id) => [id, { mayLead: leadership.mayLead(id) }]));
     const liveness = this.#liveness.observe(present, alive, nowMs);
     await this.#raiseFeatureLevel(state);
     const situation = this.#situation(state, present, liveness);
@@ -106,17 +105,17 @@ export class PlacementController {
     return {
       state,
       verdicts: present.map((id) => verdictOn(id, liveness, settings)),
-      leaders: Array.from(state.partitions.keys(), (id) => this.#parts.leaderOf(id)),
+      leaders: Array.from(state.partitions.keys(), (id) => this.#parts.leaders.leaderOf(id)),
     };
   }
 
   async #raiseFeatureLevel(state: ClusterState): Promise<void> {
     const level = nextFeatureLevel(state);
-    const { environment, proposals, connected } = this.#parts;
+    const { environment, proposals, links } = this.#parts;
     // What the table has of a node may be of a newer build that it was before.
     const supported = [
       this.#parts.featureLevel,
-      ...Array.from(connected().values(), ({ featureLevel }) => featureLevel),
+      ...Array.from(links.hellos.values(), ({ featureLevel }) => featureLevel),
     ];
     if (level === undefined || supported.some((own) => level > own)) return;
     environment.logger.info('the feature level of the cluster rises', { from: state.featureLevel, to: level });
@@ -142,11 +141,10 @@ export class PlacementController {
 
   /** Answers whether there was something to transfer, or may be as soon as the last ones have come to pass. */
   async #transfer(state: ClusterState, liveness: Liveness, nowMs: number): Promise<boolean> {
-    const { leaderOf } = this.#parts;
     if (nowMs - this.#lastTransferMs < transferEveryMs) return true;
     const leaders = new Map<PartitionId, NodeId>();
     for (const id of state.partitions.keys()) {
-      const leader = leaderOf(id);
+      const leader = this.#parts.leaders.leaderOf(id);
       if (leader !== undefined) leaders.set(id, leader);
     }
     // Asked first: a pause that ends during the look must not be forgotten.
@@ -166,10 +164,10 @@ export class PlacementController {
     toReplicaId: replicaId,
     reason,
   }: LeaderTransfer): Promise<void> {
-    const { environment, transfer } = this.#parts;
+    const { environment, leadership } = this.#parts;
     environment.logger.info('leadership is moved', { partition: partitionId, reason, from: fromNodeId, to: toNodeId });
     try {
-      await transfer(fromNodeId, { partitionId, replicaId });
+      await leadership.transfer(fromNodeId, { partitionId, replicaId });
       this.#pauses.transferred(partitionId);
     } catch (error) {
       this.#pauses.failed(partitionId, replicaId, error, reason === 'leaving-node' ? leavingPauseMsMax : undefined);

@@ -7,7 +7,7 @@ import { Rounds } from '../../base/rounds.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { NodeReplica } from '../common/replicas.js';
-import type { ReplicaReport } from '../common/metadata-proposals.js';
+import type { MetadataProposals, ReplicaReport } from '../common/metadata-proposals.js';
 
 const lookEveryMs = 1000;
 /** A machine or a build that makes a replica diverge does it again: each time costs a copy of the partition. */
@@ -15,9 +15,8 @@ const rebuildAgainMs = 600_000;
 
 export interface RebuilderParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
-  /** Stopped for STATE_DIVERGED. */
-  readonly diverged: () => readonly Pick<NodeReplica, 'partitionId' | 'replicaId'>[];
-  readonly report: (reports: readonly ReplicaReport[]) => Promise<void>;
+  readonly replicas: { readonly diverged: readonly Pick<NodeReplica, 'partitionId' | 'replicaId'>[] };
+  readonly proposals: Pick<MetadataProposals, 'report'>;
 }
 
 export class Rebuilder {
@@ -41,7 +40,7 @@ export class Rebuilder {
   }
 
   async #look(): Promise<void> {
-    for (const { partitionId, replicaId } of this.#parts.diverged()) {
+    for (const { partitionId, replicaId } of this.#parts.replicas.diverged) {
       if (this.#isDue(partitionId)) await this.#ask(partitionId, { type: 'replace-replica', partitionId, replicaId });
     }
   }
@@ -56,7 +55,7 @@ export class Rebuilder {
     const { clock, logger } = environment;
     const facts = { partition: partitionId, replica: report.replicaId };
     try {
-      await this.#parts.report([report]);
+      await this.#parts.proposals.report([report]);
       this.#acceptedMs.set(partitionId, clock.monotonicMs());
       this.#problems.delete(partitionId);
       logger.warn('a replica that has diverged is made anew under another id', facts);

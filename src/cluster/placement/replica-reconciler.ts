@@ -10,7 +10,7 @@ import type { Environment } from '../../base/ports/environment.js';
 import type { ClusterState } from '../../metadata/index.js';
 import type { ReplicaPlacement } from '../../partition/index.js';
 import type { NodeManager, NodeReplica } from '../common/replicas.js';
-import type { FormationRecord, MetadataSeat } from '../common/formation-record.js';
+import type { Enrollment } from '../membership/enrollment.js';
 
 const tryAgainMs = 5000;
 
@@ -18,9 +18,7 @@ export interface ReplicaReconcilerParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly nodeId: NodeId;
   readonly manager: NodeManager;
-  readonly record: () => FormationRecord;
-  /** The node begins with another replica of the metadata from here on. Durable when it resolves. */
-  readonly changeSeat: (seat: MetadataSeat) => Promise<void>;
+  readonly enrollment: Pick<Enrollment, 'record' | 'changeSeat'>;
   readonly onAdded: (replica: NodeReplica) => void;
   /** Before it is removed. */
   readonly onRemoving: (partitionId: PartitionId) => Promise<void> | void;
@@ -119,8 +117,8 @@ export class ReplicaReconciler {
   }
 
   async #takeSeat(state: ClusterState): Promise<void> {
-    const { nodeId, record, changeSeat } = this.#parts;
+    const { nodeId, enrollment } = this.#parts;
     const seat = seatIn(state, nodeId);
-    if (seat !== undefined && seat.replicaId !== record().seat?.replicaId) await changeSeat(seat);
+    if (seat !== undefined && seat.replicaId !== enrollment.record?.seat?.replicaId) await enrollment.changeSeat(seat);
   }
 }

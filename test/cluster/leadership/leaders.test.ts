@@ -12,19 +12,19 @@ import { streamNameOf } from '../../../src/api/wire/stream-name.js';
 import { decodeErrorInfo, encodeStatus } from '../../../src/proto/status.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import type { PartitionId } from '../../../src/base/ids.js';
-import type { ClusterView } from '../../../src/cluster/leadership/leaders.js';
+import type { RoutingView } from '../../../src/cluster/leadership/leaders.js';
 
 const partition = asPartitionId(4);
 const { clock } = nodeEnvironmentParts;
 
 /** Replica 1 is here, on node 1; replicas 2 and 3 on nodes 2 and 3. */
-class View implements ClusterView {
+class View implements RoutingView {
   readonly nodeId = asNodeId(1);
   leader = 0;
   isBecomingLeader = false;
   readonly watchers = new Set<() => void>();
 
-  replicaOf = (): ReturnType<ClusterView['replicaOf']> => ({
+  replicaOf = (): ReturnType<RoutingView['replicaOf']> => ({
     isLeader: this.leader === 1 && !this.isBecomingLeader,
     isBecomingLeader: this.isBecomingLeader,
     leader: asReplicaId(this.leader),
@@ -34,10 +34,10 @@ class View implements ClusterView {
     },
   });
   hasPartition = (id: PartitionId): boolean => id === partition;
-  nodeOf: ClusterView['nodeOf'] = (_partition, replica) => (replica === 0 ? undefined : asNodeId(replica));
-  leaderOf: ClusterView['leaderOf'] = () => undefined;
-  watchLeaders: ClusterView['watchLeaders'] = () => () => {};
-  addressOf: ClusterView['addressOf'] = (nodeId) => `n${nodeId}:7400`;
+  nodeOf: RoutingView['nodeOf'] = (_partition, replica) => (replica === 0 ? undefined : asNodeId(replica));
+  leaderOf: RoutingView['leaderOf'] = () => undefined;
+  watchLeaders: RoutingView['watchLeaders'] = () => () => {};
+  addressOf: RoutingView['addressOf'] = (nodeId) => `n${nodeId}:7400`;
 
   elect(leader: number): void {
     this.leader = leader;

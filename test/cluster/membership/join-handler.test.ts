@@ -53,13 +53,16 @@ function deskOf(
         expectApplied(cluster.apply(command));
       },
     } as unknown as JoinHandlerParts['proposals'],
-    state: () => (hasApplied ? cluster.state : undefined),
-    record: () => ({ clusterId: cluster.state.clusterId }) as ReturnType<JoinHandlerParts['record']>,
-    leader: () => asNodeId(leader === undefined ? 1 : 2),
-    connected: () => [],
+    view: {
+      get leaderState() {
+        return hasApplied ? cluster.state : undefined;
+      },
+      metadataLeader: asNodeId(leader === undefined ? 1 : 2),
+    },
+    enrollment: { record: { clusterId: cluster.state.clusterId } } as JoinHandlerParts['enrollment'],
+    links: { connected: [], call: leader ?? (async () => new Uint8Array(0)) },
     sharedName,
-    call: leader ?? (async () => new Uint8Array(0)),
-    prepare,
+    scaleOut: { prepare },
   });
   return { desk, proposed, clock, lead: (now) => (isLeader = now), knowAll: (now) => (hasApplied = now), cluster };
 }

@@ -54,7 +54,12 @@ describe('the record of which repository a node sees', () => {
     const common = {
       environment: { clock, logger: noLogger },
       clusterId,
-      leader: () => asNodeId(1),
+      view: {
+        get state() {
+          return known;
+        },
+        metadataLeader: asNodeId(1),
+      },
       signal: stopping.signal,
       call: async (_to: number, request: Uint8Array) =>
         handler.handle(request, {
@@ -63,7 +68,7 @@ describe('the record of which repository a node sees', () => {
     };
     const handler = registrationHandler(() => ({ ...common, proposals: leading }));
     const proposals = isLeader ? leading : ({ isLeader } as MetadataProposals);
-    const kept = keepRepositoryVerified({ ...common, self, proposals, known: () => known }, { recordableId: shared });
+    const kept = keepRepositoryVerified({ ...common, self, proposals }, { recordableId: shared });
     await clock.advance(0);
     known = cluster.state;
     await clock.advance(1000);

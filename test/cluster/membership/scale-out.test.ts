@@ -39,9 +39,9 @@ function growthOf(partitions: readonly Partition[], { hasRepository = true, isAl
   const growth = new ScaleOut({
     clock,
     logger: noLogger,
-    replicas: () => partitions,
+    replicas: { all: partitions },
     hasRepository,
-    isAlone: () => isAlone,
+    view: { presentNodes: undefined, isSingleNode: isAlone },
   });
   return { clock, growth };
 }

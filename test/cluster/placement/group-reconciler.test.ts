@@ -85,12 +85,14 @@ function run(replica: Leading, desired: () => PartitionView): ManualClock {
   reconciler = new GroupReconciler({
     environment: { clock, logger: noLogger },
     electionTimeoutMs: 1000,
-    replicas: () => {
-      replica.rounds += 1;
-      return [replica as unknown as NodeReplica];
+    replicas: {
+      get all() {
+        replica.rounds += 1;
+        return [replica as unknown as NodeReplica];
+      },
     },
-    desired,
-    report: () => Promise.resolve(),
+    view: { partition: desired },
+    proposals: { report: () => Promise.resolve() },
   });
   reconciler.run();
   return clock;

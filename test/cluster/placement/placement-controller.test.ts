@@ -48,18 +48,34 @@ beforeEach(() => {
     proposals: {
       propose: async (command: { readonly type: string }) => void proposed.push(command),
     } as unknown as MetadataProposals,
-    leaderState: () => state,
-    connected: () => new Map([...levels].map(([id, featureLevel]) => [id, { featureLevel }])),
-    arriving: () => arriving,
-    mayLead: (nodeId) => !full.has(nodeId),
-    leaderOf: (partitionId) => {
-      if (partitionId === [...state.partitions.keys()][0]) plans += 1;
-      return leaders.get(partitionId);
+    view: {
+      get leaderState() {
+        return state;
+      },
     },
-    transfer: async (from, request) => {
-      transfers.push({ from, request });
-      if (stalled.has(request.partitionId) || request.replicaId === unwilling)
-        throw new LogboomError('TRANSFER_FAILED', 'it does not take over');
+    links: {
+      get hellos() {
+        return new Map([...levels].map(([id, featureLevel]) => [id, { featureLevel }]));
+      },
+    },
+    joins: {
+      get arriving() {
+        return arriving;
+      },
+    },
+    leaders: {
+      leaderOf: (partitionId) => {
+        if (partitionId === [...state.partitions.keys()][0]) plans += 1;
+        return leaders.get(partitionId);
+      },
+    },
+    leadership: {
+      mayLead: (nodeId) => !full.has(nodeId),
+      transfer: async (from, request) => {
+        transfers.push({ from, request });
+        if (stalled.has(request.partitionId) || request.replicaId === unwilling)
+          throw new LogboomError('TRANSFER_FAILED', 'it does not take over');
+      },
     },
   });
   controller.run();

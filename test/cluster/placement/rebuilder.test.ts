@@ -19,10 +19,16 @@ test('asks the metadata until it agrees; for the same partition again only after
   let diverged: { partitionId: typeof partitionId; replicaId: ReturnType<typeof asReplicaId> }[] = [];
   const rebuilder = new Rebuilder({
     environment: { clock, logger },
-    diverged: () => diverged,
-    report: async ([report]) => {
-      asked.push(report as ReplicaReport);
-      if (refusal !== undefined) throw refusal;
+    replicas: {
+      get diverged() {
+        return diverged;
+      },
+    },
+    proposals: {
+      report: async ([report]) => {
+        asked.push(report as ReplicaReport);
+        if (refusal !== undefined) throw refusal;
+      },
     },
   });
   rebuilder.run();

@@ -27,8 +27,7 @@ test('a node whose disk is full lives on, and holds what it was given when there
         return placement;
       },
     },
-    record: () => ({}),
-    changeSeat: async () => {},
+    enrollment: { record: {}, changeSeat: async () => {} },
     onAdded: () => {},
     onRemoving: () => {},
     onFatal: (error: Error) => void fatal.push(error),

@@ -1,0 +1,130 @@
+/** How this node comes to belong to a cluster, by forming or by joining one, and the record of that in its data directory. */
+import { replicationFactorOf } from '../../config/index.js';
+import { reachableAddress } from '../../platform/listen.js';
+import { readFormationRecord, writeFormationRecord } from '../common/formation-record.js';
+import { FormationHost } from '../formation/formation-host.js';
+import { adoptNodeAlone } from '../formation/single-node.js';
+import { joinMethod } from './join-call.js';
+import { joinCluster } from './join-client.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { Configuration } from '../../config/index.js';
+import type { NodeDescription } from '../../metadata/index.js';
+import type { NodeAddress } from '../../transport/index.js';
+import type { DataDirectory } from '../common/data-directory.js';
+import type { FormationRecord, MetadataSeat } from '../common/formation-record.js';
+import type { FormationState } from '../formation/formation-verdict.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+
+export interface EnrollmentParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly directory: DataDirectory;
+  /** As far as it is known before anything listens. */
+  readonly self: NodeDescription;
+  readonly links: ClusterLinks;
+  readonly signal: AbortSignal;
+}
+
+export class Enrollment {
+  readonly #parts: EnrollmentParts;
+  readonly #formation: FormationHost;
+  #self: NodeDescription;
+  #record: FormationRecord | undefined;
+
+  constructor(parts: EnrollmentParts) {
+    this.#parts = parts;
+    this.#self = parts.self;
+    const { environment, directory, links } = parts;
+    const own = (): FormationState => this.formationState;
+    this.#formation = new FormationHost({ environment, directory: directory.path, own, links });
+  }
+
+  /** What this node says of itself. */
+  get self(): NodeDescription {
+    return this.#self;
+  }
+
+  /** Undefined until the node belongs to a cluster. */
+  get record(): FormationRecord | undefined {
+    return this.#record;
+  }
+
+  /** What the node answers while it belongs to no cluster. */
+  get formationState(): FormationState {
+    const { configuration } = this.#parts;
+    const { nodes } = configuration.cluster;
+    const { id, linkAddress } = this.#self;
+    return {
+      self: this.#self,
+      // A node without a list is a cluster of its own.
+      listed: nodes.length > 0 ? nodes : [{ id, linkAddress }],
+      partitionCount: configuration.partitions,
+      replicationFactor: replicationFactorOf(configuration),
+      record: undefined,
+      promisedTo: this.#formation.promisedTo,
+    };
+  }
+
+  /**
+   * Listens for other nodes, and resolves when this one is a member of a cluster: at once when it was before, otherwise
+   * when all listed nodes are there.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CLUSTER_MISMATCH, CONFIGURATION_INVALID, DATA_CORRUPT
+   */
+  async join(): Promise<FormationRecord> {
+    const { environment, directory, configuration, links } = this.#parts;
+    await adoptNodeAlone(environment, directory, this.#self, replicationFactorOf(configuration));
+    const stored = await readFormationRecord(environment, directory.path);
+    // Before it listens: asked in between, it would say that it is empty, and another cluster might be formed with it.
+    if (stored) this.#joined(stored);
+    else await this.#formation.open();
+    this.#linksListen(await links.run());
+    if (stored) return stored;
+    const record = await this.#findCluster();
+    this.#joined(record);
+    return record;
+  }
+
+  /** The API listens at these addresses, as `host:port`. */
+  advertise(advertisedAddresses: readonly string[]): void {
+    this.#self = { ...this.#self, advertisedAddresses };
+  }
+
+  /** The node starts with another metadata replica from now on. Durable when it resolves. */
+  async changeSeat(seat: MetadataSeat): Promise<void> {
+    const { environment, directory } = this.#parts;
+    if (this.#record === undefined) return;
+    const record = { ...this.#record, seat };
+    await writeFormationRecord(environment, directory.path, record);
+    this.#joined(record);
+  }
+
+  async #findCluster(): Promise<FormationRecord> {
+    const { environment, directory, configuration, links, signal } = this.#parts;
+    const { nodes, join } = configuration.cluster;
+    if (join.length === 0) {
+      const formed = await this.#formation.form(signal);
+      if (formed !== 'join') return formed;
+    }
+    const listed = nodes.filter(({ id }) => id !== this.#self.id).map(({ linkAddress }) => linkAddress);
+    return joinCluster({
+      environment,
+      directory: directory.path,
+      signal,
+      self: this.#self,
+      addresses: [...join, ...listed],
+      ask: (address, request) => links.callAt(address, joinMethod, request),
+    });
+  }
+
+  #linksListen(address: NodeAddress | undefined): void {
+    if (address === undefined || this.#self.linkAddress !== '') return;
+    this.#self = { ...this.#self, linkAddress: reachableAddress(address.host, address.port) };
+  }
+
+  #joined(record: FormationRecord): void {
+    this.#record = record;
+    this.#parts.links.joined(record);
+    this.#formation.joined(record);
+  }
+}

@@ -1,0 +1,131 @@
+/**
+ * Keeps the `ClusterView` at the newest table, from this node's metadata replica or from other nodes, and ends a node that the table
+ * has no place for.
+ */
+import { LogboomError } from '../../base/errors.js';
+import { sleep } from '../../base/ports/clock.js';
+import { tableTopic } from '../../metadata/index.js';
+import { appliedState } from '../common/local-replicas.js';
+import { TableExchange, tableHandler, tableMethod } from './table-exchange.js';
+import type { NodeId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { ClusterState } from '../../metadata/index.js';
+import type { ClusterView } from '../common/cluster-view.js';
+import type { MetadataReplica } from '../common/replicas.js';
+import type { ClusterLinks } from '../peers/cluster-links.js';
+import type { Enrollment } from './enrollment.js';
+
+/** A node that was removed goes on for so long, so that others take over what it leads. */
+const removedGraceMs = 5000;
+
+export interface TableFollowerParts {
+  readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
+  readonly enrollment: Pick<Enrollment, 'self' | 'record'>;
+  readonly view: ClusterView;
+  readonly links: Pick<ClusterLinks, 'addresses' | 'callAt' | 'follow' | 'handle'>;
+  /** The setting `cluster.join`. */
+  readonly joinAddresses: readonly string[];
+  /** Called with every newer table that knows this node by its present data directory. */
+  readonly onTable: (state: ClusterState) => void;
+  /** The node was removed, or its build is too old for the cluster. */
+  readonly onFatal: (error: Error) => void;
+  readonly signal: AbortSignal;
+}
+
+export class TableFollower {
+  /** Resolves after the first call of `onTable`. */
+  readonly known: Promise<void>;
+  readonly #parts: TableFollowerParts;
+  readonly #exchange: TableExchange;
+  #onKnown: () => void = () => {};
+  #unwatch: (() => void) | undefined;
+  #isRemoved = false;
+
+  constructor(parts: TableFollowerParts) {
+    this.#parts = parts;
+    const { environment, view, links, joinAddresses } = parts;
+    this.known = new Promise((resolve) => (this.#onKnown = resolve));
+    this.#exchange = new TableExchange({
+      environment,
+      view,
+      addresses: () => [...links.addresses, ...joinAddresses],
+      ask: (address, request) => links.callAt(address, tableMethod, request),
+      onTable: (state) => this.#take(state),
+      onRemoved: (error) => this.#onRemoved(error),
+    });
+    links.handle(tableMethod, tableHandler(view));
+  }
+
+  /** The node is no member any more, and exits in a moment. */
+  get isRemoved(): boolean {
+    return this.#isRemoved;
+  }
+
+  /** Begins to ask other nodes for their tables. */
+  run(): void {
+    this.#exchange.run();
+  }
+
+  stop(): Promise<void> {
+    return this.#exchange.stop();
+  }
+
+  /** Takes the tables of this node's metadata replica, the present one at once, until `unwatch`. */
+  watch(metadata: MetadataReplica): void {
+    const onTable = (): void => {
+      const state = appliedState(metadata);
+      if (state !== undefined) this.#take(state);
+    };
+    this.#unwatch = metadata.watch(tableTopic, onTable);
+    onTable();
+  }
+
+  unwatch(): void {
+    this.#unwatch?.();
+  }
+
+  #take(state: ClusterState): void {
+    const { enrollment, view, links, signal } = this.#parts;
+    if (signal.aborted || state.tableVersion <= (view.state?.tableVersion ?? 0)) return;
+    if (state.clusterId !== enrollment.record?.clusterId) return;
+    const { id, incarnation, featureLevel: supported } = enrollment.self;
+    if (state.featureLevel > supported) return this.#parts.onFatal(tooOldBuild(state.featureLevel, supported));
+    view.update(state);
+    links.follow(state);
+    const known = state.nodes.get(id);
+    if (known?.incarnation !== incarnation) {
+      // The table speaks of another data directory: the replicas in that one must not start here empty.
+      if (known?.retiredIncarnations.includes(incarnation) === true) this.#onRemoved(removedError(id));
+      return;
+    }
+    this.#parts.onTable(state);
+    this.#onKnown();
+    // Until its groups have let it go, they may need its vote.
+    if (known.state === 'removed' && !hasReplicaOn(state, id)) this.#onRemoved(removedError(id));
+  }
+
+  #onRemoved(error: LogboomError): void {
+    const { environment, onFatal, signal } = this.#parts;
+    if (this.#isRemoved || signal.aborted) return;
+    this.#isRemoved = true;
+    environment.logger.error('this node was removed from the cluster: it ends in a moment', { error });
+    void sleep(environment.clock, removedGraceMs, signal).then(() => {
+      if (!signal.aborted) onFatal(error);
+    });
+  }
+}
+
+const hasReplicaOn = (state: ClusterState, nodeId: NodeId): boolean =>
+  [...state.partitions.values()].some(({ replicas }) => replicas.some((replica) => replica.nodeId === nodeId));
+
+function tooOldBuild(level: number, supported: number): LogboomError {
+  return new LogboomError(
+    'FEATURE_LEVEL_UNSUPPORTED',
+    `the cluster runs at feature level ${level}, this build supports ${supported}: start a newer one`,
+    { facts: { feature_level: level, supported } },
+  );
+}
+
+function removedError(nodeId: NodeId): LogboomError {
+  return new LogboomError('NODE_REMOVED', `node ${nodeId} was removed from the cluster`, { facts: { node: nodeId } });
+}
