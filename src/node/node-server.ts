@@ -160,7 +160,7 @@ export class NodeServer {
     });
     const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
       services.admission.setDiskFull(state);
-      this.#openedManager().isShortOfSpace = state !== undefined;
+      this.#openedManager().walHealth.isShortOfSpace = state !== undefined;
     };
     const { disk } = configuration;
     const freeSpace = new FreeSpaceMonitor(environment, { setDiskFull }, { directory: dataDirectory, ...disk });
@@ -241,7 +241,7 @@ export class NodeServer {
   #state(): string {
     if (this.#drain.signal.aborted) return 'draining';
     if (this.#freeSpace?.isFull) return 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused';
-    return this.#manager?.appendsRefused()?.message ?? 'ok';
+    return this.#manager?.walHealth.appendsRefused()?.message ?? 'ok';
   }
 
   #facts(): NodeFacts {

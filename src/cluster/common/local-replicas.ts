@@ -32,7 +32,7 @@ export class LocalReplicas {
   }
 
   get isShortOfSpace(): boolean {
-    return this.#manager?.isShortOfSpace === true;
+    return this.#manager?.walHealth.isShortOfSpace === true;
   }
 }
 

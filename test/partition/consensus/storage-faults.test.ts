@@ -22,10 +22,10 @@ function slow(node: TestNode, delayMs: number): void {
 /** No room for a segment, and soon none in the segment at hand. */
 async function fill(group: TestGroup, node: TestNode): Promise<void> {
   node.disk.capacityBytes = node.disk.usedBytes;
-  for (let at = 0; at < 200 && node.running.appendsRefused() === undefined; at += 1) {
+  for (let at = 0; at < 200 && node.running.walHealth.appendsRefused() === undefined; at += 1) {
     await group.propose(node, `fill${at}`.padEnd(2000, '.')).catch(() => {});
   }
-  expect(node.running.appendsRefused()).toMatchObject({ reason: 'DISK_FULL' });
+  expect(node.running.walHealth.appendsRefused()).toMatchObject({ reason: 'DISK_FULL' });
 }
 
 const othersOf = (group: TestGroup, node: TestNode): TestNode[] => group.nodes.filter((other) => other !== node);
@@ -243,21 +243,21 @@ describe('a leader whose disk is full', () => {
 
   it('hands over also when it is the node that refuses appends, at its low-water mark', () =>
     withGroup(5, 3, async (group, leader) => {
-      leader.running.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      leader.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
       const successor = await served(group, othersOf(group, leader), 500);
       await group.world.sleep(5000);
       expect(successor.replica.isLeader).toBe(true);
-      leader.running.refuseAppends(undefined);
+      leader.running.walHealth.refuseAppends(undefined);
       await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 1000);
     }));
 
   it('keeps its leadership when a quorum is full: there is nobody to append, and reads go on', () =>
     withGroup(6, 3, async (group, leader) => {
       const [full, roomy] = othersOf(group, leader);
-      full!.running.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      full!.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
       await group.world.sleep(200);
       for (let at = 0; at < 10; at += 1) await group.propose(leader, `x${at}`);
-      leader.running.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      leader.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
       const { term } = leader.replica.status;
       for (let at = 0; at < 20; at += 1) {
         await group.world.sleep(electionMs);
@@ -265,13 +265,14 @@ describe('a leader whose disk is full', () => {
       }
       expect(leader.replica.status).toMatchObject({ role: 'leader', term });
       await expect(group.propose(leader, 'x')).rejects.toMatchObject({ reason: 'DISK_FULL' });
-      full!.running.refuseAppends(undefined);
+      full!.running.walHealth.refuseAppends(undefined);
       await served(group, [full!, roomy!], 1000);
     }));
 
   it('does not leave the group without leader when all are: reads go on, and appends when there is room', () =>
     withGroup(7, 3, async (group) => {
-      for (const node of group.nodes) node.running.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
+      for (const node of group.nodes)
+        node.running.walHealth.refuseAppends(new LogboomError('DISK_FULL', 'below the mark'));
       await group.world.sleep(200);
       const startedMs = group.world.nowMs;
       const leader = await group.leader();
@@ -282,7 +283,7 @@ describe('a leader whose disk is full', () => {
       const { term } = leader.replica.status;
       await group.world.sleep(40 * electionMs);
       expect(leader.replica.status).toMatchObject({ role: 'leader', term });
-      for (const node of group.nodes) node.running.refuseAppends(undefined);
+      for (const node of group.nodes) node.running.walHealth.refuseAppends(undefined);
       await group.propose(leader, 'there is room');
       expect(leader.replica.status).toMatchObject({ role: 'leader', term, fault: undefined });
     }));
@@ -291,8 +292,8 @@ describe('a leader whose disk is full', () => {
     withGroup(9, 3, async (group, leader) => {
       const ids = [leader.id, (leader.id % 3) + 1, ((leader.id + 1) % 3) + 1];
       const [, second, third] = ids.map((id) => group.node(id));
-      leader.running.isShortOfSpace = true;
-      second!.running.isShortOfSpace = true;
+      leader.running.walHealth.isShortOfSpace = true;
+      second!.running.walHealth.isShortOfSpace = true;
       await group.until(() => third!.replica.isLeader, 1000);
       for (let at = 0; at < 20; at += 1) await group.propose(third!, `x${at}`);
       for (const { replica } of group.nodes) {
@@ -305,7 +306,7 @@ describe('a leader whose disk is full', () => {
     withGroup(13, 3, async (group, leader) => {
       const deaf = (leader.id % 3) + 1;
       group.travel = ({ type }, _from, to) => (type === 'timeout-now' && to === deaf ? undefined : 1);
-      leader.running.isShortOfSpace = true;
+      leader.running.walHealth.isShortOfSpace = true;
       const others = othersOf(group, leader).filter(({ id }) => id !== deaf);
       await served(group, others, 10 * electionMs);
     }));
@@ -318,7 +319,7 @@ describe('a leader whose disk is full', () => {
         if (asked.at(-1) !== to) asked.push(to);
         return undefined;
       };
-      leader.running.isShortOfSpace = true;
+      leader.running.walHealth.isShortOfSpace = true;
       await group.world.sleep(100 * electionMs);
       const round = [(leader.id % 3) + 1, ((leader.id + 1) % 3) + 1];
       expect(asked).toEqual(round);
@@ -330,9 +331,9 @@ describe('a leader whose disk is full', () => {
   it('and goes on again when that node is short of space once more, after it had some', () =>
     withGroup(12, 3, async (group, leader) => {
       for (let time = 1; time <= 3; time += 1) {
-        leader.running.isShortOfSpace = true;
+        leader.running.walHealth.isShortOfSpace = true;
         const successor = await served(group, othersOf(group, leader), 1000);
-        leader.running.isShortOfSpace = false;
+        leader.running.walHealth.isShortOfSpace = false;
         await group.world.sleep(electionMs);
         await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 1000);
         successor.replica.transferLeader(leader.replica.status.replicaId);
@@ -343,7 +344,7 @@ describe('a leader whose disk is full', () => {
 
   it('stays with one of those that are all short of space', () =>
     withGroup(10, 3, async (group) => {
-      for (const node of group.nodes) node.running.isShortOfSpace = true;
+      for (const node of group.nodes) node.running.walHealth.isShortOfSpace = true;
       await group.world.sleep(1000);
       const settled = await group.leader();
       const { term } = settled.replica.status;
@@ -355,7 +356,7 @@ describe('a leader whose disk is full', () => {
 
   it.each([1, 2])('and short of space, stays where it is in a group of %i', (nodes) =>
     withGroup(11, nodes, async (group, leader) => {
-      for (const node of group.nodes) node.running.isShortOfSpace = true;
+      for (const node of group.nodes) node.running.walHealth.isShortOfSpace = true;
       const { term } = leader.replica.status;
       await group.world.sleep(4 * electionMs);
       expect(leader.replica.status).toMatchObject({ role: 'leader', term });

@@ -92,7 +92,7 @@ describe('a full disk', () => {
       await node.replica.awaitLinearizable();
       expect(await textsOf(node.replica.reader)).toEqual(acknowledged);
       node.disk.capacityBytes = Number.POSITIVE_INFINITY;
-      await group.until(() => node.running.appendsRefused() === undefined);
+      await group.until(() => node.running.walHealth.appendsRefused() === undefined);
       await group.propose(node, 'again');
       expect((await textsOf(node.replica.reader)).at(-1)).toBe('again');
     }));

@@ -1,0 +1,166 @@
+/**
+ * The replicas of a node on its disk: creates their logs, deletes logs and state stores, and records which replicas were removed or
+ * fenced. A process may be killed between any two steps here, and the next start goes on from the records.
+ */
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import type { PartitionId, ReplicaId } from '../../base/ids.js';
+import { isDiskError } from '../../base/ports/disk.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { PartitionLog, WriteAheadLog } from '../../wal/types.js';
+import { finishInstallation, holdsState, removeState } from '../install/installation.js';
+import { FencedReplicas } from './fenced-replicas.js';
+import type { ReplicaPlacement } from './partition-manager-options.js';
+import { RemovedReplicas } from './removed-replicas.js';
+
+type ReplicaName = Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>;
+
+export class ReplicaStorage {
+  /** Absolute; holds `partitions/<id>/` and `diverged/<id>/`. */
+  readonly directory: string;
+  readonly fenced: FencedReplicas;
+  readonly #removed: RemovedReplicas;
+  readonly #environment: Environment;
+  readonly #wal: WriteAheadLog;
+
+  private constructor(
+    environment: Environment,
+    wal: WriteAheadLog,
+    directory: string,
+    records: { readonly removed: RemovedReplicas; readonly fenced: FencedReplicas },
+  ) {
+    this.#environment = environment;
+    this.#wal = wal;
+    this.directory = directory;
+    this.#removed = records.removed;
+    this.fenced = records.fenced;
+  }
+
+  /** @throws LogboomError DATA_CORRUPT */
+  static async load(environment: Environment, wal: WriteAheadLog, directory: string): Promise<ReplicaStorage> {
+    return new ReplicaStorage(environment, wal, directory, {
+      removed: await RemovedReplicas.load(environment, `${directory}/partitions`),
+      fenced: await FencedReplicas.load(environment, `${directory}/partitions`),
+    });
+  }
+
+  directoryOf(partitionId: PartitionId): string {
+    return `${this.directory}/partitions/${partitionId}`;
+  }
+
+  /** Whether this replica, or a later one of the partition, was held here and given up. */
+  wasRemoved({ partitionId, replicaId }: ReplicaName): boolean {
+    return this.#removed.has(partitionId, replicaId);
+  }
+
+  hasDiverged({ partitionId, replicaId }: ReplicaName): boolean {
+    return isLogboomError(this.fenced.of(partitionId, replicaId), 'STATE_DIVERGED');
+  }
+
+  /** The replicas to open at a start: those of `named` that were not removed, and those that were added while the node ran. */
+  toOpen(named: readonly ReplicaPlacement[]): readonly ReplicaPlacement[] {
+    const placements = named.filter((placement) => !this.wasRemoved(placement));
+    const placed = new Set(placements.map(({ partitionId }) => partitionId));
+    const recovered = this.#wal.partitionIds.flatMap((partitionId) => {
+      const log = placed.has(partitionId) ? undefined : this.#wal.partition(partitionId);
+      if (log === undefined) return [];
+      const { replicaId, confState } = log.recovered;
+      return [{ partitionId, replicaId, confState }];
+    });
+    return [...placements, ...recovered];
+  }
+
+  /** The replica's log, created if it is new, after an interrupted snapshot installation was completed. @throws LogboomError WAL_CORRUPT */
+  async openLog(placement: ReplicaPlacement): Promise<PartitionLog> {
+    const { disk, logger } = this.#environment;
+    const id = placement.partitionId;
+    const directory = this.directoryOf(id);
+    const log = this.#wal.partition(id) ?? (await this.#createLog(placement, directory));
+    const isInstalled = await finishInstallation(disk, directory, log, log.recovered.hardState);
+    if (isInstalled) logger.info('an interrupted bootstrap was completed', { partition: id });
+    return log;
+  }
+
+  /** The point of no return of a removal. Durable when it resolves. */
+  async beginRemoval(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    // Only the fence tells a start that goes on with the removal that the state is to be kept.
+    await this.fenced.settled();
+    await this.fenced.catchUp();
+    await this.#removed.begin(partitionId, replicaId);
+  }
+
+  /** What a removal had decided when the process ended; and replicas whose places are taken by others now. */
+  async finishRemovals(placements: readonly ReplicaPlacement[]): Promise<void> {
+    for (const { partitionId, replicaId } of placements) {
+      const found = this.#wal.partition(partitionId)?.recovered.replicaId;
+      if (found !== undefined && found < replicaId) await this.#removed.begin(partitionId, found);
+    }
+    for (const { partitionId, replicaId } of this.#removed.unfinished) {
+      const log = this.#wal.partition(partitionId);
+      if (log === undefined || this.#removed.has(partitionId, log.recovered.replicaId)) {
+        await this.delete(partitionId, replicaId);
+      } else {
+        await this.fenced.lift(partitionId, replicaId);
+        await this.#removed.finish(partitionId);
+      }
+    }
+  }
+
+  /** The log first: a store without a log is what is left of a removal, or damage, and only the list of removals tells. */
+  async delete(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
+    await this.#wal.removePartition(partitionId);
+    if (this.fenced.hasDiverged(partitionId, replicaId)) await this.#setAside(partitionId);
+    await removeState(this.#environment.disk, this.directoryOf(partitionId));
+    // Before the removal is over: until then the fence says that the state is to be kept, also to a start that goes on with it.
+    await this.fenced.lift(partitionId, replicaId);
+    await this.#removed.finish(partitionId);
+  }
+
+  /** Keeps a replica that has stopped from serving after a restart. It is durable a moment later. */
+  fence(partitionId: PartitionId, replicaId: ReplicaId, reason: LogboomError): void {
+    this.fenced.add(partitionId, replicaId, reason).catch((error: unknown) => {
+      const facts = { partition: partitionId, replica: replicaId, error: String(error) };
+      this.#environment.logger.error('a replica that must not serve would do so after a restart of the node', facts);
+    });
+  }
+
+  /** What has diverged may be looked at, and may be what was right after all: the last of a partition is kept for its operator. */
+  async #setAside(partitionId: PartitionId): Promise<void> {
+    const { disk, logger } = this.#environment;
+    const folder = `${this.directory}/diverged`;
+    const [state, place] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
+    try {
+      // Killed behind the rename, all that is left is to make it durable.
+      const isThere = await disk.exists(state);
+      if (!(await disk.exists(folder))) {
+        if (!isThere) return;
+        await disk.makeDirectory(folder);
+      }
+      // The folder itself may be new, by this attempt or by one that was interrupted.
+      await disk.syncDirectory(this.directory);
+      if (isThere) {
+        await disk.removeTree(place);
+        await disk.rename(state, place);
+      }
+      await disk.syncDirectory(folder);
+      if (!isThere) return;
+      logger.warn('the state that has diverged is kept', { partition: partitionId, directory: place });
+    } catch (error) {
+      if (!isDiskError(error)) throw error;
+      logger.error('the state that has diverged cannot be kept', { partition: partitionId, error: error.message });
+    }
+  }
+
+  /** A partition whose log is gone but whose store is there has lost its votes and its newest entries: not a new one. */
+  async #createLog(placement: ReplicaPlacement, directory: string): Promise<PartitionLog> {
+    const { partitionId: id, replicaId, confState } = placement;
+    if (await holdsState(this.#environment.disk, directory)) {
+      throw new LogboomError(
+        'WAL_CORRUPT',
+        `partition ${id} has a state store in ${directory}, but the write-ahead log does not know it: the log was deleted ` +
+          'or replaced. Put back the whole data directory from one copy, or start this node with an empty data directory.',
+        { facts: { partition: id, directory } },
+      );
+    }
+    return this.#wal.createPartition(id, replicaId, confState);
+  }
+}

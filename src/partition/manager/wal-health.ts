@@ -1,0 +1,61 @@
+/** Whether the node's write-ahead log can take appends: its disk may be full or hang, or too much may wait to be written. */
+import { LogboomError } from '../../base/errors.js';
+import type { Logger } from '../../base/ports/logger.js';
+import type { StorageFault } from '../../raft/types.js';
+import type { WriteAheadLog } from '../../wal/types.js';
+import { WalStallDetector } from '../consensus/wal-stall-detector.js';
+
+export class WalHealth {
+  /** Set by the node while it refuses appends for lack of space: leaders hand over to nodes that may have some. */
+  isShortOfSpace = false;
+  readonly #wal: WriteAheadLog;
+  readonly #stalls: WalStallDetector;
+  #refusal: LogboomError | undefined;
+
+  /** @param hangMs a write that takes longer counts as hanging */
+  constructor(wal: WriteAheadLog, hangMs: number, logger: Logger) {
+    this.#wal = wal;
+    this.#stalls = new WalStallDetector({ wal, hangMs, refusal: () => this.#refusal, logger });
+  }
+
+  /** As of the last tick. */
+  get fault(): StorageFault | undefined {
+    return this.#stalls.fault;
+  }
+
+  /** Whether nothing is wrong with the disk. */
+  get isSound(): boolean {
+    return this.fault === undefined && !this.isShortOfSpace;
+  }
+
+  tick(): void {
+    this.#stalls.tick();
+  }
+
+  /**
+   * Refuses appends, and every other command, with this error until it is called with undefined; DISK_FULL, as if the
+   * log had no room. Reads go on.
+   */
+  refuseAppends(error: LogboomError | undefined): void {
+    this.#refusal = error;
+  }
+
+  /** Why appends are refused now; undefined when they are not. */
+  appendsRefused(): LogboomError | undefined {
+    if (this.#refusal !== undefined) return this.#refusal;
+    if (this.#wal.canAccept) return undefined;
+    if (this.#wal.space === 'low') {
+      return new LogboomError(
+        'DISK_FULL',
+        'the disk has no room for another log segment; appends are refused until there is space again, reads go on',
+        { retryAfterMs: 1000 },
+      );
+    }
+    const { pendingBytes } = this.#wal;
+    return new LogboomError(
+      'QUEUE_FULL',
+      `${pendingBytes} bytes wait for the write-ahead log, as many as may; send again later`,
+      { facts: { pendingBytes }, retryAfterMs: 50 },
+    );
+  }
+}

@@ -1,0 +1,43 @@
+/** Gets disk space back from a write-ahead log that has outgrown its target: the partition that holds the oldest segment goes first. */
+import type { PartitionId } from '../../base/ids.js';
+import type { StateMachine } from '../../base/state-machine.js';
+import type { FlushScheduler } from '../../state-store/index.js';
+import type { WriteAheadLog } from '../../wal/types.js';
+import { isHeldByPersistence } from '../archive/trim.js';
+import type { Replica } from '../replica/replica.js';
+import type { ReplicaScheduler } from './replica-scheduler.js';
+import type { WalHealth } from './wal-health.js';
+
+/** A partition is little used when its part of the log is less than the average by this factor. */
+const littleUsedShare = 4;
+
+export interface WalReclaimerParts<Result, Machine extends StateMachine<Result>> {
+  readonly wal: WriteAheadLog;
+  readonly walHealth: WalHealth;
+  readonly targetBytes: number;
+  readonly replicas: ReadonlyMap<PartitionId, Replica<Result, Machine>>;
+  readonly flushScheduler: FlushScheduler;
+  readonly scheduler: Pick<ReplicaScheduler<Result, Machine>, 'sampleSoon'>;
+}
+
+/** To be called about once a second. */
+export function reclaimWal<Result, Machine extends StateMachine<Result>>(
+  parts: WalReclaimerParts<Result, Machine>,
+): void {
+  const { wal, walHealth, targetBytes, replicas, flushScheduler, scheduler } = parts;
+  const { bytes, oldestSegmentHeldBy } = wal.stats;
+  const isLong = bytes > targetBytes;
+  flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isShortOfSpace && wal.space !== 'low';
+  if (!isLong || oldestSegmentHeldBy === undefined) return;
+  const replica = replicas.get(oldestSegmentHeldBy);
+  if (replica === undefined) return;
+  const { status } = replica;
+  // A flush lets a segment go where trimming goes by what is persisted, or has gone further than that already.
+  if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);
+  // Elsewhere a snapshot does. One that is due for its bytes comes by itself; but a few entries of a little-used partition would
+  // hold all that came after them for as long as snapshots.maxAgeMs.
+  else if (status.trimMode === 'archived' && replica.unarchivedBytes * littleUsedShare < bytes / replicas.size) {
+    replica.snapshotSoon();
+    scheduler.sampleSoon(oldestSegmentHeldBy);
+  }
+}
