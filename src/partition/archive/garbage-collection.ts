@@ -3,23 +3,14 @@
  * grace period (src/snapshot/collector.ts), and a leadership may be shorter. So every replica looks, and only the leader deletes.
  * While it takes a snapshot, or waits for its turn to, it only looks: that may last so long that what it has seen would not count.
  */
-import type { PartitionId } from '../../base/ids.js';
-import type { Environment } from '../../base/ports/environment.js';
+import { isLogboomError } from '../../base/errors.js';
 import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
-import type { ArchivingOptions } from '../common/snapshot-options.js';
 
-export interface GarbageCollectionParts {
-  readonly partitionId: PartitionId;
-  readonly environment: Environment;
-  readonly options: Pick<ArchivingOptions, 'collectEveryMs' | 'graceMs' | 'manifestsKept'>;
-  /** 0.8 to 1.2: spreads the looks at partitions that were started together. */
-  readonly jitter: number;
-  readonly isLeader: () => boolean;
-  readonly isPinned: (manifest: ManifestEntry) => boolean;
-  /** Before a leader deletes: finds out whether what is archived is there, and has it replaced when it is not. */
-  readonly confirmArchived: (repository: RepositoryAccess) => Promise<void>;
-  readonly signal: AbortSignal;
+export interface GarbageCollectionParts extends ArchivingContext {
+  readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
 }
 
 export class GarbageCollection {
@@ -42,14 +33,14 @@ export class GarbageCollection {
 
   /** About once a second. */
   tick(repository: RepositoryAccess, isSnapshotUnderWay: boolean): void {
-    const { environment, options, isLeader, signal } = this.#parts;
+    const { environment, options, replica, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
     const dueMs = isSnapshotUnderWay ? this.#nextLookMs : this.#nextMs;
     if (nowMs < dueMs || this.#underWay !== undefined || repository.problem !== '') return;
     this.#nextLookMs = nowMs + this.#lookEveryMs;
     // A look puts off no collection that is due when the snapshot has ended.
-    if (!isSnapshotUnderWay) this.#nextMs = isLeader() ? nowMs + options.collectEveryMs : this.#nextLookMs;
-    this.#underWay = this.#collect(repository, isSnapshotUnderWay || !isLeader())
+    if (!isSnapshotUnderWay) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextLookMs;
+    this.#underWay = this.#collect(repository, isSnapshotUnderWay || !replica.isLeader)
       .catch((error: unknown) => {
         if (signal.aborted) return;
         this.#bringForward();
@@ -62,7 +53,7 @@ export class GarbageCollection {
   }
 
   onLeadership(): void {
-    if (this.#parts.isLeader()) this.#bringForward();
+    if (this.#parts.replica.isLeader) this.#bringForward();
     else this.#forgetNames();
   }
 
@@ -72,12 +63,33 @@ export class GarbageCollection {
   }
 
   async #collect(repository: RepositoryAccess, onlyLooks: boolean): Promise<void> {
-    const { partitionId, environment, options, isPinned, confirmArchived, signal } = this.#parts;
-    if (!onlyLooks) await confirmArchived(repository);
+    const { partitionId, environment, options, signal } = this.#parts;
+    if (!onlyLooks) await this.#verifyArchived(repository);
     const { manifestsKept: keep, graceMs } = options;
     const archive = repository.archive(partitionId);
+    const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const report = await archive.collect(this.#memory, { keep, graceMs, isPinned, onlyLooks, signal });
     environment.logger.debug('snapshots collected', { ...report });
+  }
+
+  /** Before a leader deletes. A snapshot that is lost is taken again; what is left is collected all the same. */
+  async #verifyArchived(repository: RepositoryAccess): Promise<void> {
+    const { committed } = this.#parts;
+    if (committed.state.archivedLsn === 0) return;
+    await committed.verify(repository, committed.state).catch((error: unknown) => {
+      if (!isLogboomError(error)) throw error;
+    });
+  }
+
+  /**
+   * An import may take longer than the grace period. Which snapshot a replica fetches only its node knows; but one below the trim
+   * point would not help it, and the trim point stands still while it fetches, for as long as `BootstrapHolds` says. Whether any
+   * fetches one only the leader sees: for the others it may always be so.
+   */
+  #isPinned({ name, lsn }: ManifestEntry): boolean {
+    const { bootstrapHolds, replica, committed } = this.#parts;
+    const mayAnyFetch = bootstrapHolds.isAnyFetching || !replica.isLeader;
+    return (mayAnyFetch && lsn >= committed.state.trimPoint) || name === committed.state.manifest;
   }
 
   #bringForward(): void {
@@ -89,6 +101,6 @@ export class GarbageCollection {
 
   /** Names of chunks, of which there may be very many: only a leader comes back to them soon. */
   #forgetNames(): void {
-    if (this.#underWay === undefined && !this.#parts.isLeader()) this.#memory.named.clear();
+    if (this.#underWay === undefined && !this.#parts.replica.isLeader) this.#memory.named.clear();
   }
 }

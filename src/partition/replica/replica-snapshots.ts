@@ -3,11 +3,19 @@ import { assert } from '../../base/assert.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { noReplica, type Lsn, type NodeId, type ReplicaId, type Term } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
+import { nextInteger } from '../../base/ports/random.js';
 import type { StateMachine, StateReader } from '../../base/state-machine.js';
 import { isQuorum } from '../../raft/index.js';
 import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
 import { Archiver, type Checkpoint } from '../archive/archiver.js';
+import type { ArchivingContext } from '../archive/archiving-context.js';
+import { BootstrapHolds } from '../archive/bootstrap-holds.js';
+import { CheckpointResponder } from '../archive/checkpoint-responder.js';
+import { CommittedArchive } from '../archive/committed-archive.js';
+import { GarbageCollection } from '../archive/garbage-collection.js';
+import { SnapshotSchedule } from '../archive/snapshot-schedule.js';
+import { TrimProposer } from '../archive/trim-proposer.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import { archivingMetrics } from '../common/archiving-metrics.js';
 import { Bootstrap } from '../install/bootstrap.js';
@@ -37,7 +45,14 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #parts: ReplicaParts<Result, Machine>;
   readonly #replica: SnapshotHost;
   readonly #agreement: StateAgreement;
+  readonly #stopping = new AbortController();
+  readonly #committed: CommittedArchive;
+  readonly #bootstrapHolds: BootstrapHolds;
+  readonly #schedule: SnapshotSchedule;
+  readonly #collection: GarbageCollection;
   readonly #archiver: Archiver;
+  readonly #trimProposer: TrimProposer;
+  readonly #responder: CheckpointResponder;
   readonly #bootstrap: Bootstrap;
   readonly #supplier: SnapshotSender;
   readonly #comparison: StateComparison;
@@ -62,27 +77,44 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       replica,
       agreementMs: options.archiving.agreementMs,
     });
-    this.#archiver = new Archiver(
-      {
-        environment,
-        options: options.archiving,
-        repository,
-        pace: parts.pace,
-        recordedRepository: parts.recordedRepository,
-        metrics,
-        facts: { nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
-        trims: options.trimMode === 'archived',
-        partitionId: log.partitionId,
-        replica,
-        agreement: this.#agreement,
-        checkpoint: () => this.#checkpoint(),
-        proposeArchive: (archive) => this.#proposeArchive(archive),
-        logicalView: (state) => machine.logicalView(state),
-      },
-      reader,
-    );
+    const { partitionId } = log;
+    const { signal } = this.#stopping;
+    const propose = (archive: ArchiveState): Promise<void> => this.#proposeArchive(archive);
+    this.#committed = new CommittedArchive({ partitionId, propose, signal }, reader);
+    const context: ArchivingContext = {
+      partitionId,
+      environment,
+      options: options.archiving,
+      replica,
+      agreement: this.#agreement,
+      committed: this.#committed,
+      repository,
+      trims: options.trimMode === 'archived',
+      jitter: 0.8 + nextInteger(environment.random, 400) / 1000,
+      signal,
+    };
+    this.#bootstrapHolds = new BootstrapHolds(options.archiving.bootstrapHoldMs);
+    this.#schedule = new SnapshotSchedule(context);
+    this.#responder = new CheckpointResponder(context);
+    this.#collection = new GarbageCollection({ ...context, bootstrapHolds: this.#bootstrapHolds });
+    this.#archiver = new Archiver({
+      ...context,
+      schedule: this.#schedule,
+      collection: this.#collection,
+      pace: parts.pace,
+      metrics,
+      facts: { nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
+      checkpoint: () => this.#checkpoint(),
+      logicalView: (state) => machine.logicalView(state),
+    });
+    this.#trimProposer = new TrimProposer({
+      ...context,
+      archiver: this.#archiver,
+      bootstrapHolds: this.#bootstrapHolds,
+      recordedRepository: parts.recordedRepository,
+    });
     this.#comparison = new StateComparison({
-      partitionId: log.partitionId,
+      partitionId,
       environment,
       replica,
       agreement: this.#agreement,
@@ -148,7 +180,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   get archive(): ArchiveState {
-    return this.#archiver.archive;
+    return this.#committed.state;
   }
 
   /** What the replicas of the group say of their states. */
@@ -158,7 +190,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** What keeps this leader from archiving or trimming; empty on other replicas. */
   get holds(): readonly TrimHold[] {
-    return this.#archiver.holds;
+    return this.#trimProposer.holds;
   }
 
   /** State and log are being replaced: what the core wants done goes behind the snapshot. */
@@ -192,11 +224,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   get unarchivedBytes(): number {
-    return this.#archiver.unarchivedBytes;
+    return this.#schedule.unarchivedBytes;
   }
 
   takeSoon(): void {
-    this.#archiver.snapshotSoon();
+    this.#schedule.request();
   }
 
   take(): Promise<ArchiveState> {
@@ -204,11 +236,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   trim(dryRun: boolean): Promise<TrimProposal> {
-    return this.#archiver.trim(dryRun);
+    return this.#trimProposer.trim(dryRun);
   }
 
   tick(): void {
-    this.#archiver.tick();
+    if (!this.#stopping.signal.aborted) this.#tickArchiving();
     // Behind the archiver: a snapshot that is due as well comes first, and will do.
     this.#comparison.tick();
     this.#supplier.tick();
@@ -217,16 +249,30 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (this.#replica.lastLsn > this.#lastLsnAtStart) this.#bootstrap.discardLeftovers();
   }
 
+  #tickArchiving(): void {
+    const { environment, repository } = this.#parts;
+    const replica = this.#replica;
+    if (replica.isLeader) this.#bootstrapHolds.note(replica.raftStatus.progress, environment.clock.monotonicMs());
+    // Before the next snapshot, which waits for it: under load one is due whenever the one before it has ended.
+    if (repository !== undefined) this.#collection.tick(repository, this.#archiver.isBusy);
+    this.#archiver.tick();
+    this.#trimProposer.tick();
+  }
+
   /** What another replica asks for of this one's state. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#supplier.answer(from, request, signal);
   }
 
   onMessage(from: ReplicaId, payload: Uint8Array): void {
-    this.#archiver.onMessage(from, payload);
+    this.#responder.onMessage(from, payload);
   }
 
   onLeadership(): void {
+    this.#agreement.reports.clear();
+    this.#trimProposer.onLeadership();
+    this.#bootstrapHolds.clear();
+    this.#collection.onLeadership();
     this.#archiver.onLeadership();
     this.#comparison.onLeadership(leadershipLost());
   }
@@ -249,7 +295,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       this.#archives.applied(lsn, term, undefined);
       return;
     }
-    this.#archiver.onCheckpoint(lsn);
+    this.#schedule.onCheckpoint(lsn);
     this.#comparison.onCheckpoint();
     if (!this.#checkpoints.awaits(lsn, term)) return;
     this.#answerCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
@@ -273,7 +319,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   /** Ends what is under way, also what waits for entries that may never be applied. The replica proposes nothing any more. */
   halt(reason: LogboomError): void {
     this.#endWatch();
-    this.#archiver.halt(reason);
+    this.#stopping.abort(reason);
     this.#comparison.halt(reason);
     this.#bootstrap.halt(reason);
     this.#supplier.halt(reason);
@@ -282,12 +328,17 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** Resolves when nothing is under way any more, after `halt`. */
   async ended(): Promise<void> {
-    const parts = [this.#archiver, this.#comparison, this.#bootstrap, this.#supplier];
-    await Promise.all(parts.map((part) => part.ended()));
+    const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder];
+    const others = [this.#comparison, this.#bootstrap, this.#supplier];
+    // A snapshot or a trim that was cut off rejects; whoever began it hears of that.
+    await Promise.all([
+      Promise.allSettled(archiving.map((part) => part.ended())),
+      ...others.map((part) => part.ended()),
+    ]);
   }
 
   #readArchive(): void {
-    this.#archiver.onArchive(this.#replica.store);
+    this.#committed.update(this.#replica.store);
     this.#replica.observer?.onArchive(this.archive);
     this.#replica.trim();
   }
@@ -395,7 +446,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
         await markReady(environment.disk, directory);
         await finishInstallation(environment.disk, directory, log, replica.raftStatus);
       };
-      const isInUse = await replica.replaceStore(swap, (store) => this.#archiver.onArchive(store));
+      const isInUse = await replica.replaceStore(swap, (store) => this.#committed.update(store));
       // The next start does what is left.
       if (!isInUse || replica.isStopped) return false;
       log.setPersistedLsn(imported.lsn);

@@ -19,13 +19,17 @@ const step = (name: string, file: string, before: string): DeadlyStep => ({ name
 
 /** Of a leader. */
 const leading: readonly DeadlyStep[] = [
-  step('the checkpoint is taken', 'partition/archiver.js', 'const { state, lsn, term, confState } = checkpoint;'),
+  step(
+    'the checkpoint is taken',
+    'partition/archive/archiver.js',
+    'const { state, lsn, term, confState } = checkpoint;',
+  ),
   step('a chunk or the manifest is stored', 'snapshot/writer.js', 'this.#uploadedBytes += bytes.length;'),
-  step('the manifest is stored', 'partition/archiver.js', 'name = written.name;'),
-  step('a quorum has agreed', 'partition/archiver.js', 'await archive.confirm(manifest, name, { signal });'),
-  step('it is confirmed', 'partition/archiver.js', 'await this.#parts.proposeArchive({ archivedLsn: lsn,'),
-  step('a trim is decided', 'partition/archiver.js', 'await this.#parts.proposeArchive({ ...relied,'),
-  step('the log is to be trimmed', 'partition/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
+  step('the manifest is stored', 'partition/archive/archiver.js', 'name = written.name;'),
+  step('a quorum has agreed', 'partition/archive/archiver.js', 'await archive.confirm(manifest, name, { signal });'),
+  step('it is confirmed', 'partition/archive/archiver.js', 'await committed.propose({ archivedLsn: lsn,'),
+  step('a trim is decided', 'partition/archive/trim-proposer.js', 'await this.#parts.committed.propose({ ...relied,'),
+  step('the log is to be trimmed', 'partition/archive/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
   step(
     'a manifest is collected',
     'snapshot/collector.js',
@@ -41,19 +45,23 @@ const leading: readonly DeadlyStep[] = [
 
 /** Of a replica that fetches, each on the way on which the one before has died. */
 const fetching: readonly DeadlyStep[] = [
-  step('a snapshot is found', 'partition/bootstrap.js', 'await restore(archive, manifest, {'),
+  step('a snapshot is found', 'partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
   step(
     'a chunk is fetched',
     'snapshot/archived-objects.js',
     'return await onObject(store, object, () => store.get(object, { bytesMax: chunk',
   ),
-  step('the store is built', 'partition/replica-snapshots.js', 'await prepareInstallation(environment.disk,'),
-  step('the import is decided', 'partition/replica-snapshots.js', 'await markReady(environment.disk,'),
-  step('it is renamed', 'partition/installation.js', 'await disk.syncDirectory(parentOf(directory));\n}\n/**\n * Does'),
-  step('the log is to begin anew', 'partition/installation.js', 'await resetLog(log, start, held);'),
-  step('the old store is to go', 'partition/installation.js', 'await disk.removeTree(directory);\n    // The'),
-  step('it is to take its name', 'partition/installation.js', 'await disk.rename(ready, directory);'),
-  step('it has its name', 'partition/installation.js', 'await settle(disk, directory);\n    return true;'),
+  step('the store is built', 'partition/replica/replica-snapshots.js', 'await prepareInstallation(environment.disk,'),
+  step('the import is decided', 'partition/replica/replica-snapshots.js', 'await markReady(environment.disk,'),
+  step(
+    'it is renamed',
+    'partition/install/installation.js',
+    'await disk.syncDirectory(parentOf(directory));\n}\n/**\n * Does',
+  ),
+  step('the log is to begin anew', 'partition/install/installation.js', 'await resetLog(log, start, held);'),
+  step('the old store is to go', 'partition/install/installation.js', 'await disk.removeTree(directory);\n    // The'),
+  step('it is to take its name', 'partition/install/installation.js', 'await disk.rename(ready, directory);'),
+  step('it has its name', 'partition/install/installation.js', 'await settle(disk, directory);\n    return true;'),
 ];
 
 /** A snapshot may take half of it. The writers go on from step to step, so that many steps have a large state in the end. */

@@ -1,0 +1,192 @@
+/**
+ * Proposes, on the leader, how far the log of a partition is trimmed. The trim point follows the archived LSN only while the nodes of
+ * all voters say, or have recorded, that they can read this repository, and only after the snapshot was read back once more.
+ */
+import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
+import { askEveryMs } from '../checkpoint/state-agreement.js';
+import { holdsText, trimHolds, type TrimHold } from '../common/trim-holds.js';
+import type { Archiver } from './archiver.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { BootstrapHolds } from './bootstrap-holds.js';
+import type { RepositoryAccess } from './repository-access.js';
+import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
+
+export interface TrimProposerParts extends ArchivingContext {
+  readonly archiver: Pick<Archiver, 'holds'>;
+  readonly bootstrapHolds: BootstrapHolds;
+  /** Of the node of another replica, as recorded; empty: nothing. */
+  readonly recordedRepository: (replica: ReplicaId) => string;
+}
+
+/** What counts of what nodes have said: of which snapshot, since when, and whether one that is silent is taken for away. */
+interface HeardOf {
+  readonly lsn: Lsn;
+  readonly sinceMs: number;
+  readonly isAway: boolean;
+}
+
+/** A leader waits so long for the word of a node before it takes it for away. */
+const silenceMs = 5000;
+
+export class TrimProposer {
+  readonly #parts: TrimProposerParts;
+  /** LSNs that were archived while this process ran, and when; ascending. */
+  #archived: readonly ArchivedAt[] = [];
+  #trimming: Promise<void> | undefined;
+  #trimHeld: readonly TrimHold[] = [];
+  #nextProofMs = 0;
+  /** When leadership has last changed. */
+  #leadershipMs: number;
+
+  constructor(parts: TrimProposerParts) {
+    this.#parts = parts;
+    const { environment, committed, options } = parts;
+    const { archivedLsn } = committed.state;
+    this.#leadershipMs = environment.clock.monotonicMs();
+    if (archivedLsn > 0) this.#archived = [{ lsn: archivedLsn, atMs: this.#leadershipMs }];
+    committed.watch((lsn) => {
+      const next = { lsn, atMs: environment.clock.monotonicMs() };
+      this.#archived = withArchived(this.#archived, next, options.trimDelayMs);
+    });
+  }
+
+  /** What keeps this leader from archiving or trimming; empty on other replicas. */
+  get holds(): readonly TrimHold[] {
+    return this.#holdsWith(this.#trimHeld);
+  }
+
+  /** @param trimHeld what keeps the log from being trimmed to what is archived */
+  #holdsWith(trimHeld: readonly TrimHold[]): readonly TrimHold[] {
+    const { replica, repository, archiver } = this.#parts;
+    if (!replica.isLeader || repository === undefined) return [];
+    return [...archiver.holds, ...trimHeld];
+  }
+
+  /** About once a second. */
+  tick(): void {
+    const { replica, repository, trims } = this.#parts;
+    if (!replica.isLeader || repository === undefined) {
+      this.#trimHeld = [];
+    } else if (trims && this.#trimming === undefined) {
+      this.#trimming = this.#trim(repository)
+        .catch((error: unknown) => replica.fail(error))
+        .finally(() => (this.#trimming = undefined));
+    }
+  }
+
+  onLeadership(): void {
+    this.#leadershipMs = this.#parts.environment.clock.monotonicMs();
+  }
+
+  /** Settles when nothing is in progress any more, after the signal has aborted. */
+  async ended(): Promise<void> {
+    await this.#trimming;
+  }
+
+  /** Trims as far as may be, now; with `dryRun` only says how far that is. Answers the group's trim point then, and `holds`. */
+  async trim(dryRun: boolean): Promise<TrimProposal> {
+    const { repository } = this.#parts;
+    if (repository === undefined) return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
+    if (dryRun) {
+      const { trimPoint, holds } = this.#decideTrim(repository);
+      return { trimPoint, holds: this.#holdsWith(holds) };
+    }
+    this.#trimming ??= this.#trim(repository).finally(() => (this.#trimming = undefined));
+    await this.#trimming;
+    return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
+  }
+
+  #decideTrim(repository: RepositoryAccess, unproven = this.#unproven(repository.provenId)): TrimProposal {
+    const { environment, options } = this.#parts;
+    const archive = this.#parts.committed.state;
+    const nowMs = environment.clock.monotonicMs();
+    return proposeTrim({
+      archive,
+      archived: this.#archived.map(({ lsn, atMs }) => ({ lsn, forMs: nowMs - atMs })),
+      marginEntries: options.trimMarginEntries,
+      delayMs: options.trimDelayMs,
+      unproven,
+      bootstrapping: this.#parts.bootstrapHolds.at(nowMs),
+    });
+  }
+
+  async #trim(repository: RepositoryAccess): Promise<void> {
+    const { environment, options } = this.#parts;
+    const archive = this.#parts.committed.state;
+    if (archive.archivedLsn === 0) return;
+    const nowMs = environment.clock.monotonicMs();
+    const unproven = this.#unproven(repository.provenId);
+    const { trimPoint, holds } = this.#decideTrim(repository, unproven);
+    const heldBefore = this.#trimHeld;
+    // What a trim that is to be tried again was held by counts until it has come about.
+    if (trimPoint <= archive.trimPoint) this.#trimHeld = holds;
+    if (unproven.length > 0 || nowMs >= this.#nextProofMs) {
+      this.#nextProofMs = nowMs + options.proofMs;
+      this.#parts.agreement.ask(archive.archivedLsn, undefined);
+    }
+    if (trimPoint <= archive.trimPoint) return;
+    let failed = trimHolds.snapshotNotReadable;
+    try {
+      // What a node has said before may have changed since.
+      const heard = await this.#askAnew(repository.provenId, archive.archivedLsn);
+      // That takes its time: a newer snapshot may be archived by now, of which no node has said yet that it sees it.
+      const relied = this.#parts.committed.state;
+      const proposed = this.#decideTrim(repository, this.#unproven(repository.provenId, heard));
+      const seenTo = asLsn(Math.min(proposed.trimPoint, heard.lsn));
+      // What the trim relies on must be there now, and not only when it was archived.
+      if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
+      // A voter may have come, or a repository gone, meanwhile.
+      const decided = this.#decideTrim(repository, this.#unproven(repository.provenId, heard));
+      if (this.#parts.committed.state !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
+        this.#trimHeld = decided.holds;
+        return;
+      }
+      failed = trimHolds.notCommitted;
+      await this.#parts.committed.propose({ ...relied, trimPoint: seenTo });
+      this.#trimHeld = [];
+    } catch (error) {
+      if (this.#parts.signal.aborted) return;
+      this.#trimHeld = [failed(error instanceof Error ? error.message : String(error))];
+      const reason = holdsText(this.#trimHeld);
+      // Once for each reason: this is tried again about every second.
+      if (reason !== holdsText(heldBefore)) environment.logger.warn('the log is not trimmed', { reason });
+    }
+  }
+
+  /** Resolves when all voters' nodes say that they see the repository, or those that do not answer are taken for away. */
+  async #askAnew(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
+    const { clock } = this.#parts.environment;
+    const { signal } = this.#parts;
+    const sinceMs = clock.monotonicMs();
+    for (;;) {
+      const isAway = clock.monotonicMs() - sinceMs >= silenceMs;
+      const heard = { lsn, sinceMs, isAway };
+      if (isAway || this.#unproven(repositoryId, heard).length === 0) return heard;
+      this.#parts.agreement.ask(lsn, undefined);
+      await sleep(clock, askEveryMs, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  get #heardBefore(): HeardOf {
+    const ledMs = this.#parts.environment.clock.monotonicMs() - this.#leadershipMs;
+    return {
+      lsn: this.#parts.committed.state.archivedLsn,
+      sinceMs: Number.NEGATIVE_INFINITY,
+      isAway: ledMs >= silenceMs,
+    };
+  }
+
+  #unproven(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
+    const { replica, recordedRepository } = this.#parts;
+    const { voters, votersOutgoing } = replica.confState;
+    // What a node says counts; of one that has said nothing, and could have by now, what it had recorded.
+    const repositoryOf = (voter: ReplicaId): string | undefined =>
+      this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
+      (heard.isAway ? recordedRepository(voter) : undefined);
+    const hasProved = (voter: ReplicaId): boolean =>
+      repositoryId !== '' && (voter === replica.replicaId || repositoryOf(voter) === repositoryId);
+    return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !hasProved(voter));
+  }
+}
