@@ -1,8 +1,7 @@
 /** Configuration of a node. */
-export { advertisedLinkAddress, isListed, linkListenAddress, replicationFactorOf } from './cluster-validation.js';
-export { trimModeOf } from './validation.js';
+export { advertisedLinkAddress, isListed, linkListenAddress, replicationFactorOf, trimModeOf } from './validation.js';
 export { loadConfiguration } from './load.js';
 export type { ConfigurationSources } from './load.js';
 export { settingEntries } from './settings.js';
 export type { Configuration, SettingEntry } from './settings.js';
-export type { ListedNode } from './setting.js';
+export type { ListedNode } from './setting-kinds.js';

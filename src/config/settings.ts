@@ -15,8 +15,8 @@ import {
   optionalInteger,
   someOf,
   text,
-} from './setting.js';
-import type { Setting } from './setting.js';
+} from './setting-kinds.js';
+import type { Setting } from './setting-kinds.js';
 
 const kib = 2 ** 10;
 const mib = 2 ** 20;

@@ -1,10 +1,8 @@
 /** Settings that are right by themselves and wrong together. */
 import { parseObjectStoreLocation } from '../object-store/index.js';
-import { clusterViolations, isListed } from './cluster-validation.js';
-import { securityViolations } from './security-validation.js';
 import { formatBytes } from './units.js';
-import type { Violation } from './violation.js';
 import type { Configuration } from './settings.js';
+import { isLoopback } from '../base/loopback.js';
 
 /** What an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit group. */
 export const entryOverheadBytes = 64 * 1024;
@@ -140,4 +138,233 @@ function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violat
     found.push({ keys: ['snapshots.repository'], message: error instanceof Error ? error.message : String(error) });
   }
   return found;
+}
+interface Violation {
+  /** Keys of the settings, all of which the message names. */
+  readonly keys: readonly string[];
+  readonly message: string;
+}
+
+/** A listener that other machines can reach is secured, or the configuration says that it need not be. */
+function securityViolations(configuration: Configuration): Violation[] {
+  return [
+    ...incompleteFiles(configuration),
+    ...grpcViolations(configuration),
+    ...httpViolations(configuration),
+    ...linkViolations(configuration),
+  ];
+}
+
+/** Whether links are mutual TLS. */
+export const hasLinkTls = ({ cluster }: Configuration): boolean => cluster.linkCertificateFile !== '';
+
+function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
+  const groups: readonly (readonly (readonly [key: string, path: string])[])[] = [
+    [
+      ['tls.certificateFile', tls.certificateFile],
+      ['tls.keyFile', tls.keyFile],
+    ],
+    [
+      ['cluster.linkCertificateFile', cluster.linkCertificateFile],
+      ['cluster.linkKeyFile', cluster.linkKeyFile],
+      ['cluster.linkCaFile', cluster.linkCaFile],
+    ],
+  ];
+  const found = groups.flatMap((group): Violation[] => {
+    const set = group.filter(([, path]) => path !== '').map(([key]) => key);
+    const missing = group.filter(([, path]) => path === '').map(([key]) => key);
+    if (set.length === 0 || missing.length === 0) return [];
+    return [{ keys: [...set, ...missing], message: `${set.join(' and ')} needs ${missing.join(' and ')}` }];
+  });
+  const dependent: readonly (readonly [key: string, value: string, needed: string, neededValue: string])[] = [
+    ['tls.clientCaFile', tls.clientCaFile, 'tls.certificateFile', tls.certificateFile],
+    ['tls.nodeCaFile', tls.nodeCaFile, 'tls.certificateFile', tls.certificateFile],
+    ['cluster.linkServerName', cluster.linkServerName, 'cluster.linkCertificateFile', cluster.linkCertificateFile],
+  ];
+  for (const [key, value, needed, neededValue] of dependent) {
+    if (value !== '' && neededValue === '') found.push({ keys: [key, needed], message: `${key} needs ${needed}` });
+  }
+  return found;
+}
+
+function grpcViolations({ host, security, tls }: Configuration): Violation[] {
+  if (isLoopback(host) || security.allowInsecureListen.includes('grpc')) return [];
+  const isEncrypted = tls.certificateFile !== '';
+  const knowsCallers = security.tokensFile !== '' || (isEncrypted && tls.clientCaFile !== '');
+  if (isEncrypted && knowsCallers) return [];
+  const [missing, consequence] = isEncrypted
+    ? ['security.tokensFile or tls.clientCaFile', 'whoever reaches the port can read, write and delete everything']
+    : knowsCallers
+      ? ['tls.certificateFile', 'whoever listens on the way reads the tokens and the data']
+      : [
+          'tls.certificateFile and security.tokensFile',
+          'there is no encryption and no authentication: whoever reaches the port can read, write and delete everything',
+        ];
+  return [
+    {
+      keys: ['host', 'security.allowInsecureListen'],
+      message:
+        `gRPC would listen on ${host}, which other machines reach, without ${missing}: ${consequence}. Set ${missing}, ` +
+        'listen on 127.0.0.1, or add grpc to security.allowInsecureListen when the network keeps others out',
+    },
+  ];
+}
+
+function httpViolations({ httpHost, security }: Configuration): Violation[] {
+  if (isLoopback(httpHost) || security.allowInsecureListen.includes('http')) return [];
+  return [
+    {
+      keys: ['httpHost', 'security.allowInsecureListen'],
+      message:
+        `HTTP would listen on ${httpHost}, which other machines reach, and is never encrypted: whoever reaches the port ` +
+        'reads metrics and health. Listen on 127.0.0.1, or add http to security.allowInsecureListen',
+    },
+  ];
+}
+
+function linkViolations(configuration: Configuration): Violation[] {
+  if (hasLinkTls(configuration)) return [];
+  const host = linkListenAddress(configuration)?.host;
+  if (host === undefined || isLoopback(host) || configuration.security.allowInsecureListen.includes('links')) return [];
+  return [
+    {
+      keys: ['cluster.linkHost', 'security.allowInsecureListen'],
+      message:
+        `links listen on ${host}, which other machines reach, without cluster.linkCertificateFile: they are neither ` +
+        'encrypted nor authenticated, and whoever reaches the port can read and replace the data. Set ' +
+        'cluster.linkCertificateFile, cluster.linkKeyFile and cluster.linkCaFile, listen on 127.0.0.1, or add links to ' +
+        'security.allowInsecureListen when the network keeps others out',
+    },
+  ];
+}
+
+/** All founders vote in the metadata group, and a group of more voters is slower without being safer. */
+const nodesMax = 7;
+/** Fewer heartbeats an election timeout, and one that is late starts an election. */
+const heartbeatsPerElectionMin = 3;
+
+/** Any one of them can be lost; each more costs every append another copy. */
+const replicationFactorDefault = 3;
+
+const linkPortOffset = 2;
+const portMax = 65_535;
+
+/** One of several nodes, or to become one of them. */
+export const isListed = ({ cluster }: Pick<Configuration, 'cluster'>): boolean =>
+  cluster.nodes.length > 0 || cluster.join.length > 0;
+
+/**
+ * Where links listen; undefined: nowhere, and no other node can join. A node that was started alone listens for them unasked
+ * where that gives nobody more than its gRPC port does. Port 0: any free one.
+ */
+export function linkListenAddress(
+  configuration: Configuration,
+): { readonly host: string; readonly port: number } | undefined {
+  const { cluster, host, port, security, tls } = configuration;
+  const address = {
+    host: cluster.linkHost === '' ? host : cluster.linkHost,
+    port: cluster.linkPort ?? (port === 0 ? 0 : port + linkPortOffset),
+  };
+  const isAskedFor = isListed({ cluster }) || cluster.linkHost !== '' || cluster.linkPort !== undefined;
+  const isSecured = cluster.linkCertificateFile !== '' || security.allowInsecureListen.includes('links');
+  const isOpenAnyway =
+    isLoopback(host) && security.tokensFile === '' && tls.certificateFile === '' && address.port <= portMax;
+  return isAskedFor || isSecured || isOpenAnyway ? address : undefined;
+}
+
+/** Where other nodes find the links of this one: as the list says, else where it says itself; empty: not known before it listens. */
+export function advertisedLinkAddress(configuration: Configuration, advertised: readonly string[] = []): string {
+  const { cluster, nodeId } = configuration;
+  const listed = cluster.nodes.find(({ id }) => id === nodeId);
+  if (listed !== undefined) return listed.linkAddress;
+  const listens = linkListenAddress(configuration);
+  if (listens === undefined || listens.port === 0) return '';
+  const { host, port } = listens;
+  const [first = ''] = [...configuration.advertisedAddresses, ...advertised];
+  const isEverywhere = ['0.0.0.0', '::', '[::]'].includes(host);
+  return `${isEverywhere && first !== '' ? first.slice(0, first.lastIndexOf(':')) : host}:${port}`;
+}
+
+/** What a cluster is formed with; of a node alone, what it is to have when others have joined it. */
+export function replicationFactorOf({ cluster }: Configuration): number {
+  const { nodes, replicationFactor } = cluster;
+  return replicationFactor ?? Math.min(replicationFactorDefault, nodes.length === 0 ? Infinity : nodes.length);
+}
+
+function clusterViolations(configuration: Configuration): Violation[] {
+  const isAlone = configuration.cluster.nodes.length === 0;
+  return [
+    ...(isAlone ? [] : listViolations(configuration)),
+    ...portViolations(configuration),
+    ...timeViolations(configuration),
+  ];
+}
+
+function listViolations({ cluster, nodeId }: Configuration): Violation[] {
+  const { nodes, replicationFactor } = cluster;
+  const found: Violation[] = [];
+  const complain = (message: string, ...more: string[]): void => {
+    found.push({ keys: ['cluster.nodes', ...more], message });
+  };
+  for (const property of ['id', 'linkAddress'] as const) {
+    const values = nodes.map((node) => node[property]);
+    const twice = values.find((value, index) => values.indexOf(value) !== index);
+    if (twice !== undefined) complain(`cluster.nodes has ${property === 'id' ? 'node' : 'address'} ${twice} twice`);
+  }
+  if (nodes.length === 1) complain('cluster.nodes has one node: leave it out for a node alone, or list three or more');
+  if (nodes.length > nodesMax)
+    complain(`cluster.nodes has ${nodes.length} nodes; a cluster is formed of at most ${nodesMax}`);
+  if (!nodes.some(({ id }) => id === nodeId)) {
+    complain(`nodeId is ${nodeId}, and cluster.nodes has only ${nodes.map(({ id }) => id).join(', ')}`, 'nodeId');
+  }
+  if (replicationFactor !== undefined && replicationFactor > nodes.length) {
+    complain(
+      `cluster.replicationFactor is ${replicationFactor}, and cluster.nodes has ${nodes.length} nodes: two replicas of a partition on one node would be lost together`,
+      'cluster.replicationFactor',
+    );
+  }
+  return found;
+}
+
+function portViolations(configuration: Configuration): Violation[] {
+  const { port, httpPort, cluster } = configuration;
+  const found: Violation[] = [];
+  if (port === 0) {
+    if (!isListed(configuration)) return found;
+    found.push({
+      keys: ['port', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],
+      message:
+        `port is 0 and ${cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'} is set: other nodes forward requests to ` +
+        'this port, so it must be a fixed one',
+    });
+    return found;
+  }
+  const link = linkListenAddress(configuration);
+  if (link === undefined) return found;
+  const taken = [
+    ['port', port],
+    ['httpPort', httpPort ?? port + 1],
+  ] as const;
+  for (const [key, value] of taken) {
+    if (value === link.port)
+      found.push({ keys: [key, 'cluster.linkPort'], message: `${key} and the port of links are both ${value}` });
+  }
+  if (link.port > portMax) {
+    found.push({
+      keys: ['port', 'cluster.linkPort'],
+      message: `cluster.linkPort, not set, would be ${link.port}: set it`,
+    });
+  }
+  return found;
+}
+
+function timeViolations({ cluster }: Configuration): Violation[] {
+  const { heartbeatMs, electionTimeoutMs } = cluster;
+  if (electionTimeoutMs >= heartbeatsPerElectionMin * heartbeatMs) return [];
+  return [
+    {
+      keys: ['cluster.electionTimeoutMs', 'cluster.heartbeatMs'],
+      message: `cluster.electionTimeoutMs (${electionTimeoutMs} ms) is less than ${heartbeatsPerElectionMin} times cluster.heartbeatMs (${heartbeatMs} ms): one heartbeat that is late would start an election`,
+    },
+  ];
 }

@@ -1,13 +1,12 @@
 /** The calls by which a cluster is formed: what are you, will you take part, and an operator's word to begin without some. */
 import { z } from 'zod';
 import { LogboomError } from '../../base/errors.js';
-import { formationRecordSchema, nodeDescriptionSchema } from '../common/formation-record.js';
+import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
 import { asNodeId } from '../../base/ids.js';
 import type { NodeId } from '../../base/ids.js';
 import type { CallMethod, NodeAddress } from '../../transport/index.js';
 import type { ListedNode } from '../../config/index.js';
 import type { FormationState } from './formation-verdict.js';
-import type { InitOutcome } from './init-handler.js';
 
 export const formationMethod = 'formation-state';
 export const promiseMethod = 'formation-promise';
@@ -95,4 +94,55 @@ export const decodeInitOutcome = (answer: Uint8Array): InitOutcome =>
 export function nodeAddress(address: string): NodeAddress {
   const colon = address.lastIndexOf(':');
   return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, '$1'), port: Number(address.slice(colon + 1)) };
+}
+
+/** The cluster that the node belongs to, or why there is none. */
+export type InitOutcome = { readonly record: FormationRecord } | { readonly because: string };
+
+interface Init {
+  /** Ids of listed nodes. */
+  readonly chosen: readonly number[];
+  readonly settle: (outcome: InitOutcome) => void;
+}
+
+/**
+ * Operators' requests to form the cluster from some nodes of the list, until formation tries them. Each is tried once: the caller hears
+ * the outcome, and nothing is formed later that nobody waits for.
+ */
+export class InitHandler {
+  readonly #waiting = new Set<Init>();
+  #final: InitOutcome | undefined;
+
+  /** Resolves when it was tried, or the node belongs to a cluster, however that came; rejects when `signal` aborts. */
+  async ask(chosen: readonly number[], signal: AbortSignal): Promise<InitOutcome> {
+    if (this.#final !== undefined) return this.#final;
+    return new Promise((resolve, reject) => {
+      const giveUp = (): void => {
+        this.#waiting.delete(init);
+        reject(signal.reason as Error);
+      };
+      const init: Init = {
+        chosen,
+        settle: (outcome) => {
+          this.#waiting.delete(init);
+          signal.removeEventListener('abort', giveUp);
+          resolve(outcome);
+        },
+      };
+      signal.addEventListener('abort', giveUp, { once: true });
+      this.#waiting.add(init);
+    });
+  }
+
+  /** What is to be tried now. */
+  next(): Init | undefined {
+    const [first] = this.#waiting;
+    return first;
+  }
+
+  /** The node forms no cluster any more: it belongs to one, or there is one that has to let it in. */
+  close(outcome: InitOutcome): void {
+    this.#final = outcome;
+    for (const { settle } of this.#waiting) settle(outcome);
+  }
 }

@@ -8,18 +8,18 @@ import {
   initMethod,
   promiseHandler,
   promiseMethod,
+  InitHandler,
+  type InitOutcome,
 } from './formation-call.js';
 import { FormationPromise } from './formation-promise.js';
 import { choiceProblem, listText } from './formation-verdict.js';
 import { joinFormation } from './formation.js';
-import { InitHandler } from './init-handler.js';
 import type { NodeId } from '../../base/ids.js';
 import type { ListedNode } from '../../config/index.js';
 import type { NodeLinks } from '../../transport/index.js';
 import type { FormationParts } from './formation.js';
 import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationState } from './formation-verdict.js';
-import type { InitOutcome } from './init-handler.js';
 
 export interface FormationHostParts extends Pick<FormationParts, 'environment' | 'directory'> {
   /** What this node is while it belongs to no cluster. */

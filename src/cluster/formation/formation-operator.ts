@@ -13,11 +13,11 @@ import {
   formationMethod,
   initMethod,
   nodeAddress,
+  type InitOutcome,
 } from './formation-call.js';
 import type { LinkHost } from '../../transport/index.js';
 import type { Configuration, ListedNode } from '../../config/index.js';
 import type { FormationAnswer } from './formation-verdict.js';
-import type { InitOutcome } from './init-handler.js';
 
 const lookTimeoutMs = 2000;
 /** A founder asks the other nodes twice, each time for as long as they may take. */

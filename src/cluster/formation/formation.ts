@@ -38,7 +38,7 @@ import type { ListedNode } from '../../config/index.js';
 import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationAnswer, FormationState } from './formation-verdict.js';
 import type { FormationPromise } from './formation-promise.js';
-import type { InitHandler } from './init-handler.js';
+import type { InitHandler } from './formation-call.js';
 
 const askAgainMs = 200;
 const waitingLogMs = 5000;

@@ -2,15 +2,20 @@
 import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
 import { LedPartitions } from './led-partitions.js';
-import { handOverLeaderships } from './shutdown-transfers.js';
-import { encodeTransferRequest, handOverHere, transferHandler, transferMethod } from './transfer-call.js';
+import {
+  encodeTransferRequest,
+  handOverHere,
+  transferHandler,
+  transferMethod,
+  handOverLeaderships,
+} from './transfers.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { RoutingView } from './leaders.js';
-import type { TransferRequest } from './transfer-call.js';
+import type { TransferRequest } from './transfers.js';
 
 /** Transfers take milliseconds; beyond this, an election is as good. */
 const shutdownTransferMs = 2000;

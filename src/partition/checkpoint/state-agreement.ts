@@ -4,14 +4,17 @@ import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../base/id
 import { sleep } from '../../base/ports/clock.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { StateReader } from '../../base/state-machine.js';
-import { membersOf } from '../../raft/index.js';
+import { membersOf, isQuorum } from '../../raft/index.js';
 import type { ConfState } from '../../raft/types.js';
-import { equalStateHashes } from '../../state-store/index.js';
+import { equalStateHashes, formatStateHash } from '../../state-store/index.js';
 import type { StateHash } from '../../state-store/types.js';
 import { checkpointsKey, decodeCheckpoints } from '../common/archive-state.js';
-import { judgeCheckpoint } from './checkpoint-agreement.js';
-import { encodeCheckpointMessage, type CheckpointMessage, type CheckpointRequest } from './checkpoint-messages.js';
-import { CheckpointReports } from './checkpoint-reports.js';
+import {
+  encodeCheckpointMessage,
+  type CheckpointMessage,
+  type CheckpointRequest,
+  type CheckpointReport,
+} from './checkpoint-messages.js';
 import { diverged, noMajority, notConfirmed } from '../common/state-errors.js';
 
 export interface StateAgreementParts {
@@ -194,5 +197,91 @@ export class StateAgreement {
     for (const member of membersOf(replica.confState)) {
       if (member !== replica.replicaId) this.send(member, message);
     }
+  }
+}
+
+type Agreement =
+  /** A quorum has what this replica has; `differing` have something else. */
+  | { readonly type: 'agreed'; readonly differing: readonly ReplicaId[] }
+  /** Not enough is known. */
+  | { readonly type: 'open'; readonly unheard: readonly ReplicaId[] }
+  /** A quorum has something else than this replica. */
+  | { readonly type: 'differs'; readonly agreed: StateHash }
+  /** All voters were heard, and no state has a quorum: nobody knows what is right. */
+  | { readonly type: 'no-majority' };
+
+/**
+ * Whether the replicas of a group have the same state at a checkpoint; pure.
+ *
+ * @param hashes what each replica has at the checkpoint, this one included
+ */
+function judgeCheckpoint(
+  conf: Pick<ConfState, 'voters' | 'votersOutgoing'>,
+  own: StateHash,
+  hashes: ReadonlyMap<ReplicaId, StateHash>,
+): Agreement {
+  const kinds = new Map<string, StateHash>();
+  for (const hash of hashes.values()) kinds.set(formatStateHash(hash), hash);
+  const has = (hash: StateHash) => (replica: ReplicaId) => {
+    const other = hashes.get(replica);
+    return other !== undefined && equalStateHashes(other, hash);
+  };
+  const agreed = [...kinds.values()].find((hash) => isQuorum(conf, has(hash)));
+  if (agreed !== undefined) {
+    if (!equalStateHashes(agreed, own)) return { type: 'differs', agreed };
+    return { type: 'agreed', differing: [...hashes.keys()].filter((replica) => !has(own)(replica)) };
+  }
+  const unheard = [...new Set([...conf.voters, ...conf.votersOutgoing])].filter((voter) => !hashes.has(voter));
+  return unheard.length > 0 ? { type: 'open', unheard } : { type: 'no-majority' };
+}
+
+/**
+ * Of each replica: several checkpoints are asked about at a time: one to be archived, the one that was archived last, one at which
+ * states are compared; and none, when the question is how far others have applied.
+ */
+const checkpointsMax = 6;
+
+/** The newest reports of each replica, as their leader keeps them: bounded by the size of the group. */
+class CheckpointReports {
+  readonly #heard = new Map<ReplicaId, Map<Lsn, { readonly report: CheckpointReport; readonly atMs: number }>>();
+
+  /** @param atMs now, monotonic */
+  add(replica: ReplicaId, report: CheckpointReport, atMs: number): void {
+    const heard = this.#heard.get(replica) ?? new Map<never, never>();
+    // To the end: what was heard of last is kept.
+    heard.delete(report.lsn);
+    heard.set(report.lsn, { report, atMs });
+    for (const lsn of [...heard.keys()].slice(0, -checkpointsMax)) heard.delete(lsn);
+    this.#heard.set(replica, heard);
+  }
+
+  /** What each replica has at the checkpoint, as far as it is known. */
+  hashesAt(lsn: Lsn): Map<ReplicaId, StateHash> {
+    const hashes = new Map<ReplicaId, StateHash>();
+    for (const [replica, heard] of this.#heard) {
+      const hash = heard.get(lsn)?.report.hashBefore;
+      if (hash !== undefined) hashes.set(replica, hash);
+    }
+    return hashes;
+  }
+
+  /**
+   * The repository in which the replica's node has seen the snapshot of `lsn`, by its last word; empty: it sees none.
+   * Undefined: it has said nothing of that snapshot, or not since `sinceMs`.
+   */
+  repositoryOf(replica: ReplicaId, lsn: Lsn, sinceMs = Number.NEGATIVE_INFINITY): string | undefined {
+    const heard = this.#heard.get(replica)?.get(lsn);
+    return heard !== undefined && heard.atMs >= sinceMs ? heard.report.repositoryId : undefined;
+  }
+
+  /** How far the replica had applied at least, by all that it has said; 0: it has said nothing. */
+  appliedBy(replica: ReplicaId): Lsn {
+    const said = [...(this.#heard.get(replica)?.values() ?? [])].map(({ report }) => report.appliedLsn);
+    return asLsn(Math.max(0, ...said));
+  }
+
+  /** Leadership begins or ends: what was said to an earlier leader is not asked for again. */
+  clear(): void {
+    this.#heard.clear();
   }
 }

@@ -29,7 +29,6 @@ import {
 } from '../install/installation.js';
 import { encodePartitionCommand, type PartitionCommand } from '../common/partition-command.js';
 import { SnapshotReceiver } from '../install/snapshot-receiver.js';
-import { PendingProposals } from '../apply/proposals.js';
 import { leadershipLost } from '../common/errors.js';
 import type { ReplicaParts } from './replica-options.js';
 import { SnapshotSender } from '../install/snapshot-sender.js';
@@ -40,6 +39,7 @@ import { isFencing } from '../common/state-errors.js';
 import type { TrimHold } from '../common/trim-holds.js';
 import type { TrimProposal } from '../archive/trim.js';
 import type { ReplicaStatus } from '../common/types.js';
+import { PendingProposals } from './replica-proposals.js';
 
 export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #parts: ReplicaParts<Result, Machine>;

@@ -7,7 +7,6 @@ import { membersOf } from '../../raft/index.js';
 import type { ConfChange, ConfState, LogStart, RaftStatus, WireMessage } from '../../raft/types.js';
 import type { StateStore, StateStoreStats } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
-import { AppliedWaiters } from '../apply/applied-waiters.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import { highestReplicaId, highestReplicaKey } from '../common/conf-state.js';
 import type { TransferOptions } from '../consensus/leadership-transfer.js';
@@ -15,11 +14,10 @@ import { LogTrimming } from '../archive/log-trimming.js';
 import { partitionMetrics, type PartitionMetrics } from '../common/metrics.js';
 import type { ReplicaObserver } from '../common/observer.js';
 import { Processor } from '../apply/processor.js';
-import type { PendingProposals } from '../apply/proposals.js';
 import { leadershipLost, notApplied, notLeader, partitionStopped, shuttingDown } from '../common/errors.js';
 import { ReplicaGroup } from '../consensus/replica-group.js';
 import type { ReplicaOptions, ReplicaParts } from './replica-options.js';
-import { ReplicaProposals } from './replica-proposals.js';
+import { ReplicaProposals, type PendingProposals } from './replica-proposals.js';
 import { ReplicaReads } from './replica-reads.js';
 import { ReplicaSnapshots } from './replica-snapshots.js';
 import { checkFit, observeStart, startWatermarks, StoreGenerations } from './replica-start.js';
@@ -30,6 +28,7 @@ import { Watchers } from '../common/watchers.js';
 import { statusOf, type Watermarks, type WatermarkValues } from '../common/watermarks.js';
 import type { ReplicaHost } from '../common/replica-host.js';
 import { startState } from '../consensus/core-start.js';
+import { AppliedWaiters } from '../apply/applied-reads.js';
 
 /**
  * Puts the parts together, and is what the node and its services see of them. What happens to the store and to snapshots

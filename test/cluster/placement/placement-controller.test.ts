@@ -10,7 +10,7 @@ import { ManualClock } from '../../support/manual-clock.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../src/base/ids.js';
 import type { ClusterState } from '../../../src/metadata/index.js';
 import type { MetadataProposals } from '../../../src/cluster/common/metadata-proposals.js';
-import type { TransferRequest } from '../../../src/cluster/leadership/transfer-call.js';
+import type { TransferRequest } from '../../../src/cluster/leadership/transfers.js';
 
 const [n1, n2, n3] = [1, 2, 3].map(asNodeId) as [NodeId, NodeId, NodeId];
 

@@ -7,11 +7,10 @@ import { nodeEnvironmentParts } from '../../../src/platform/node-environment.js'
 import { FormationPromise } from '../../../src/cluster/formation/formation-promise.js';
 import { joinFormation } from '../../../src/cluster/formation/formation.js';
 import { readFormationRecord } from '../../../src/cluster/common/formation-record.js';
-import { InitHandler } from '../../../src/cluster/formation/init-handler.js';
 import type { Disk } from '../../../src/base/ports/disk.js';
 import type { FormationRecord } from '../../../src/cluster/common/formation-record.js';
 import type { FormationState } from '../../../src/cluster/formation/formation-verdict.js';
-import type { InitOutcome } from '../../../src/cluster/formation/init-handler.js';
+import { InitHandler, type InitOutcome } from '../../../src/cluster/formation/formation-call.js';
 
 export const listOf = (count: number): readonly { readonly id: number; readonly linkAddress: string }[] =>
   Array.from({ length: count }, (_, index) => ({ id: index + 1, linkAddress: `n${index + 1}:7402` }));

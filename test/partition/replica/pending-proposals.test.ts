@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { asLsn, asTerm } from '../../../src/base/ids.js';
-import { PendingProposals } from '../../../src/partition/apply/proposals.js';
 import { leadershipLost } from '../../../src/partition/common/errors.js';
+import { PendingProposals } from '../../../src/partition/replica/replica-proposals.js';
 
 const limits = { itemsMax: 3, bytesMax: 100 };
 
