@@ -162,8 +162,8 @@ export class SimulatedLinks implements NodeLinks {
     this.#peers.get(nodeId)?.send(partitionId, messages.map(encodeMessage));
   }
 
-  sendPresence(epoch: number): void {
-    if (this.isRunning) for (const peer of this.#peers.values()) peer.sendPresence(epoch);
+  sendNodeHeartbeat(epoch: number): void {
+    if (this.isRunning) for (const peer of this.#peers.values()) peer.sendNodeHeartbeat(epoch);
   }
 
   async call(
@@ -432,9 +432,9 @@ class Peer {
     this.#links.parts.host.onUnreachable(this.nodeId, [partitionId]);
   }
 
-  sendPresence(epoch: number): void {
+  sendNodeHeartbeat(epoch: number): void {
     if (this.state !== 'connected') return;
-    this.#transmit(presenceBytes, (target, { from }) => target.parts.host.onPresence(from, epoch));
+    this.#transmit(presenceBytes, (target, { from }) => target.parts.host.onNodeHeartbeat(from, epoch));
   }
 
   stop(): void {

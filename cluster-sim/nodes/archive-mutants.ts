@@ -56,7 +56,7 @@ export function mutatedRepository(
   if (mutant === 'trim-without-proof') {
     const archive = (partitionId: PartitionId): PartitionArchive =>
       replaced(repository.archive(partitionId), { hasSnapshotOf: async () => true });
-    return withOverrides(repository, { provenId: 'said by everybody', archive });
+    return withOverrides(repository, { verifiedId: 'said by everybody', archive });
   }
   if (mutant === 'sight-of-manifest-alone') {
     return withOverrides(repository, { archive: (partitionId) => withoutChunks(repository.archive(partitionId)) });
@@ -69,14 +69,14 @@ export function mutatedRepository(
 
 function withOverrides(
   repository: RepositoryAccess,
-  overrides: { readonly provenId?: string; readonly archive?: (partitionId: PartitionId) => PartitionArchive },
+  overrides: { readonly verifiedId?: string; readonly archive?: (partitionId: PartitionId) => PartitionArchive },
 ): RepositoryAccess {
   return {
-    get provenId() {
-      return overrides.provenId ?? repository.provenId;
+    get verifiedId() {
+      return overrides.verifiedId ?? repository.verifiedId;
     },
     get recordableId() {
-      return overrides.provenId ?? repository.recordableId;
+      return overrides.verifiedId ?? repository.recordableId;
     },
     noteArchived: (partitionId, isThere) => repository.noteArchived(partitionId, isThere),
     get problem() {

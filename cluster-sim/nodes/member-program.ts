@@ -3,7 +3,7 @@ import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import { asPartitionId } from '../../src/base/ids.js';
 import { supportedFeatureLevel, type MetadataMachine } from '../../src/metadata/index.js';
 import { loadConfiguration, type Configuration } from '../../src/config/index.js';
-import { openGate } from '../../src/auth/authenticator.js';
+import { openAuthenticator } from '../../src/auth/authenticator.js';
 import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/cluster/common/partition-options.js';
@@ -26,7 +26,7 @@ const noSecurity = {
   linkTls: undefined,
   onLinkRenewal: () => {},
   followNodes: () => {},
-  gate: openGate,
+  authenticator: openAuthenticator,
   serverCredentials: ServerCredentials.createInsecure(),
   channelCredentials: () => credentials.createInsecure(),
   onGrpcRenewal: () => {},

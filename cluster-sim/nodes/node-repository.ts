@@ -45,7 +45,7 @@ export function archivingOf(plan: SnapshotPlan): ArchivingOptions {
     retryMsMax: 2000,
     agreementMs: 5000,
     compareMs,
-    proofMs: 5000,
+    verifyAccessMs: 5000,
     manifestsKept: plan.manifestsKept,
     collectEveryMs: plan.collectEveryMs,
     graceMs: plan.graceMs,

@@ -72,12 +72,12 @@ export class WiredProgram implements ServerProgram {
       recordedRepository: (partitionId: number, replicaId: number) =>
         this.#cluster.nodeOfReplica(partitionId, replicaId)?.repository?.recordedId ?? '',
       ...(snapshots === undefined ? {} : { snapshotSizes: sizesOf(snapshots) }),
-      presence: {
+      nodeHeartbeats: {
         nodeOf: (partitionId: number, replicaId: number) => {
           const node = this.#cluster.nodeOfReplica(partitionId, replicaId);
           return node && asNodeId(node.id);
         },
-        send: (epoch: number) => this.#sendPresence(isAlive, epoch),
+        send: (epoch: number) => this.#sendNodeHeartbeat(isAlive, epoch),
       },
       nodesKnown: () => plan.nodes,
       storeProvider,
@@ -158,7 +158,7 @@ export class WiredProgram implements ServerProgram {
     }
   }
 
-  #sendPresence(isAlive: () => boolean, epoch: number): void {
+  #sendNodeHeartbeat(isAlive: () => boolean, epoch: number): void {
     if (!isAlive()) return;
     const { id } = this.#node;
     for (const target of this.#cluster.nodes) {

@@ -2,7 +2,7 @@
  * Every method of the API: the right that it requires, the node that carries it out, and its implementation. The compiler
  * demands a row for each method of proto/, and every adapter serves what is here.
  */
-import type { ClusterRight, Requirement, StreamRight } from '../auth/permissions.js';
+import type { ClusterPermission, Requirement, StreamPermission } from '../auth/permissions.js';
 import type { Init } from '../proto/codec.js';
 import type {
   HotMethodName,
@@ -55,8 +55,8 @@ type MethodTable = {
 };
 
 const anyToken: Requirement = { on: 'token' };
-const onStream = (...anyOf: StreamRight[]): Requirement => ({ on: 'stream', anyOf });
-const onCluster = (...anyOf: ClusterRight[]): Requirement => ({ on: 'cluster', anyOf });
+const onStream = (...anyOf: StreamPermission[]): Requirement => ({ on: 'stream', anyOf });
+const onCluster = (...anyOf: ClusterPermission[]): Requirement => ({ on: 'cluster', anyOf });
 
 export const methodTable: MethodTable = {
   CreateStream: {

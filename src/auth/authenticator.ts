@@ -5,7 +5,7 @@ import { matchesPattern } from './stream-pattern.js';
 import { digestOf } from './token-table.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Counter, Gauge } from '../base/ports/metrics.js';
-import type { ClusterRight, Requirement, StreamRight } from './permissions.js';
+import type { ClusterPermission, Requirement, StreamPermission } from './permissions.js';
 import type { TokenTable } from './token-table.js';
 import type { TokenEntry } from './tokens-file.js';
 
@@ -16,8 +16,8 @@ export interface Caller {
   /** Checks what the method requires. `stream`: where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
   require(requirement: Requirement, stream: string): void;
   /** Whether the caller has one of the rights on the stream. */
-  mayOn(stream: string, anyOf: readonly StreamRight[]): boolean;
-  mayOnCluster(anyOf: readonly ClusterRight[]): boolean;
+  mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean;
+  mayOnCluster(anyOf: readonly ClusterPermission[]): boolean;
   /** To be called when nothing is left of the call. */
   leave(): void;
 }
@@ -44,7 +44,7 @@ const anyone: Caller = {
 };
 
 /** Tokens are off: everybody may do everything. */
-export const openGate: Authenticator = { isOpen: true, refusalOf: () => undefined, enter: () => anyone };
+export const openAuthenticator: Authenticator = { isOpen: true, refusalOf: () => undefined, enter: () => anyone };
 
 /** A refusal of the same reason is logged at most this often. */
 const logIntervalMs = 10_000;
@@ -53,7 +53,7 @@ const rememberedStreamsMax = 1000;
 /** Of a name that nobody has checked yet, in messages. */
 const shownNameMax = 300;
 
-export class TokenGate implements Authenticator {
+export class TokenAuthenticator implements Authenticator {
   readonly isOpen = false;
   readonly #environment: Pick<Environment, 'clock' | 'logger'>;
   readonly #refused: Counter;
@@ -185,14 +185,14 @@ class TokenCaller implements Caller {
     this.#allowed.add(stream);
   }
 
-  mayOn(stream: string, anyOf: readonly StreamRight[]): boolean {
+  mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean {
     return this.entry.grants.some(
       ({ streams, rights }) =>
         rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesPattern(pattern, stream)),
     );
   }
 
-  mayOnCluster(anyOf: readonly ClusterRight[]): boolean {
+  mayOnCluster(anyOf: readonly ClusterPermission[]): boolean {
     return this.entry.cluster.some((right) => anyOf.includes(right));
   }
 
@@ -239,7 +239,7 @@ function tokenExpired({ name, expiresUnixMs = 0 }: TokenEntry): LogboomError {
   });
 }
 
-function streamDenied(token: string, anyOf: readonly StreamRight[], stream: string): LogboomError {
+function streamDenied(token: string, anyOf: readonly StreamPermission[], stream: string): LogboomError {
   const right = anyOf.join(' or ');
   const shown = stream.slice(0, shownNameMax);
   return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the right ${right} on stream ${shown}`, {
@@ -247,7 +247,7 @@ function streamDenied(token: string, anyOf: readonly StreamRight[], stream: stri
   });
 }
 
-function clusterDenied(token: string, anyOf: readonly ClusterRight[]): LogboomError {
+function clusterDenied(token: string, anyOf: readonly ClusterPermission[]): LogboomError {
   const right = anyOf.join(' or ');
   return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the right ${right} on the cluster`, {
     facts: { token, right, cluster: 1 },

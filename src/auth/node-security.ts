@@ -7,7 +7,7 @@ import { LogboomError } from '../base/errors.js';
 import { Rounds } from '../base/rounds.js';
 import { isCertifiedFor } from '../transport/index.js';
 import { expiryOf, readAuthorities, readOwnCertificate, requireIssuedBy } from './certificates.js';
-import { openGate, TokenGate } from './authenticator.js';
+import { openAuthenticator, TokenAuthenticator } from './authenticator.js';
 import { TokenTable } from './token-table.js';
 import { parseTokensFile } from './tokens-file.js';
 import { WatchedFiles } from './watched-files.js';
@@ -21,7 +21,7 @@ import type { Authenticator } from './authenticator.js';
 import type { NamedFile } from './watched-files.js';
 
 /** What is withdrawn is out at the latest this long, and a moment, after the file was replaced. */
-const lookIntervalMs = 1000;
+const checkEveryMs = 1000;
 const renewalWarningMs = 14 * 24 * 3600 * 1000;
 
 type SecurityEnvironment = Pick<Environment, 'clock' | 'disk' | 'logger' | 'metrics'>;
@@ -61,7 +61,7 @@ export class NodeSecurity {
   readonly #reloads: (() => Promise<void>)[] = [];
   readonly #onLinkRenewal: (() => void)[] = [];
   readonly #onGrpcRenewal: (() => void)[] = [];
-  #gate: TokenGate | undefined;
+  #authenticator: TokenAuthenticator | undefined;
   #grpc: { tls: GrpcTls; readonly server: ReplaceableCredentials } | undefined;
   #link: LinkCertificates | undefined;
   #linkHosts: readonly { readonly id: number; readonly host: string }[] = [];
@@ -69,7 +69,7 @@ export class NodeSecurity {
   private constructor(environment: SecurityEnvironment, configuration: Configuration) {
     this.#environment = environment;
     this.#configuration = configuration;
-    this.#rounds = new Rounds(environment.clock, lookIntervalMs, () => this.#look());
+    this.#rounds = new Rounds(environment.clock, checkEveryMs, () => this.#check());
     this.followNodes([]);
     this.#expiry = environment.metrics.gauge(
       'logboom_security_certificate_expiry_timestamp_seconds',
@@ -96,8 +96,8 @@ export class NodeSecurity {
     return this.#rounds.stop();
   }
 
-  get gate(): Authenticator {
-    return this.#gate ?? openGate;
+  get authenticator(): Authenticator {
+    return this.#authenticator ?? openAuthenticator;
   }
 
   get serverCredentials(): ServerCredentials {
@@ -158,9 +158,9 @@ export class NodeSecurity {
       what: 'tokens',
       files: [{ setting: 'security.tokensFile', path }],
       parse: ([bytes]) => new TokenTable(parseTokensFile(path, String(bytes))),
-      apply: (table) => this.#gate?.replace(table),
+      apply: (table) => this.#authenticator?.replace(table),
     });
-    this.#gate = new TokenGate(this.#environment, await files.load());
+    this.#authenticator = new TokenAuthenticator(this.#environment, await files.load());
   }
 
   async #openGrpcTls(): Promise<void> {
@@ -268,8 +268,8 @@ export class NodeSecurity {
     return files;
   }
 
-  async #look(): Promise<void> {
-    this.#gate?.endExpired();
+  async #check(): Promise<void> {
+    this.#authenticator?.endExpired();
     for (const reload of this.#reloads) await reload();
   }
 
@@ -289,7 +289,7 @@ export class NodeSecurity {
   #warn(): void {
     const { advertisedAddresses } = this.#configuration;
     const { logger } = this.#environment;
-    if (this.#gate !== undefined && isListed(this.#configuration) && this.#link === undefined) {
+    if (this.#authenticator !== undefined && isListed(this.#configuration) && this.#link === undefined) {
       logger.warn('calls need tokens, and links do not need certificates: whoever reaches the links needs no token', {
         setting: 'cluster.linkCertificateFile',
       });

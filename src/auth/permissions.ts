@@ -1,19 +1,19 @@
 /** Rights, and what a method may require; api/method-table.ts says which does what. */
 
 /** `admin` on a stream: to create, change and delete it. None of them includes another. */
-export const streamRights = ['append', 'read', 'admin'] as const;
-export type StreamRight = (typeof streamRights)[number];
+export const streamPermissions = ['append', 'read', 'admin'] as const;
+export type StreamPermission = (typeof streamPermissions)[number];
 
 /** On nodes and partitions. `read`: to look at them; `admin`: to look, and everything else. */
-export const clusterRights = ['read', 'admin'] as const;
-export type ClusterRight = (typeof clusterRights)[number];
+export const clusterPermissions = ['read', 'admin'] as const;
+export type ClusterPermission = (typeof clusterPermissions)[number];
 
 /** What a call must be allowed. */
 export type Requirement =
   /** Any valid token; what is told to whom is the method's business. */
   | { readonly on: 'token' }
-  | { readonly on: 'cluster'; readonly anyOf: readonly ClusterRight[] }
+  | { readonly on: 'cluster'; readonly anyOf: readonly ClusterPermission[] }
   /** On the stream that the request names in field 1. */
-  | { readonly on: 'stream'; readonly anyOf: readonly StreamRight[] }
+  | { readonly on: 'stream'; readonly anyOf: readonly StreamPermission[] }
   /** On the stream that each message of the session names. */
-  | { readonly on: 'each-message'; readonly anyOf: readonly StreamRight[] };
+  | { readonly on: 'each-message'; readonly anyOf: readonly StreamPermission[] };

@@ -17,14 +17,14 @@ import { parseDocument, stringify } from 'yaml';
 import { z } from 'zod';
 import { LogboomError } from '../base/errors.js';
 import { nearestName } from '../config/suggest.js';
-import { clusterRights, streamRights } from './permissions.js';
+import { clusterPermissions, streamPermissions } from './permissions.js';
 import { patternFault } from './stream-pattern.js';
-import type { ClusterRight, StreamRight } from './permissions.js';
+import type { ClusterPermission, StreamPermission } from './permissions.js';
 
 export interface StreamGrant {
   /** See stream-pattern.ts. */
   readonly streams: readonly string[];
-  readonly rights: readonly StreamRight[];
+  readonly rights: readonly StreamPermission[];
 }
 
 /** A token as the file has it. */
@@ -35,7 +35,7 @@ export interface TokenEntry {
   /** Undefined: never. */
   readonly expiresUnixMs: number | undefined;
   readonly grants: readonly StreamGrant[];
-  readonly cluster: readonly ClusterRight[];
+  readonly cluster: readonly ClusterPermission[];
 }
 
 const formatVersion = '1';
@@ -57,7 +57,7 @@ const grantSchema = z.strictObject({
     .union([z.string(), z.array(z.string())], 'must be a pattern of stream names, or a list of them')
     .transform((given) => (typeof given === 'string' ? [given] : given))
     .pipe(z.array(patternSchema).min(1, 'is empty').max(itemsMax)),
-  rights: z.array(z.enum(streamRights)).min(1, 'is empty').max(itemsMax),
+  rights: z.array(z.enum(streamPermissions)).min(1, 'is empty').max(itemsMax),
 });
 
 const expirySchema = z.string().transform((text, context) => {
@@ -78,7 +78,7 @@ const entrySchema = z.strictObject({
     .transform((digest) => digest.toLowerCase()),
   expires: expirySchema.optional(),
   grants: z.array(grantSchema).max(itemsMax).default([]),
-  cluster: z.array(z.enum(clusterRights)).max(itemsMax).default([]),
+  cluster: z.array(z.enum(clusterPermissions)).max(itemsMax).default([]),
 });
 
 const fileSchema = z.strictObject({

@@ -39,7 +39,7 @@ import type { RegistrationParts } from './membership/registration.js';
 import type { LinkSecurity } from './peers/cluster-links.js';
 
 /** It takes milliseconds; on a full disk it takes until there is room, and the node serves reads meanwhile. */
-const leadAloneMs = 1000;
+const singleNodeLeadMs = 1000;
 const otherAddressesMs = 3000;
 
 export interface ClusterMemberParts {
@@ -93,8 +93,8 @@ export class ClusterMember {
     const self = describe(parts);
     const nodeId = self.id;
 
-    const alone = (): Enrollment['formationState'] => this.enrollment.formationState;
-    const links = new ClusterLinks({ environment, configuration, security, makeLinks, self, alone });
+    const formationState = (): Enrollment['formationState'] => this.enrollment.formationState;
+    const links = new ClusterLinks({ environment, configuration, security, makeLinks, self, formationState });
     const enrollment = new Enrollment({ environment, configuration, directory, self, links, signal });
     const waitReason = (partitionId: PartitionId): string => this.#groupReconciler.waitReason(partitionId);
     const leadership = new NodeLeadership({ environment, nodeId, replicas, links, waitReason });
@@ -140,7 +140,7 @@ export class ClusterMember {
     });
 
     links.handle(reportMethod, proposals.handler);
-    links.handle(joinMethod, joins.door);
+    links.handle(joinMethod, joins.handler);
     links.handle(joinForwardedMethod, joins.forwarded);
     links.handle(
       registrationMethod,
@@ -176,7 +176,7 @@ export class ClusterMember {
       // The one replica that the node has whatever the metadata says.
       replicas: [metadataPlacement(record, this.enrollment.self.id)],
       transport: this.#links,
-      presence: this.#links.presence,
+      nodeHeartbeats: this.#links.nodeHeartbeats,
       nodesKnown: () => this.#scaleOut.nodesKnown,
       recordedRepository: (partitionId, replicaId) => this.view.repositoryOf(partitionId, replicaId),
     };
@@ -213,7 +213,7 @@ export class ClusterMember {
     this.#rebuilder.run();
     this.#controller.run();
     // Nobody else could lead, and what is asked right after the start need not wait.
-    if (this.#scaleOut.nodesKnown === 1) await leadership.led.awaitAll(leadAloneMs);
+    if (this.#scaleOut.nodesKnown === 1) await leadership.led.awaitAll(singleNodeLeadMs);
   }
 
   /** Keeps the metadata up to date with this node's addresses, as `host:port`, and with the repository that it can reach. */

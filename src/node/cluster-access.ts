@@ -19,7 +19,7 @@ export interface ClusterAccessParts {
 
 /** Connections are made when they are needed; `close` ends them. */
 export function openClusterAccess({ nodeId, clock, member, security, makeGrpcClient }: ClusterAccessParts): {
-  readonly around: ClusterAccess;
+  readonly access: ClusterAccess;
   close(): void;
 } {
   const channels = makeNodeChannels(() => security.channelCredentials(), { clock, makeGrpcClient });
@@ -33,7 +33,7 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
     termOf: (partitionId) => member.leadership.gossip.termOf(partitionId),
   });
   return {
-    around: { leaders, remote, nodes, membership, featureLevel: () => member.view.featureLevel },
+    access: { leaders, remote, nodes, membership, featureLevel: () => member.view.featureLevel },
     close: () => channels.close(),
   };
 }

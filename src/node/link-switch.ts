@@ -86,8 +86,8 @@ export class SwitchedLinks implements NodeLinks {
     if (this.#links !== undefined) this.#links.send(nodeId, partitionId, messages);
   }
 
-  sendPresence(epoch: number): void {
-    this.#links?.sendPresence(epoch);
+  sendNodeHeartbeat(epoch: number): void {
+    this.#links?.sendNodeHeartbeat(epoch);
   }
 
   async call(nodeId: NodeId, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {

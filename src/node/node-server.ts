@@ -32,7 +32,7 @@ const leaveMs = 500;
 
 export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddresses'> {
   readonly security: NodeStorageParts['security'] &
-    Pick<NodeSecurity, 'gate' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'>;
+    Pick<NodeSecurity, 'authenticator' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'>;
   readonly makeGrpcServer: MakeGrpcServer;
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
@@ -143,8 +143,8 @@ export class NodeServer {
       nodeFacts: () => this.#facts(),
       replicaOf: (id) => this.#openedManager().replicaOf(id),
       repository: this.#storage.repository?.connection,
-      cluster: opened.around,
-      authenticator: security.gate,
+      cluster: opened.access,
+      authenticator: security.authenticator,
     });
     this.#services = services;
     const encodedApi = new EncodedApi(services);
@@ -155,7 +155,7 @@ export class NodeServer {
       messageBytesMax: encodedApi.requestBytesMax,
       ...configuration.grpc,
       credentials: security.serverCredentials,
-      gate: security.gate,
+      authenticator: security.authenticator,
       handlers: grpcHandlers(encodedApi, environment),
     });
     const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {

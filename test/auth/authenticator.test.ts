@@ -4,7 +4,7 @@ import type { LogboomError } from '../../src/base/errors.js';
 import { noLogger } from '../../src/base/ports/logger.js';
 import type { LogFields, Logger } from '../../src/base/ports/logger.js';
 import { noMetrics } from '../../src/base/ports/metrics.js';
-import { openGate, TokenGate } from '../../src/auth/authenticator.js';
+import { openAuthenticator, TokenAuthenticator } from '../../src/auth/authenticator.js';
 import type { Caller } from '../../src/auth/authenticator.js';
 import { digestOf, TokenTable } from '../../src/auth/token-table.js';
 import type { TokenEntry } from '../../src/auth/tokens-file.js';
@@ -26,17 +26,17 @@ class Setup {
   readonly clock = new ManualClock();
   readonly warnings: LogFields[] = [];
   readonly refused: string[] = [];
-  readonly gate: TokenGate;
+  readonly authenticator: TokenAuthenticator;
 
   constructor(...entries: readonly TokenEntry[]) {
     const logger: Logger = { ...noLogger, warn: (_message, fields = {}) => void this.warnings.push(fields) };
     const counter = { add: (_: number, labels = {}) => void this.refused.push((labels as { reason: string }).reason) };
     const metrics = { ...noMetrics, counter: () => counter };
-    this.gate = new TokenGate({ clock: this.clock, logger, metrics }, new TokenTable(entries));
+    this.authenticator = new TokenAuthenticator({ clock: this.clock, logger, metrics }, new TokenTable(entries));
   }
 
   enter(token: string, ended: LogboomError[] = []): Caller {
-    return this.gate.enter('Append', `Bearer ${token}`, (error) => ended.push(error));
+    return this.authenticator.enter('Append', `Bearer ${token}`, (error) => ended.push(error));
   }
 }
 
@@ -65,9 +65,9 @@ describe('the header', () => {
     ['bearer known', 'OK'],
     ['BEARER  known ', 'OK'],
   ])('%j: %s', (header, expected) => {
-    const { gate } = new Setup(entryOf('known'));
-    expect(reasonOf(() => gate.enter('Append', header, () => {}))).toBe(expected);
-    expect(gate.refusalOf('Append', header)?.reason ?? 'OK').toBe(expected);
+    const { authenticator } = new Setup(entryOf('known'));
+    expect(reasonOf(() => authenticator.enter('Append', header, () => {}))).toBe(expected);
+    expect(authenticator.refusalOf('Append', header)?.reason ?? 'OK').toBe(expected);
   });
 });
 
@@ -89,12 +89,12 @@ test('a token is valid until the moment of its expiry', async () => {
   setup.enter('known', ended);
   await setup.clock.advance(499);
   expect(reasonOf(() => setup.enter('known'))).toBe('OK');
-  setup.gate.endExpired();
+  setup.authenticator.endExpired();
   expect(ended).toEqual([]);
   await setup.clock.advance(1);
   expect(reasonOf(() => setup.enter('known'))).toBe('TOKEN_EXPIRED');
-  setup.gate.endExpired();
-  setup.gate.endExpired();
+  setup.authenticator.endExpired();
+  setup.authenticator.endExpired();
   expect(ended.map(({ reason }) => reason)).toEqual(['TOKEN_EXPIRED']);
 });
 
@@ -103,10 +103,10 @@ test('who has left is not ended any more', () => {
   const ended: LogboomError[] = [];
   const [stays, leaves] = [setup.enter('known', ended), setup.enter('known', ended)];
   leaves.leave();
-  setup.gate.replace(new TokenTable([]));
+  setup.authenticator.replace(new TokenTable([]));
   expect(ended.map(({ reason }) => reason)).toEqual(['TOKEN_INVALID']);
   stays.leave();
-  setup.gate.replace(new TokenTable([]));
+  setup.authenticator.replace(new TokenTable([]));
   expect(ended).toHaveLength(1);
 });
 
@@ -116,7 +116,9 @@ test('what a session was allowed is asked again after every change, in both dire
   const session = setup.enter('known', ended);
   const may = (stream: string): string => reasonOf(() => session.require(eachMessage, stream));
   expect([may('web-1'), may('app-1')]).toEqual(['OK', 'PERMISSION_DENIED']);
-  setup.gate.replace(new TokenTable([entryOf('known', { grants: [{ streams: ['app-*'], rights: ['append'] }] })]));
+  setup.authenticator.replace(
+    new TokenTable([entryOf('known', { grants: [{ streams: ['app-*'], rights: ['append'] }] })]),
+  );
   expect([may('web-1'), may('app-1')]).toEqual(['PERMISSION_DENIED', 'OK']);
   // More streams than are remembered.
   for (let index = 0; index < 2500; index++) expect(may(`app-${index}`)).toBe('OK');
@@ -129,9 +131,9 @@ test('a call ends with the right that it was let in by, and with no other one', 
   const ended: LogboomError[] = [];
   setup.enter('known', ended).require(ofStream, 'web-1');
   const grants = (streams: string): TokenEntry['grants'] => [{ streams: [streams], rights: ['append'] }];
-  setup.gate.replace(new TokenTable([entryOf('known', { grants: grants('web-1') })]));
+  setup.authenticator.replace(new TokenTable([entryOf('known', { grants: grants('web-1') })]));
   expect(ended).toEqual([]);
-  setup.gate.replace(new TokenTable([entryOf('known', { grants: grants('web-2') })]));
+  setup.authenticator.replace(new TokenTable([entryOf('known', { grants: grants('web-2') })]));
   expect(ended.map(({ message }) => message)).toEqual(['token known does not have the right append on stream web-1']);
 });
 
@@ -139,13 +141,13 @@ test('a call that is ended may have been carried out, and one that is not let in
   const setup = new Setup(entryOf('known'));
   const ended: LogboomError[] = [];
   setup.enter('known', ended);
-  setup.gate.replace(new TokenTable([]));
+  setup.authenticator.replace(new TokenTable([]));
   expect(ended).toMatchObject([{ reason: 'TOKEN_INVALID', facts: { outcome: 'unknown' } }]);
-  expect(setup.gate.refusalOf('Append', 'Bearer known')?.facts).toEqual({});
+  expect(setup.authenticator.refusalOf('Append', 'Bearer known')?.facts).toEqual({});
 });
 
 test('without tokens everybody may do everything', () => {
-  const caller = openGate.enter('Append', undefined, () => {});
+  const caller = openAuthenticator.enter('Append', undefined, () => {});
   expect(caller.isUnlimited).toBe(true);
   caller.require(ofStream, 'any');
   expect([caller.mayOn('any', ['admin']), caller.mayOnCluster(['admin'])]).toEqual([true, true]);

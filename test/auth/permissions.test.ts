@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { LogboomError } from '../../src/base/errors.js';
 import { streamNameOf } from '../../src/api/wire/stream-name.js';
-import { openGate } from '../../src/auth/authenticator.js';
+import { openAuthenticator } from '../../src/auth/authenticator.js';
 import { methodTable } from '../../src/api/method-table.js';
 import { decodeColdRequest } from '../../src/api/wire/cold-requests.js';
 import { methods, type Method, type MethodName } from '../../src/proto/methods.js';
@@ -340,7 +340,7 @@ describe('the stream that is checked is the stream that is used', () => {
       fc.asyncProperty(fc.array(bytesOf('Append'), { maxLength: 6 }), async (messages) => {
         const checked: string[] = [];
         const used: string[] = [];
-        const caller = { ...openGate.enter('', undefined, () => {}), isUnlimited: false };
+        const caller = { ...openAuthenticator.enter('', undefined, () => {}), isUnlimited: false };
         const appends = authorizedAppends(
           { ...caller, require: (_, stream) => void checked.push(stream) },
           {
@@ -388,7 +388,7 @@ describe('the stream that is checked is the stream that is used', () => {
 
 test('a session held the bytes of a message for as long as it lasted', async () => {
   const checked: string[] = [];
-  const caller = { ...openGate.enter('', undefined, () => {}), isUnlimited: false };
+  const caller = { ...openAuthenticator.enter('', undefined, () => {}), isUnlimited: false };
   const appends = authorizedAppends(
     { ...caller, require: (_, stream) => void checked.push(stream) },
     { answer: async () => Buffer.alloc(0), close: () => {} },

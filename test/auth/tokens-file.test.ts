@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { parse } from 'yaml';
 import { describe, expect, test } from 'vitest';
 import { isLogboomError } from '../../src/base/errors.js';
-import { clusterRights, streamRights } from '../../src/auth/permissions.js';
+import { clusterPermissions, streamPermissions } from '../../src/auth/permissions.js';
 import { digestOf, newToken, TokenTable } from '../../src/auth/token-table.js';
 import { formatTokenEntry, parseTokensFile, withTokenEntry } from '../../src/auth/tokens-file.js';
 import type { TokenEntry } from '../../src/auth/tokens-file.js';
@@ -99,11 +99,11 @@ const entryArbitrary: fc.Arbitrary<TokenEntry> = fc.record({
   grants: fc.array(
     fc.record({
       streams: fc.array(fc.stringMatching(/^[a-z0-9*][a-z0-9.*_:/-]{0,20}$/), { minLength: 1, maxLength: 3 }),
-      rights: fc.uniqueArray(fc.constantFrom(...streamRights), { minLength: 1 }),
+      rights: fc.uniqueArray(fc.constantFrom(...streamPermissions), { minLength: 1 }),
     }),
     { maxLength: 3 },
   ),
-  cluster: fc.uniqueArray(fc.constantFrom(...clusterRights)),
+  cluster: fc.uniqueArray(fc.constantFrom(...clusterPermissions)),
 });
 
 test('what is written is read, also added to a file with comments', () => {

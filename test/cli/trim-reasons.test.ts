@@ -23,7 +23,7 @@ const proposal: TrimProposalFacts = {
   archived: [{ lsn: asLsn(100), forMs: 1000 }],
   marginEntries: 0,
   delayMs: 0,
-  unproven: [],
+  unverified: [],
   bootstrapping: [],
 };
 const decided = (over: Partial<TrimFacts>): string => holdsText(decideTrim({ ...facts, ...over }).holds);
@@ -39,8 +39,8 @@ describe('what a server says holds trimming is understood', () => {
     ['MODE_NONE', decided({ mode: 'none' })],
     ['SECOND_NODE', decided({ mode: 'persisted' })],
     ['MARGIN', proposed({ marginEntries: 1000 })],
-    ['REPOSITORY_NOT_PROVED', proposed({ unproven: [one] })],
-    ['REPOSITORY_NOT_PROVED', proposed({ unproven: [one, two] })],
+    ['REPOSITORY_NOT_PROVED', proposed({ unverified: [one] })],
+    ['REPOSITORY_NOT_PROVED', proposed({ unverified: [one, two] })],
     ['BOOTSTRAP', proposed({ bootstrapping: [{ replica: one, forMs: 5, holdMs: 60_000 }] })],
     ['DELAY', proposed({ delayMs: 5000 })],
     ['SNAPSHOT_UNDER_WAY', 'a snapshot is under way'],

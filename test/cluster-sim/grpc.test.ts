@@ -10,7 +10,7 @@ import { fairWeather, Network } from '../../cluster-sim/network/network.js';
 import { Sockets } from '../../cluster-sim/network/sockets.js';
 import { NodeClock } from '../../cluster-sim/nodes/node-clock.js';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
-import { openGate } from '../../src/auth/authenticator.js';
+import { openAuthenticator } from '../../src/auth/authenticator.js';
 import { methods } from '../../src/proto/methods.js';
 
 const server = 1;
@@ -61,7 +61,7 @@ function start(): SimulatedGrpcServer {
       keepaliveMs: 1000,
       keepaliveTimeoutMs: 1000,
       credentials: undefined as never,
-      gate: openGate,
+      authenticator: openAuthenticator,
       handlers: [
         { method: methods.Read, handle: echo },
         { method: methods.Tail, handle: tail },

@@ -7,7 +7,7 @@ import type { MethodDefinition, ServiceDefinition } from '@grpc/proto-loader';
 import { onTestFinished } from 'vitest';
 import { digestOf } from '../../src/auth/token-table.js';
 import type { MethodName } from '../../src/proto/methods.js';
-import type { StreamRight } from '../../src/auth/permissions.js';
+import type { StreamPermission } from '../../src/auth/permissions.js';
 import { packageDefinition } from './proto-codecs.js';
 import { temporaryDirectory } from './temporary-directory.js';
 import { detailsOf, startTestNode } from './test-node.js';
@@ -26,7 +26,7 @@ export interface TestToken {
   readonly token: string;
   readonly grants?: readonly {
     readonly streams: string | readonly string[];
-    readonly rights: readonly StreamRight[];
+    readonly rights: readonly StreamPermission[];
   }[];
   readonly cluster?: readonly string[];
   readonly expires?: string;

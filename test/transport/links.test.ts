@@ -61,8 +61,8 @@ describe('messages', () => {
     const [one, two, three] = nodes as [(typeof nodes)[0], (typeof nodes)[0], (typeof nodes)[0]];
     connectAll([one, two]);
     await until(() => isConnected(one, two), 'the link');
-    one.links.sendPresence(2 ** 52);
-    one.links.sendPresence(7);
+    one.links.sendNodeHeartbeat(2 ** 52);
+    one.links.sendNodeHeartbeat(7);
     await until(() => two.signsOfLife.length === 2, 'signs of life');
     expect(two.signsOfLife).toEqual([2 ** 52, 7].map((epoch) => ({ from: one.id, epoch })));
     expect(three.signsOfLife).toEqual([]);

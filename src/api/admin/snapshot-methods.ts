@@ -49,7 +49,7 @@ export class SnapshotMethods {
     if (repository === undefined) throw noRepository(id);
     const manifests = await orAborted(repository.archive(id).manifests(), signal);
     return {
-      repositoryId: repository.provenId,
+      repositoryId: repository.verifiedId,
       snapshots: manifests.map(({ name, lsn, term }) => ({
         manifest: name,
         lsn,

@@ -14,7 +14,7 @@ import type { Environment } from '../../base/ports/environment.js';
 import type { StreamView, StreamsCommand, StreamsLimits, StreamsResult } from '../../streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { listAllStreams } from './list-streams.js';
-import { streamRights } from '../../auth/permissions.js';
+import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
@@ -77,7 +77,7 @@ export class StreamMethods {
   ): Promise<messages.ListStreamsResponse> {
     const replicas = [...this.#parts.router.replicas()];
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
-    const isVisible = caller.isUnlimited ? undefined : (name: string): boolean => caller.mayOn(name, streamRights);
+    const isVisible = caller.isUnlimited ? undefined : (name: string): boolean => caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
     return { streams: streams.map(({ replica, stream }) => streamMessage(stream, replica)), nextPageToken };
   }

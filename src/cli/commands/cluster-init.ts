@@ -75,7 +75,7 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
   const { choiceProblem, misnumberedNodes, FormationOperator: Operator } = await import('../../node/index.js');
   const operator = await Operator.open(configuration);
   try {
-    const seen = await operator.look();
+    const seen = await operator.poll();
     const there = seen.filter((answer) => 'state' in answer).map(({ node }) => node.id);
     const formed = recordIn(seen);
     if (formed !== undefined) return await writeRecord(context, formed, seen, 'is there already');
@@ -132,7 +132,7 @@ async function form(
       );
     await sleep(askAgainMs, undefined, { signal });
     // Somebody else may have formed it meanwhile.
-    const record = recordIn(await operator.look());
+    const record = recordIn(await operator.poll());
     if (record !== undefined) return record;
   }
 }

@@ -5,7 +5,7 @@ import type { Command } from 'commander';
 import type * as tokenTable from '../../auth/token-table.js';
 import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
-import type { StreamRight } from '../../auth/permissions.js';
+import type { StreamPermission } from '../../auth/permissions.js';
 import { makeContext, toJsonLine } from '../context.js';
 import type { CommandContext, OutputFormat } from '../context.js';
 import { CommandError, describeFileProblem, UsageError } from '../failure.js';
@@ -213,7 +213,7 @@ const expiryOf = ({ expiresUnixMs }: TokenEntry): string =>
   expiresUnixMs === undefined ? 'never' : formatTime(expiresUnixMs);
 
 function rightsOf({ grants, cluster }: TokenEntry): string[] {
-  const words = (rights: readonly StreamRight[]): string => rights.join(', ');
+  const words = (rights: readonly StreamPermission[]): string => rights.join(', ');
   return [
     ...grants.map(({ streams, rights }) => `${words(rights)} on ${streams.join(', ')}`),
     ...(cluster.length === 0 ? [] : [`${cluster.join(', ')} on the cluster`]),

@@ -36,7 +36,7 @@ export type ManagerOptions = PartitionManagerOptions<
 /** What the node's membership says. */
 export type MemberOptions = Pick<
   ManagerOptions,
-  'replicas' | 'transport' | 'presence' | 'nodesKnown' | 'clusterId' | 'recordedRepository'
+  'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'clusterId' | 'recordedRepository'
 >;
 
 function archivingOptions({ snapshots, stateStore, trim }: Configuration): ArchivingOptions {

@@ -109,7 +109,7 @@ interface Init {
  * Operators' requests to form the cluster from some nodes of the list, until formation tries them. Each is tried once: the caller hears
  * the outcome, and nothing is formed later that nobody waits for.
  */
-export class InitHandler {
+export class InitRequests {
   readonly #waiting = new Set<Init>();
   #final: InitOutcome | undefined;
 

@@ -8,7 +8,7 @@ import {
   initMethod,
   promiseHandler,
   promiseMethod,
-  InitHandler,
+  InitRequests,
   type InitOutcome,
 } from './formation-call.js';
 import { FormationPromise } from './formation-promise.js';
@@ -32,7 +32,7 @@ export interface FormationHostParts extends Pick<FormationParts, 'environment' |
 
 export class FormationHost {
   readonly #parts: FormationHostParts;
-  readonly #inits = new InitHandler();
+  readonly #inits = new InitRequests();
   #promise: FormationPromise | undefined;
   #isMember = false;
 

@@ -19,7 +19,7 @@ import type { LinkHost } from '../../transport/index.js';
 import type { Configuration, ListedNode } from '../../config/index.js';
 import type { FormationAnswer } from './formation-verdict.js';
 
-const lookTimeoutMs = 2000;
+const pollTimeoutMs = 2000;
 /** A founder asks the other nodes twice, each time for as long as they may take. */
 const initTimeoutMs = 15_000;
 
@@ -48,7 +48,7 @@ export class FormationOperator {
       }),
       admit: () => undefined,
       deliver: () => {},
-      onPresence: () => {},
+      onNodeHeartbeat: () => {},
       onUnreachable: () => {},
     };
     const listen = { host: '127.0.0.1', port: 0 };
@@ -57,10 +57,10 @@ export class FormationOperator {
   }
 
   /** What each node of the list says of itself, in its order. */
-  look(): Promise<FormationAnswer[]> {
+  poll(): Promise<FormationAnswer[]> {
     return Promise.all(
       this.#listed.map(async (node): Promise<FormationAnswer> => {
-        const options = { timeoutMs: lookTimeoutMs };
+        const options = { timeoutMs: pollTimeoutMs };
         const address = nodeAddress(node.linkAddress);
         try {
           const answer = await this.#links.callAt(address, formationMethod, new Uint8Array(0), options);

@@ -109,15 +109,15 @@ export class FormationPromise {
     const { id, listed, ask } = this.#parts;
     if (before === id) return `node ${id} forms a cluster itself`;
     const promised = `node ${id} has promised to form the cluster with node ${before}`;
-    const wayOut =
+    const remedy =
       `start node ${before}, with an empty data directory if its own is lost, and let it take part; or give node ${id} an ` +
       'empty one';
     const holder = listed.find((node) => node.id === before);
-    if (verdict === 'refuse' || holder === undefined) return `${promised}: ${wayOut}`;
+    if (verdict === 'refuse' || holder === undefined) return `${promised}: ${remedy}`;
     try {
       return hasGivenWay(await ask(holder)) ? undefined : `${promised}, which has not given way yet`;
     } catch {
-      return `${promised}, which does not answer: ${wayOut}`;
+      return `${promised}, which does not answer: ${remedy}`;
     }
   }
 }

@@ -40,8 +40,8 @@ export const majorityOf = (listed: readonly ListedNode[]): number => Math.floor(
 /** Why a cluster cannot be formed of these nodes of the list; undefined when it can. */
 export function choiceProblem(listed: readonly ListedNode[], chosen: readonly number[]): string | undefined {
   const ids = listed.map(({ id }) => id);
-  const stranger = chosen.find((id) => !ids.includes(id));
-  if (stranger !== undefined) return `node ${stranger} is not in cluster.nodes, which has ${ids.join(', ')}`;
+  const unlisted = chosen.find((id) => !ids.includes(id));
+  if (unlisted !== undefined) return `node ${unlisted} is not in cluster.nodes, which has ${ids.join(', ')}`;
   const least = majorityOf(listed);
   if (new Set(chosen).size >= least) return undefined;
   return (
@@ -72,7 +72,7 @@ export function judgeFormation(
   const founder = taking[0];
   if (founder === undefined || founder.id !== own.self.id) {
     const because = `node ${founder?.id} (${founder?.linkAddress}) forms the cluster, when all are there`;
-    return { type: 'wait', because: `${because}${wayOut(own, answers)}` };
+    return { type: 'wait', because: `${because}${advice(own, answers)}` };
   }
   const members = [own.self];
   for (const answer of answers) {
@@ -80,7 +80,7 @@ export function judgeFormation(
     if (!taking.some((node) => node.id === id)) continue;
     if ('failure' in answer) {
       const because = `node ${id} (${linkAddress}) does not answer: ${answer.failure}`;
-      return { type: 'wait', because: `${because}${chosen === undefined ? wayOut(own, answers) : ''}` };
+      return { type: 'wait', because: `${because}${chosen === undefined ? advice(own, answers) : ''}` };
     }
     const difference = differenceOf(own, answer.state);
     if (difference !== undefined) return { type: 'wait', because: `node ${id} (${linkAddress}) ${difference}` };
@@ -107,7 +107,7 @@ export function misnumberedNodes(answers: readonly FormationAnswer[], incarnatio
 }
 
 /** Where nodes are missing, and those that are there are enough. */
-function wayOut({ listed }: FormationState, answers: readonly FormationAnswer[]): string {
+function advice({ listed }: FormationState, answers: readonly FormationAnswer[]): string {
   const silent = answers.filter((answer) => 'failure' in answer).map(({ node }) => node.id);
   if (silent.length === 0 || listed.length - silent.length < majorityOf(listed)) return '';
   const which = `${silent.length === 1 ? 'node' : 'nodes'} ${silent.join(', ')}`;

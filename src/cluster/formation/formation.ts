@@ -38,7 +38,7 @@ import type { ListedNode } from '../../config/index.js';
 import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationAnswer, FormationState } from './formation-verdict.js';
 import type { FormationPromise } from './formation-promise.js';
-import type { InitHandler } from './formation-call.js';
+import type { InitRequests } from './formation-call.js';
 
 const askAgainMs = 200;
 const waitingLogMs = 5000;
@@ -54,7 +54,7 @@ export interface FormationParts {
   readonly promise: FormationPromise;
   /** Asks a node to take part in what this one founds; resolves with why it does not. Rejects when it does not answer. */
   readonly askPromise: (node: ListedNode) => Promise<string | undefined>;
-  readonly inits: InitHandler;
+  readonly inits: InitRequests;
   readonly signal: AbortSignal;
 }
 

@@ -9,7 +9,7 @@ import type { DataDirectory } from '../common/data-directory.js';
  * Under the cluster id it has, and with the replicas it has. The record comes first: killed in between, the next start finds
  * both and goes on; only then do builds that know nothing of clusters refuse the directory.
  */
-export async function adoptNodeAlone(
+export async function adoptSingleNode(
   environment: Pick<Environment, 'disk' | 'random' | 'clock' | 'crc32'>,
   { path, identity }: Pick<DataDirectory, 'path' | 'identity'>,
   self: NodeDescription,

@@ -11,7 +11,7 @@ import type { CallMethod } from '../../transport/index.js';
 export const leadersMethod = 'leaders';
 
 /** What holds up a group changes without a word; and who has lately connected has been told nothing. */
-const lookEveryMs = 2000;
+const checkEveryMs = 2000;
 /** A message that was lost is made up for by the next one. */
 const repeatMs = 10_000;
 const requestBytesMax = 256 * 1024;
@@ -167,7 +167,7 @@ export class LeaderGossip {
     const woken = new AbortController();
     this.#wake = () => woken.abort();
     const { clock } = this.#parts.environment;
-    await sleep(clock, untilNextRoundMs(clock, lookEveryMs), woken.signal);
+    await sleep(clock, untilNextRoundMs(clock, checkEveryMs), woken.signal);
     this.#wake = undefined;
   }
 }

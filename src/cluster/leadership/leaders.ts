@@ -6,7 +6,7 @@ import type { Clock } from '../../base/ports/clock.js';
 /** How long a request waits for an election to end before it is refused: a few of them, should the first ones be split. */
 export const leaderWaitMs = 3000;
 /** Where nothing tells of a change, it is looked for this often. */
-const lookAgainMs = 50;
+const pollMs = 50;
 const refusedRetryAfterMs = 100;
 /** How long a request that another node has sent here waits for a replica that was elected to serve. */
 export const becomingWaitMs = 1000;
@@ -204,7 +204,7 @@ export class Leaders {
         signal.removeEventListener('abort', finish);
         resolve();
       };
-      const timer = this.#clock.setTimer(lookAgainMs, finish);
+      const timer = this.#clock.setTimer(pollMs, finish);
       const unwatch = this.watch(partitionId, finish);
       signal.addEventListener('abort', finish, { once: true });
     });

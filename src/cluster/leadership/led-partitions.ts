@@ -79,11 +79,11 @@ class Lead implements LeadingReplica {
   }
 
   get isLeader(): boolean {
-    return this.#isConfirmed && this.#replica.isLeader && !this.#replica.isHandingOver;
+    return this.#isConfirmed && this.#replica.isLeader && !this.#replica.isTransferringLeadership;
   }
 
   get isBecomingLeader(): boolean {
-    return !this.#isConfirmed && this.#replica.isLeader && !this.#replica.isHandingOver;
+    return !this.#isConfirmed && this.#replica.isLeader && !this.#replica.isTransferringLeadership;
   }
 
   get leader(): ReplicaId {

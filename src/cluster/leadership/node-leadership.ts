@@ -4,10 +4,10 @@ import { LeaderGossip, leadersMethod } from './leader-gossip.js';
 import { LedPartitions } from './led-partitions.js';
 import {
   encodeTransferRequest,
-  handOverHere,
+  transferLocally,
   transferHandler,
   transferMethod,
-  handOverLeaderships,
+  transferAllLeaderships,
 } from './transfers.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -71,7 +71,7 @@ export class NodeLeadership {
   /** Asks the node `from`, which may be this one, to transfer one leadership. */
   async transfer(from: NodeId, request: TransferRequest): Promise<void> {
     const { nodeId, replicas, links } = this.#parts;
-    if (from === nodeId) await handOverHere(replicas, request);
+    if (from === nodeId) await transferLocally(replicas, request);
     else await links.call(from, transferMethod, encodeTransferRequest(request));
   }
 
@@ -81,7 +81,7 @@ export class NodeLeadership {
     this.#isLeaving = true;
     this.gossip.changed();
     const { environment, replicas } = this.#parts;
-    return handOverLeaderships(replicas.all, { clock: environment.clock, timeoutMs: shutdownTransferMs });
+    return transferAllLeaderships(replicas.all, { clock: environment.clock, timeoutMs: shutdownTransferMs });
   }
 
   /** What `Leaders` routes requests by. */

@@ -15,7 +15,7 @@ export const transferMethod = 'transfer-leader';
 
 const requestBytesMax = 1024;
 /** Less than the call waits for its answer. */
-const handOverMs = 1500;
+const transferTimeoutMs = 1500;
 
 const requestSchema = z.object({
   partitionId: z.int().min(0).transform(asPartitionId),
@@ -32,14 +32,14 @@ export function transferHandler(replicas: LocalReplicas): CallMethod {
     access: 'members',
     requestBytesMax,
     handle: async (bytes) => {
-      await handOverHere(replicas, requestSchema.parse(JSON.parse(new TextDecoder().decode(bytes))));
+      await transferLocally(replicas, requestSchema.parse(JSON.parse(new TextDecoder().decode(bytes))));
       return new Uint8Array(0);
     },
   };
 }
 
 /** Resolves when the other replica leads. @throws LogboomError NOT_LEADER, or why it cannot lead now */
-export async function handOverHere(
+export async function transferLocally(
   replicas: LocalReplicas,
   { partitionId, replicaId }: TransferRequest,
 ): Promise<void> {
@@ -50,16 +50,16 @@ export async function handOverHere(
       retryAfterMs: 1000,
     });
   }
-  await replica.handOver(replicaId, { timeoutMs: handOverMs });
+  await replica.handOver(replicaId, { timeoutMs: transferTimeoutMs });
 }
 
 const attemptsMax = 2;
 /** Voters that are well answer a heartbeat: who has not answered for this long is not waited for. */
 const unknownMsMax = 1000;
-const lookAgainMs = 10;
+const pollMs = 10;
 
 /** Resolves when this node leads nothing that others could, or the time is over. */
-export async function handOverLeaderships(
+export async function transferAllLeaderships(
   replicas: readonly NodeReplica[],
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },
 ): Promise<void> {
@@ -92,14 +92,14 @@ async function nextSuccessor(
   clock: Clock,
   untilMs: number,
 ): Promise<ReplicaId | undefined> {
-  const lookUntilMs = Math.min(untilMs, clock.monotonicMs() + unknownMsMax);
+  const pollUntilMs = Math.min(untilMs, clock.monotonicMs() + unknownMsMax);
   while (replica.isLeader) {
     const status = replica.raftStatus;
     const successor = chooseSuccessor(status, replica.partitionId, tried);
     if (successor !== undefined) return successor;
     const mayBecomeFit = otherVoters(status).some((voter) => !tried.has(voter));
-    if (!mayBecomeFit || clock.monotonicMs() >= lookUntilMs) return undefined;
-    await sleep(clock, lookAgainMs);
+    if (!mayBecomeFit || clock.monotonicMs() >= pollUntilMs) return undefined;
+    await sleep(clock, pollMs);
   }
   return undefined;
 }

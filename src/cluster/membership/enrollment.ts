@@ -3,7 +3,7 @@ import { replicationFactorOf } from '../../config/index.js';
 import { reachableAddress } from '../../platform/listen.js';
 import { readFormationRecord, writeFormationRecord } from '../common/formation-record.js';
 import { FormationHost } from '../formation/formation-host.js';
-import { adoptNodeAlone } from '../formation/single-node.js';
+import { adoptSingleNode } from '../formation/single-node.js';
 import { joinMethod } from './join-call.js';
 import { joinCluster } from './join-client.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -73,7 +73,7 @@ export class Enrollment {
    */
   async join(): Promise<FormationRecord> {
     const { environment, directory, configuration, links } = this.#parts;
-    await adoptNodeAlone(environment, directory, this.#self, replicationFactorOf(configuration));
+    await adoptSingleNode(environment, directory, this.#self, replicationFactorOf(configuration));
     const stored = await readFormationRecord(environment, directory.path);
     // Before it listens: asked in between, it would say that it is empty, and another cluster might be formed with it.
     if (stored) this.#joined(stored);

@@ -36,8 +36,8 @@ const pendingMax = 64;
 /** One that is registered, and still asks, is there. */
 const arrivingMs = 5000;
 /** An operator may be faster than the node; and a node that has just come to lead the metadata knows of nobody yet. */
-const patienceMs = 3000;
-const lookEveryMs = 100;
+const awaitRequestMs = 3000;
+const checkEveryMs = 100;
 
 /** A node that has asked lately and is not let in. */
 export interface PendingNode {
@@ -89,7 +89,7 @@ export class JoinHandler {
   }
 
   /** Of nodes that are no members yet. */
-  get door(): CallMethod {
+  get handler(): CallMethod {
     return {
       kind: 'unary',
       access: 'certified',
@@ -150,9 +150,9 @@ export class JoinHandler {
   /** Waits a little for one that does not ask yet. */
   async #asked(nodeId: NodeId, kind: PendingNode['kind']): Promise<NodeDescription> {
     const { clock, proposals } = this.#parts;
-    const untilMs = clock.monotonicMs() + patienceMs;
+    const untilMs = clock.monotonicMs() + awaitRequestMs;
     while (!this.pending.some((one) => one.node.id === nodeId && one.kind === kind) && clock.monotonicMs() < untilMs) {
-      await sleep(clock, lookEveryMs);
+      await sleep(clock, checkEveryMs);
       // The node asks another one now.
       if (!proposals.isLeader) throw notLeader();
     }
@@ -317,10 +317,10 @@ const formerText = 'the node that had its id before was removed, and is still to
 
 /** Whichever was let in, the operator may have meant the other. */
 function twoOfOneId(one: NodeDescription, other: NodeDescription): LogboomError {
-  const places = [one, other].map(({ linkAddress, incarnation }) => `${linkAddress} (incarnation ${incarnation})`);
+  const addresses = [one, other].map(({ linkAddress, incarnation }) => `${linkAddress} (incarnation ${incarnation})`);
   return new LogboomError(
     'NODE_INCARNATION_MISMATCH',
-    `two nodes ask to be node ${one.id}, with data directories of their own: ${places.join(' and ')}. Stop the one that is not ` +
+    `two nodes ask to be node ${one.id}, with data directories of their own: ${addresses.join(' and ')}. Stop the one that is not ` +
       `meant, or give it another node id, and try again in ${pendingMs / 1000} s`,
     { facts: { node: one.id, incarnations: `${one.incarnation}, ${other.incarnation}` } },
   );

@@ -13,23 +13,23 @@ import { sleep, untilNextRoundMs } from '../../base/ports/clock.js';
 import { registerRepository, type RegistrationParts } from './registration.js';
 import type { RepositoryAccess } from '../../partition/index.js';
 
-const lookEveryMs = 1000;
+const checkEveryMs = 1000;
 /** A store that is away for a moment is no other one. */
 export const withdrawAfterMs = 60_000;
 
-export interface Sight {
+export interface RepositoryAccessCheck {
   /** What the metadata says. */
   readonly recorded: string;
   /** What the node sees now; empty: it does not reach its repository, or misses something there; undefined: none is configured. */
   readonly seen: string | undefined;
   /** For how long it has not reached it. */
-  readonly blindForMs: number;
+  readonly unreachableForMs: number;
 }
 
 /** What the metadata is to say. */
-export function provenRepository({ recorded, seen, blindForMs }: Sight): string {
+export function verifiedRepository({ recorded, seen, unreachableForMs }: RepositoryAccessCheck): string {
   if (seen !== '') return seen ?? '';
-  return blindForMs < withdrawAfterMs ? recorded : '';
+  return unreachableForMs < withdrawAfterMs ? recorded : '';
 }
 
 /** Ends when `parts.signal` aborts. */
@@ -46,8 +46,8 @@ export async function keepRepositoryVerified(
     if (seen !== '') seenMs = clock.monotonicMs();
     const known = parts.view.state?.nodes.get(self.id);
     if (known?.incarnation === self.incarnation && known.state !== 'removed') {
-      const blindForMs = clock.monotonicMs() - seenMs;
-      const repositoryId = provenRepository({ recorded: known.repositoryId, seen, blindForMs });
+      const unreachableForMs = clock.monotonicMs() - seenMs;
+      const repositoryId = verifiedRepository({ recorded: known.repositoryId, seen, unreachableForMs });
       try {
         if (repositoryId !== known.repositoryId) await registerRepository(parts, { ...known, repositoryId });
         problem = '';
@@ -60,6 +60,6 @@ export async function keepRepositoryVerified(
         problem = error.message;
       }
     }
-    await sleep(clock, untilNextRoundMs(clock, lookEveryMs), signal);
+    await sleep(clock, untilNextRoundMs(clock, checkEveryMs), signal);
   }
 }

@@ -17,7 +17,7 @@ import type { ClusterView } from '../common/cluster-view.js';
 /** After that long without a node that asks, the node is alone as before. A node that waits asks every second. */
 const askedMs = 60_000;
 
-export interface GrowingReplica {
+export interface ScaleOutReplica {
   readonly partitionId: PartitionId;
   readonly status: {
     readonly firstLsn: number;
@@ -31,7 +31,7 @@ export interface GrowingReplica {
 export interface ScaleOutParts {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly replicas: { readonly all: readonly GrowingReplica[] };
+  readonly replicas: { readonly all: readonly ScaleOutReplica[] };
   readonly hasRepository: boolean;
   readonly view: Pick<ClusterView, 'presentNodes' | 'isSingleNode'>;
 }
@@ -73,7 +73,7 @@ export class ScaleOut {
     );
   }
 
-  #archive(replica: GrowingReplica): void {
+  #archive(replica: ScaleOutReplica): void {
     const { partitionId } = replica;
     if (this.#underWay.has(partitionId)) return;
     this.#underWay.add(partitionId);
@@ -91,7 +91,7 @@ export class ScaleOut {
 }
 
 /** By where the log begins, not by the trim point that is reported: a trim counts from the moment that it is asked for. */
-function lacksSnapshot({ status }: GrowingReplica): boolean {
+function lacksSnapshot({ status }: ScaleOutReplica): boolean {
   const trimmedTo = status.firstLsn - 1;
   return trimmedTo > 0 && (status.archivedLsn ?? 0) < trimmedTo;
 }

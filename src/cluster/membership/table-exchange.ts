@@ -14,9 +14,9 @@ import type { ClusterView } from '../common/cluster-view.js';
 
 export const tableMethod = 'cluster-table';
 
-const lookEveryMs = 1000;
+const checkEveryMs = 1000;
 /** Also without a reason: of what has removed it, a node may see nothing. */
-const looksPerRound = 5;
+const checksPerAsk = 5;
 const versionBytes = 8;
 
 /** Answers the newest table of this node when it is newer than the caller's, otherwise nothing. */
@@ -47,11 +47,11 @@ export interface TableExchangeParts {
 export class TableExchange {
   readonly #parts: TableExchangeParts;
   readonly #rounds: Rounds;
-  #looks = 0;
+  #checks = 0;
 
   constructor(parts: TableExchangeParts) {
     this.#parts = parts;
-    this.#rounds = new Rounds(parts.environment.clock, lookEveryMs, (signal) => this.#look(signal));
+    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, (signal) => this.#check(signal));
   }
 
   run(): void {
@@ -62,13 +62,13 @@ export class TableExchange {
     return this.#rounds.stop();
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #check(signal: AbortSignal): Promise<void> {
     const { environment, view, addresses } = this.#parts;
     const known = addresses();
-    this.#looks += 1;
+    this.#checks += 1;
     if (view.isStale) {
       await Promise.all(known.map((address) => this.#askAt(address, signal)));
-    } else if (this.#looks % looksPerRound === 0 && known.length > 0) {
+    } else if (this.#checks % checksPerAsk === 0 && known.length > 0) {
       await this.#askAt(known[environment.random.nextUint32() % known.length] as string, signal);
     }
   }

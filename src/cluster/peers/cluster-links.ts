@@ -10,7 +10,7 @@ import { firstFeatureLevel } from '../../base/feature-level.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { ClusterState, NodeDescription, NodeView } from '../../metadata/index.js';
-import type { AskOptions, PresenceTransport, ReplicaTransport } from '../../partition/index.js';
+import type { AskOptions, NodeHeartbeatTransport, ReplicaTransport } from '../../partition/index.js';
 import type { WireMessage } from '../../raft/types.js';
 import type {
   CallMethod,
@@ -41,7 +41,7 @@ export interface ClusterLinksParts {
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;
   /** What this node is while it belongs to no cluster. */
-  readonly alone: () => FormationState;
+  readonly formationState: () => FormationState;
 }
 
 export class ClusterLinks implements LinkHost, ReplicaTransport {
@@ -68,7 +68,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     parts.security.onLinkRenewal(() => this.#links.renewTls());
     this.#links.handle(
       formationMethod,
-      formationHandler(() => ({ ...parts.alone(), record: this.#record })),
+      formationHandler(() => ({ ...parts.formationState(), record: this.#record })),
     );
     this.#links.handle(
       peerSnapshotMethod,
@@ -205,10 +205,10 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /** Signs of life, and what they are looked at for. */
-  get presence(): PresenceTransport {
+  get nodeHeartbeats(): NodeHeartbeatTransport {
     return {
       nodeOf: (partitionId, replicaId) => this.#directory?.nodeOf(partitionId, replicaId),
-      send: (epoch) => this.#links.sendPresence(epoch),
+      send: (epoch) => this.#links.sendNodeHeartbeat(epoch),
     };
   }
 
@@ -253,7 +253,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     }
   }
 
-  onPresence(from: NodeId, epoch: number): void {
+  onNodeHeartbeat(from: NodeId, epoch: number): void {
     this.#manager?.hear(from, epoch);
   }
 

@@ -13,9 +13,9 @@ import type { MetadataProposals, ReplicaReport } from '../common/metadata-propos
 import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 
-const lookEveryMs = 100;
+const checkEveryMs = 100;
 /** While there is nothing to do: what comes up then comes by the metadata, whose own looks are no closer. */
-const lookAtRestEveryMs = 500;
+const checkAtRestEveryMs = 500;
 /** A report whose answer, or whose effect, is still on its way is not repeated sooner. */
 const reportAgainMs = 1000;
 const transferPauseMsMax = 60_000;
@@ -61,7 +61,7 @@ export class GroupReconciler {
     this.#rounds = new Rounds(
       parts.environment.clock,
       () => this.#pauseMs,
-      () => this.#lookAtAll(),
+      () => this.#checkAll(),
     );
   }
 
@@ -82,15 +82,15 @@ export class GroupReconciler {
   }
 
   get #pauseMs(): number {
-    return this.#isSettled ? lookAtRestEveryMs : lookEveryMs;
+    return this.#isSettled ? checkAtRestEveryMs : checkEveryMs;
   }
 
-  #lookAtAll(): void {
+  #checkAll(): void {
     this.#isSettled = true;
     const { environment, replicas } = this.#parts;
     for (const replica of replicas.all) {
       try {
-        if (replica.isLeader) this.#isSettled = this.#look(replica) && this.#isSettled;
+        if (replica.isLeader) this.#isSettled = this.#check(replica) && this.#isSettled;
         else this.#groups.delete(replica.partitionId);
       } catch (error) {
         // Another leader, a full queue, a store that is reopened, a replica that stops: the next look sees what has become of it.
@@ -102,7 +102,7 @@ export class GroupReconciler {
   }
 
   /** Answers whether there is nothing to do. */
-  #look(replica: NodeReplica): boolean {
+  #check(replica: NodeReplica): boolean {
     const { environment, view, electionTimeoutMs } = this.#parts;
     const { partitionId, confState, term } = replica;
     const desired = view.partition(partitionId);

@@ -31,10 +31,10 @@ export class MemberActivity {
     // What an earlier leadership had heard says nothing of this one.
     if (term !== this.#term) this.#lastMs.clear();
     // Nor does what was committed when a group was looked at long ago.
-    const isAnew = term !== this.#term || nowMs - this.#observedMs > Math.max(this.#forMs, forgottenAfterMs);
+    const isNewPeriod = term !== this.#term || nowMs - this.#observedMs > Math.max(this.#forMs, forgottenAfterMs);
     const { nextLsn, sinceMs } = this.#due;
-    if (isAnew) this.#testLsn = undefined;
-    if (isAnew) this.#due = { lsn: commit, nextLsn: commit, sinceMs: nowMs };
+    if (isNewPeriod) this.#testLsn = undefined;
+    if (isNewPeriod) this.#due = { lsn: commit, nextLsn: commit, sinceMs: nowMs };
     else if (nowMs - sinceMs >= this.#electionTimeoutMs) this.#due = { lsn: nextLsn, nextLsn: commit, sinceMs: nowMs };
     this.#term = term;
     this.#observedMs = nowMs;

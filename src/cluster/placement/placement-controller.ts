@@ -21,7 +21,7 @@ import type { Leaders } from '../leadership/leaders.js';
 import type { NodeLeadership } from '../leadership/node-leadership.js';
 import type { JoinHandler } from '../membership/join-handler.js';
 
-const lookEveryMs = 500;
+const checkEveryMs = 500;
 /** Each is an interruption of a partition; and the next are better decided when these have come to pass. */
 const transferEveryMs = 2000;
 /** Of a cluster with many partitions several at a time, so that it comes to rest within a minute or two. */
@@ -64,7 +64,7 @@ export class PlacementController {
   constructor(parts: PlacementControllerParts) {
     this.#parts = parts;
     this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
-    this.#rounds = new Rounds(parts.environment.clock, lookEveryMs, () => this.#lookWhereLed());
+    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, () => this.#checkIfLeader());
   }
 
   run(): void {
@@ -75,16 +75,16 @@ export class PlacementController {
     return this.#rounds.stop();
   }
 
-  async #lookWhereLed(): Promise<void> {
+  async #checkIfLeader(): Promise<void> {
     const state = this.#parts.view.leaderState;
-    if (state !== undefined) await this.#look(state).catch((error: unknown) => this.#failed(error));
+    if (state !== undefined) await this.#check(state).catch((error: unknown) => this.#failed(error));
     else {
       this.#liveness.reset();
       this.#atRest = undefined;
     }
   }
 
-  async #look(state: ClusterState): Promise<void> {
+  async #check(state: ClusterState): Promise<void> {
     const { environment, nodeId, links, joins, leadership } = this.#parts;
     const present = presentNodes(state).map(({ id }) => id);
     const nowMs = environment.clock.monotonicMs();

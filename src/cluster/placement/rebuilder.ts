@@ -9,7 +9,7 @@ import type { Environment } from '../../base/ports/environment.js';
 import type { NodeReplica } from '../common/replicas.js';
 import type { MetadataProposals, ReplicaReport } from '../common/metadata-proposals.js';
 
-const lookEveryMs = 1000;
+const checkEveryMs = 1000;
 /** A machine or a build that makes a replica diverge does it again: each time costs a copy of the partition. */
 const rebuildAgainMs = 600_000;
 
@@ -28,7 +28,7 @@ export class Rebuilder {
 
   constructor(parts: RebuilderParts) {
     this.#parts = parts;
-    this.#rounds = new Rounds(parts.environment.clock, lookEveryMs, () => this.#look());
+    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, () => this.#check());
   }
 
   run(): void {
@@ -39,7 +39,7 @@ export class Rebuilder {
     return this.#rounds.stop();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     for (const { partitionId, replicaId } of this.#parts.replicas.diverged) {
       if (this.#isDue(partitionId)) await this.#ask(partitionId, { type: 'replace-replica', partitionId, replicaId });
     }

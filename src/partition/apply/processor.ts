@@ -232,7 +232,7 @@ export class Processor<Result> {
         this.#environment.logger.warn('closing the state store that is replaced failed', { error: String(error) });
       });
       await swap();
-      const store = await this.#openPatiently(read);
+      const store = await this.#openWithRetries(read);
       if (store === undefined) return;
       this.#store = store;
       this.#watermarks.installed(store.appliedLsn);
@@ -388,12 +388,12 @@ export class Processor<Result> {
     await this.#store.close({ flush: false }).catch((error: unknown) => {
       logger.warn('closing the failed state store failed as well', { error: String(error) });
     });
-    const store = await this.#openPatiently();
+    const store = await this.#openWithRetries();
     if (store !== undefined) this.#adopt(store);
   }
 
   /** Again and again, as long as it fails for what may pass; undefined when the store is not needed any more. */
-  async #openPatiently(read?: (store: StateStore) => void): Promise<StateStore | undefined> {
+  async #openWithRetries(read?: (store: StateStore) => void): Promise<StateStore | undefined> {
     const { logger, clock } = this.#environment;
     let delayMs = this.#options.reopenDelayMsMin;
     while (!this.#reopeningEnds.signal.aborted) {

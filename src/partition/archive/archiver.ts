@@ -33,7 +33,7 @@ export interface Checkpoint {
 export interface ArchiverParts extends ArchivingContext {
   readonly schedule: SnapshotSchedule;
   readonly collection: Pick<GarbageCollection, 'ended'>;
-  readonly pace: SnapshotThrottle;
+  readonly throttle: SnapshotThrottle;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
   /** @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
@@ -123,8 +123,8 @@ export class Archiver {
   }
 
   async #run(signal: AbortSignal): Promise<ArchiveState> {
-    const { environment, replica, metrics, pace, schedule } = this.#parts;
-    const ended = pace.begin(() => schedule.unarchivedBytes);
+    const { environment, replica, metrics, throttle, schedule } = this.#parts;
+    const ended = throttle.begin(() => schedule.unarchivedBytes);
     const startedMs = environment.clock.monotonicMs();
     this.#underWay = { lsn: undefined, progress: undefined };
     schedule.clearRequest();
@@ -159,7 +159,7 @@ export class Archiver {
   }
 
   async #archiveState(signal: AbortSignal): Promise<ArchiveState> {
-    const { replica, repository, facts, options, environment, metrics, pace, committed } = this.#parts;
+    const { replica, repository, facts, options, environment, metrics, throttle, committed } = this.#parts;
     if (repository === undefined) throw noRepository(this.#parts.partitionId);
     const archive = repository.archive(this.#parts.partitionId);
     // One thing at a time is done to what is archived of a partition. No other partition waits for this.
@@ -177,7 +177,7 @@ export class Archiver {
           facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
           signal,
           bytesPerSecondMax: options.bytesPerSecondMax,
-          share: () => pace.share,
+          share: () => throttle.share,
           // What nobody has confirmed may be of a replica that diverged.
           mayReuse: (name) => name === committed.state.manifest,
           onProgress: (progress) => (this.#underWay = { lsn, progress }),

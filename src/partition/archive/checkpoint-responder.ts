@@ -55,13 +55,13 @@ export class CheckpointResponder {
       hashBefore,
       appliedLsn: replica.raftStatus.applied,
       persistedLsn: replica.persistedLsn,
-      repositoryId: request.type === 'compare' ? '' : this.#wordOn(to, request),
+      repositoryId: request.type === 'compare' ? '' : this.#reportOn(to, request),
     });
   }
 
-  #wordOn(to: ReplicaId, request: CheckpointRequest): string {
+  #reportOn(to: ReplicaId, request: CheckpointRequest): string {
     const isTrimmed = isTrimmedToMargin(this.#parts.committed.state, this.#parts.options.trimMarginEntries);
     const use = request.lsn !== this.#parts.committed.state.archivedLsn ? 'none' : isTrimmed ? 'trimmed' : 'archived';
-    return this.#probe.wordOn(request.lsn, use, () => this.#answer(to, request));
+    return this.#probe.reportOn(request.lsn, use, () => this.#answer(to, request));
   }
 }

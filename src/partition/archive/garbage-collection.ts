@@ -17,29 +17,29 @@ export class GarbageCollection {
   readonly #parts: GarbageCollectionParts;
   readonly #memory = new CollectionMemory();
   /** Where nothing is deleted: seldom, for all manifests are read, but well within half the grace period. */
-  readonly #lookEveryMs: number;
+  readonly #scanEveryMs: number;
   #nextMs: number;
   /** While a snapshot is under way. */
-  #nextLookMs: number;
+  #nextScanMs: number;
   #underWay: Promise<void> | undefined;
 
   constructor(parts: GarbageCollectionParts) {
     this.#parts = parts;
     const { environment, options, jitter } = parts;
-    this.#lookEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);
-    this.#nextMs = environment.clock.monotonicMs() + this.#lookEveryMs;
-    this.#nextLookMs = this.#nextMs;
+    this.#scanEveryMs = Math.max(options.collectEveryMs, (jitter * options.graceMs) / 4);
+    this.#nextMs = environment.clock.monotonicMs() + this.#scanEveryMs;
+    this.#nextScanMs = this.#nextMs;
   }
 
   /** About once a second. */
   tick(repository: RepositoryAccess, isSnapshotUnderWay: boolean): void {
     const { environment, options, replica, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
-    const dueMs = isSnapshotUnderWay ? this.#nextLookMs : this.#nextMs;
+    const dueMs = isSnapshotUnderWay ? this.#nextScanMs : this.#nextMs;
     if (nowMs < dueMs || this.#underWay !== undefined || repository.problem !== '') return;
-    this.#nextLookMs = nowMs + this.#lookEveryMs;
+    this.#nextScanMs = nowMs + this.#scanEveryMs;
     // A look puts off no collection that is due when the snapshot has ended.
-    if (!isSnapshotUnderWay) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextLookMs;
+    if (!isSnapshotUnderWay) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextScanMs;
     this.#underWay = this.#collect(repository, isSnapshotUnderWay || !replica.isLeader)
       .catch((error: unknown) => {
         if (signal.aborted) return;
@@ -96,7 +96,7 @@ export class GarbageCollection {
     const { environment, options } = this.#parts;
     const soonMs = environment.clock.monotonicMs() + options.collectEveryMs;
     this.#nextMs = Math.min(this.#nextMs, soonMs);
-    this.#nextLookMs = Math.min(this.#nextLookMs, soonMs);
+    this.#nextScanMs = Math.min(this.#nextScanMs, soonMs);
   }
 
   /** Names of chunks, of which there may be very many: only a leader comes back to them soon. */

@@ -8,9 +8,9 @@ import type { PartitionArchive, SnapshotRepository } from '../../snapshot/index.
 
 export interface RepositoryAccess {
   /** Identity of the repository that the node has lately proved to see; empty: none. */
-  readonly provenId: string;
+  readonly verifiedId: string;
   /**
-   * What may be recorded of it, to count while the node is silent: as `provenId`, but empty while a snapshot that one of the
+   * What may be recorded of it, to count while the node is silent: as `verifiedId`, but empty while a snapshot that one of the
    * node's groups relies on is not found in it. A copy at another place has the identity too.
    */
   readonly recordableId: string;
@@ -61,12 +61,12 @@ export class RepositoryConnection implements RepositoryAccess {
     this.#loop = this.#keepChecking();
   }
 
-  get provenId(): string {
+  get verifiedId(): string {
     return this.problem === '' ? (this.#repository?.id ?? '') : '';
   }
 
   get recordableId(): string {
-    return this.#missing.size === 0 ? this.provenId : '';
+    return this.#missing.size === 0 ? this.verifiedId : '';
   }
 
   noteArchived(partitionId: PartitionId, isThere: boolean): void {

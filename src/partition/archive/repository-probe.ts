@@ -38,7 +38,7 @@ export class RepositoryProbe {
   readonly #onBug: (error: unknown) => void;
   #seen: ProbeResult | undefined;
   #missed: { readonly lsn: Lsn; readonly retryMs: number; readonly untilMs: number } | undefined;
-  #looking: Promise<void> | undefined;
+  #probing: Promise<void> | undefined;
 
   /** @param onBug told of what no repository is to blame for */
   constructor(
@@ -61,15 +61,15 @@ export class RepositoryProbe {
    * @param onSeen it was found now: there is another word on it. While snapshots follow one another quickly, a leader that has to
    * ask again would ask about the next one
    */
-  wordOn(lsn: Lsn, use: SnapshotUse, onSeen: () => void): string {
-    const repositoryId = this.#repository?.provenId ?? '';
+  reportOn(lsn: Lsn, use: SnapshotUse, onSeen: () => void): string {
+    const repositoryId = this.#repository?.verifiedId ?? '';
     if (this.#repository === undefined || repositoryId === '' || this.#signal.aborted) return '';
     const seen = this.#seenOf(repositoryId, lsn);
     const nowMs = this.#clock.monotonicMs();
     if (seen !== undefined && nowMs - seen.atMs < seenMsMax) return repositoryId;
     if (this.#missed?.lsn === lsn && nowMs < this.#missed.untilMs) return '';
-    this.#looking ??= this.#look(this.#repository, lsn, use)
-      .finally(() => (this.#looking = undefined))
+    this.#probing ??= this.#probe(this.#repository, lsn, use)
+      .finally(() => (this.#probing = undefined))
       .then((isThere) => {
         if (isThere && !this.#signal.aborted) onSeen();
       })
@@ -83,11 +83,11 @@ export class RepositoryProbe {
 
   /** Resolves when nothing is under way any more, after the signal was aborted. */
   async ended(): Promise<void> {
-    await this.#looking;
+    await this.#probing;
     this.#repository?.noteArchived(this.#partitionId, true);
   }
 
-  async #look(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
+  async #probe(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
     const isThere = await this.#find(repository, lsn, use);
     const retryMs = this.#missed?.lsn === lsn ? Math.min(2 * this.#missed.retryMs, retryMsMax) : retryMsMin;
     // What is only to be archived may come at any moment.
@@ -97,7 +97,7 @@ export class RepositoryProbe {
   }
 
   async #find(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
-    const repositoryId = repository.provenId;
+    const repositoryId = repository.verifiedId;
     const options = { signal: this.#signal };
     try {
       const atMs = this.#clock.monotonicMs();

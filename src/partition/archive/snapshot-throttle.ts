@@ -9,7 +9,7 @@
 import type { Clock } from '../../base/ports/clock.js';
 import type { ArchivingOptions } from '../common/snapshot-options.js';
 
-export type PaceOptions = Pick<ArchivingOptions, 'logBytes' | 'busyBytesPerSecond' | 'busyShare'>;
+export type ThrottleOptions = Pick<ArchivingOptions, 'logBytes' | 'busyBytesPerSecond' | 'busyShare'>;
 
 /** Snapshots work all the time when those that wait owe the log so many times the bytes at which one is due ... */
 const fullSpeedDues = 16;
@@ -22,7 +22,7 @@ const measureMs = 200;
  *
  * @param owedBytes of log entries that wait for snapshots which are due
  */
-export function snapshotShare(owedBytes: number, bytesPerSecond: number, options: PaceOptions): number {
+export function snapshotShare(owedBytes: number, bytesPerSecond: number, options: ThrottleOptions): number {
   const { logBytes, busyBytesPerSecond, busyShare } = options;
   if (bytesPerSecond < busyBytesPerSecond) return 1;
   const hurry = (owedBytes / (fullSpeedDues * logBytes) - hurryFrom) / (1 - hurryFrom);
@@ -32,13 +32,13 @@ export function snapshotShare(owedBytes: number, bytesPerSecond: number, options
 /** Of all replicas of a node: they share its processors and disks. */
 export class SnapshotThrottle {
   readonly #clock: Clock;
-  readonly #options: PaceOptions;
+  readonly #options: ThrottleOptions;
   readonly #moved = new Set<() => number>();
   readonly #owed = new Set<() => number>();
   #measured: { readonly atMs: number; readonly bytes: number } | undefined;
   #bytesPerSecond = Number.POSITIVE_INFINITY;
 
-  constructor(clock: Clock, options: PaceOptions) {
+  constructor(clock: Clock, options: ThrottleOptions) {
     this.#clock = clock;
     this.#options = options;
   }

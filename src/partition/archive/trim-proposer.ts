@@ -35,7 +35,7 @@ export class TrimProposer {
   #archived: readonly ArchivedAt[] = [];
   #trimming: Promise<void> | undefined;
   #trimHeld: readonly TrimHold[] = [];
-  #nextProofMs = 0;
+  #nextVerifyMs = 0;
   /** When leadership has last changed. */
   #leadershipMs: number;
 
@@ -97,7 +97,7 @@ export class TrimProposer {
     return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
   }
 
-  #decideTrim(repository: RepositoryAccess, unproven = this.#unproven(repository.provenId)): TrimProposal {
+  #decideTrim(repository: RepositoryAccess, unverified = this.#unverified(repository.verifiedId)): TrimProposal {
     const { environment, options } = this.#parts;
     const archive = this.#parts.committed.state;
     const nowMs = environment.clock.monotonicMs();
@@ -106,7 +106,7 @@ export class TrimProposer {
       archived: this.#archived.map(({ lsn, atMs }) => ({ lsn, forMs: nowMs - atMs })),
       marginEntries: options.trimMarginEntries,
       delayMs: options.trimDelayMs,
-      unproven,
+      unverified,
       bootstrapping: this.#parts.bootstrapHolds.at(nowMs),
     });
   }
@@ -116,28 +116,28 @@ export class TrimProposer {
     const archive = this.#parts.committed.state;
     if (archive.archivedLsn === 0) return;
     const nowMs = environment.clock.monotonicMs();
-    const unproven = this.#unproven(repository.provenId);
-    const { trimPoint, holds } = this.#decideTrim(repository, unproven);
+    const unverified = this.#unverified(repository.verifiedId);
+    const { trimPoint, holds } = this.#decideTrim(repository, unverified);
     const heldBefore = this.#trimHeld;
     // What a trim that is to be tried again was held by counts until it has come about.
     if (trimPoint <= archive.trimPoint) this.#trimHeld = holds;
-    if (unproven.length > 0 || nowMs >= this.#nextProofMs) {
-      this.#nextProofMs = nowMs + options.proofMs;
+    if (unverified.length > 0 || nowMs >= this.#nextVerifyMs) {
+      this.#nextVerifyMs = nowMs + options.verifyAccessMs;
       this.#parts.agreement.ask(archive.archivedLsn, undefined);
     }
     if (trimPoint <= archive.trimPoint) return;
     let failed = trimHolds.snapshotNotReadable;
     try {
       // What a node has said before may have changed since.
-      const heard = await this.#askAnew(repository.provenId, archive.archivedLsn);
+      const heard = await this.#askAgain(repository.verifiedId, archive.archivedLsn);
       // That takes its time: a newer snapshot may be archived by now, of which no node has said yet that it sees it.
       const relied = this.#parts.committed.state;
-      const proposed = this.#decideTrim(repository, this.#unproven(repository.provenId, heard));
+      const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
       const seenTo = asLsn(Math.min(proposed.trimPoint, heard.lsn));
       // What the trim relies on must be there now, and not only when it was archived.
       if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
       // A voter may have come, or a repository gone, meanwhile.
-      const decided = this.#decideTrim(repository, this.#unproven(repository.provenId, heard));
+      const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
       if (this.#parts.committed.state !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
         this.#trimHeld = decided.holds;
         return;
@@ -155,14 +155,14 @@ export class TrimProposer {
   }
 
   /** Resolves when all voters' nodes say that they see the repository, or those that do not answer are taken for away. */
-  async #askAnew(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
+  async #askAgain(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
     const { clock } = this.#parts.environment;
     const { signal } = this.#parts;
     const sinceMs = clock.monotonicMs();
     for (;;) {
       const isAway = clock.monotonicMs() - sinceMs >= silenceMs;
       const heard = { lsn, sinceMs, isAway };
-      if (isAway || this.#unproven(repositoryId, heard).length === 0) return heard;
+      if (isAway || this.#unverified(repositoryId, heard).length === 0) return heard;
       this.#parts.agreement.ask(lsn, undefined);
       await sleep(clock, askEveryMs, signal);
       signal.throwIfAborted();
@@ -178,15 +178,15 @@ export class TrimProposer {
     };
   }
 
-  #unproven(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
+  #unverified(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
     const { replica, recordedRepository } = this.#parts;
     const { voters, votersOutgoing } = replica.confState;
     // What a node says counts; of one that has said nothing, and could have by now, what it had recorded.
     const repositoryOf = (voter: ReplicaId): string | undefined =>
       this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
       (heard.isAway ? recordedRepository(voter) : undefined);
-    const hasProved = (voter: ReplicaId): boolean =>
+    const isVerified = (voter: ReplicaId): boolean =>
       repositoryId !== '' && (voter === replica.replicaId || repositoryOf(voter) === repositoryId);
-    return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !hasProved(voter));
+    return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !isVerified(voter));
   }
 }

@@ -71,7 +71,7 @@ export interface TrimProposalFacts {
   /** How long an LSN is archived before the log is trimmed to it. */
   readonly delayMs: number;
   /** Voters whose nodes have not proved lately that they see the repository. */
-  readonly unproven: readonly ReplicaId[];
+  readonly unverified: readonly ReplicaId[];
   readonly bootstrapping: readonly BootstrapHold[];
 }
 
@@ -105,10 +105,10 @@ export function proposeTrim(facts: TrimProposalFacts): TrimProposal {
 }
 
 /** All that they hold it for: who removes one cause is to know of the other. */
-function heldByReplicas({ unproven, bootstrapping }: TrimProposalFacts): TrimHold[] {
+function heldByReplicas({ unverified, bootstrapping }: TrimProposalFacts): TrimHold[] {
   const fetching = bootstrapping.filter(({ forMs, holdMs }) => forMs < holdMs).map(({ replica }) => replica);
   return [
-    ...(unproven.length > 0 ? [trimHolds.repositoryNotProved(unproven)] : []),
+    ...(unverified.length > 0 ? [trimHolds.repositoryNotProved(unverified)] : []),
     ...(fetching.length > 0 ? [trimHolds.bootstrap(fetching)] : []),
   ];
 }

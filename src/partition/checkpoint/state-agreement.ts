@@ -37,7 +37,7 @@ export interface StateAgreementParts {
 export const askEveryMs = 250;
 /** So often where no quorum can answer. */
 const quorumlessAsks = 4;
-const looksPerAsk = 5;
+const pollsPerAsk = 5;
 const disputeTold = 3;
 const agreementTold = 10;
 const agreementToldEveryMs = 1000;
@@ -117,8 +117,8 @@ export class StateAgreement {
     const differing = new Set<ReplicaId>();
     for (let asked = 0; asked < quorumlessAsks; asked += 1) {
       this.ask(mark.lsn, undefined);
-      for (let looked = 0; looked < looksPerAsk; looked += 1) {
-        await sleep(environment.clock, askEveryMs / looksPerAsk, signal);
+      for (let polled = 0; polled < pollsPerAsk; polled += 1) {
+        await sleep(environment.clock, askEveryMs / pollsPerAsk, signal);
         signal.throwIfAborted();
         for (const [other, hash] of this.reports.hashesAt(mark.lsn)) {
           if (!equalStateHashes(hash, mark.hashBefore)) differing.add(other);

@@ -23,14 +23,14 @@ export interface ReplicaHost {
   /** Neither of the two before: nothing is wrong with the disk. */
   isSound(): boolean;
   /** Of this node; undefined where groups do not fall quiet. */
-  readonly presence: ReplicaPresence | undefined;
+  readonly nodeHeartbeats: ReplicaNodeHeartbeats | undefined;
   /** The replica has fallen quiet, and needs no ticks, or has woken. One that starts is awake. */
   onQuiet(partitionId: PartitionId, isQuiet: boolean): void;
   onFault(partitionId: PartitionId, error: Error): void;
 }
 
 /** What a replica knows of the nodes that the others of its group are on. */
-export interface ReplicaPresence {
+export interface ReplicaNodeHeartbeats {
   readonly epoch: number;
   /** What the node promises with its epoch cannot be kept: it takes another. */
   withdraw(): void;

@@ -16,7 +16,7 @@ export interface ArchivingOptions {
   /** About how often the replicas compare their states, where something was applied meanwhile and no snapshot is taken. */
   readonly compareMs: number;
   /** How often the nodes of the voters are asked again whether they see the repository. */
-  readonly proofMs: number;
+  readonly verifyAccessMs: number;
   /** Of each snapshot that is taken, of each that is fetched, and of each state that is read to be streamed. */
   readonly bytesPerSecondMax: number;
   /** A node that applies, and sends to readers, so many bytes a second is busy: its snapshots give way ... */
@@ -45,7 +45,7 @@ export const defaultArchivingOptions: ArchivingOptions = {
   retryMsMax: minuteMs,
   agreementMs: 30 * secondMs,
   compareMs: 10 * minuteMs,
-  proofMs: 60 * secondMs,
+  verifyAccessMs: 60 * secondMs,
   bytesPerSecondMax: Infinity,
   busyBytesPerSecond: 64 << 10,
   busyShare: 1 / 8,

@@ -104,7 +104,7 @@ export interface ReplicaTransport {
 }
 
 /** Signs of life between nodes; may be lost, delayed and repeated. */
-export interface PresenceTransport {
+export interface NodeHeartbeatTransport {
   /** The node that a replica is on; undefined when that is not known here. */
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined;
   /** To every other node: this one lives. */

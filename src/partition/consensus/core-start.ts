@@ -6,7 +6,7 @@ import type { ConfState, HardState, QuietOptions, RaftLimits, RaftOptions } from
 import type { StateStore } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import { confStateKey, decodeConfState } from '../common/conf-state.js';
-import type { ReplicaHost, ReplicaPresence } from '../common/replica-host.js';
+import type { ReplicaHost, ReplicaNodeHeartbeats } from '../common/replica-host.js';
 
 export interface StartState {
   readonly replicaId: ReplicaId;
@@ -51,8 +51,8 @@ export function makeCore(
   isIdle: () => boolean,
 ): RaftCore {
   const { replicaId: id, ...rest } = start;
-  const { presence } = host;
-  const quiet = presence && quietOptions(presence, options.quietAfterTicks, isIdle);
+  const { nodeHeartbeats } = host;
+  const quiet = nodeHeartbeats && quietOptions(nodeHeartbeats, options.quietAfterTicks, isIdle);
   return new RaftCore({
     id,
     ...rest,
@@ -66,13 +66,13 @@ export function makeCore(
   });
 }
 
-function quietOptions(presence: ReplicaPresence, afterTicks: number, isIdle: () => boolean): QuietOptions {
+function quietOptions(nodeHeartbeats: ReplicaNodeHeartbeats, afterTicks: number, isIdle: () => boolean): QuietOptions {
   return {
     afterTicks,
-    epoch: () => presence.epoch,
+    epoch: () => nodeHeartbeats.epoch,
     epochOf: (replicaId) => {
-      const nodeId = presence.nodeOf(replicaId);
-      return nodeId === undefined ? undefined : presence.epochOf(nodeId);
+      const nodeId = nodeHeartbeats.nodeOf(replicaId);
+      return nodeId === undefined ? undefined : nodeHeartbeats.epochOf(nodeId);
     },
     isIdle,
   };

@@ -31,9 +31,9 @@ export interface LeadershipTransferParts {
 const unfitMsMax = 1000;
 /** Appends wait elsewhere for about this long, and not for longer than requests wait for a leader (3 s). */
 const refusingMsMax = 1000;
-const lookAgainMs = 2;
+const pollMs = 2;
 /** A wait that has been long is prolonged by this share of it at most. */
-const lookAgainShare = 1 / 8;
+const pollShare = 1 / 8;
 
 /**
  * The core's own transfer (dissertation 3.10) tells the successor to campaign as soon as that has the whole log. What is not
@@ -141,7 +141,7 @@ export class LeadershipTransfer {
       if (holds()) return true;
       const waitedMs = clock.monotonicMs() - startedMs;
       if (waitedMs >= timeoutMs) return false;
-      await sleep(clock, Math.max(lookAgainMs, Math.min(waitedMs * lookAgainShare, timeoutMs - waitedMs)));
+      await sleep(clock, Math.max(pollMs, Math.min(waitedMs * pollShare, timeoutMs - waitedMs)));
     }
   }
 

@@ -59,7 +59,7 @@ export class ReplicaGroup {
   readonly #driver: CoreDriver;
   readonly #storageFaults: StorageFaults;
   readonly #transfer: LeadershipTransfer;
-  readonly #confSeal = new ConfDurability(() => this.#core);
+  readonly #confDurability = new ConfDurability(() => this.#core);
   readonly #leadershipWatchers = new Watchers();
   #confHistory: ConfHistory;
   #leadership: Leadership;
@@ -125,7 +125,7 @@ export class ReplicaGroup {
   /** Once the replica is whole. */
   begin(): void {
     this.#hasBegun = true;
-    this.#campaignAlone();
+    this.#campaignAsSoleVoter();
     this.#driver.schedulePump();
   }
 
@@ -137,7 +137,7 @@ export class ReplicaGroup {
 
   /** The consensus core's own view of the group. */
   get raftStatus(): RaftStatus {
-    return this.#confSeal.shown(this.#core.status());
+    return this.#confDurability.shown(this.#core.status());
   }
 
   get leadership(): Leadership {
@@ -158,12 +158,12 @@ export class ReplicaGroup {
   }
 
   /** Nothing is proposed now, for another replica is about to lead. */
-  get isHandingOver(): boolean {
+  get isTransferringLeadership(): boolean {
     return this.#transfer.isRefusing;
   }
 
   /** Whether this replica is the only voter. */
-  get isAlone(): boolean {
+  get isSoleVoter(): boolean {
     return isOnlyVoter(this.#confHistory.latest, this.#parts.start.replicaId);
   }
 
@@ -186,7 +186,7 @@ export class ReplicaGroup {
     this.#core.tick();
     if (this.#core.isMute) this.#withdraw();
     this.#storageFaults.tick();
-    this.#confSeal.tick(this.#parts.watermarks.applied);
+    this.#confDurability.tick(this.#parts.watermarks.applied);
   }
 
   deliver(message: Message): void {
@@ -198,15 +198,15 @@ export class ReplicaGroup {
   }
 
   nodeSilent(nodeId: NodeId, ticks: number): void {
-    const { presence } = this.#parts.surroundings.host;
-    const isSilent = (member: ReplicaId): boolean => (presence?.nodeOf(member) ?? nodeId) === nodeId;
+    const { nodeHeartbeats } = this.#parts.surroundings.host;
+    const isSilent = (member: ReplicaId): boolean => (nodeHeartbeats?.nodeOf(member) ?? nodeId) === nodeId;
     if (this.isQuiet) this.#driver.report(() => this.#core.onSilence(isSilent, ticks));
   }
 
   /** Within a report. */
   applied(lsn: Lsn): void {
     this.#core.onApplied(lsn);
-    this.#campaignAlone();
+    this.#campaignAsSoleVoter();
   }
 
   /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, BATCH_TOO_LARGE, PARTITION_STOPPED */
@@ -228,7 +228,7 @@ export class ReplicaGroup {
     const known = this.#confHistory.covers(entry.lsn) ? this.#confHistory.at(entry.lsn) : undefined;
     const confState = known ?? this.#request(() => this.#core.applyConfChange(decodeConfChange(entry.data)));
     if (known === undefined) this.#confHistory.changed(entry.lsn, confState);
-    this.#confSeal.changed();
+    this.#confDurability.changed();
     this.#parts.observer?.onConfChange(entry.lsn, entry.term, confState);
     return confState;
   }
@@ -286,13 +286,13 @@ export class ReplicaGroup {
    * The only voter need not wait for anybody. At the start the core may have to: for the committed entries above the
    * store's, which can hold a change of configuration. Each group applied may have been the last of them.
    */
-  #campaignAlone(): void {
-    if (this.#leadership.leader === 0 && this.isAlone && this.#core.role === 'follower') this.#core.campaign();
+  #campaignAsSoleVoter(): void {
+    if (this.#leadership.leader === 0 && this.isSoleVoter && this.#core.role === 'follower') this.#core.campaign();
   }
 
   /** It cannot keep what its node promises of a replica that has led: see src/raft/quiet.ts. */
   #withdraw(): void {
-    if (this.#hasLed) this.#parts.surroundings.host.presence?.withdraw();
+    if (this.#hasLed) this.#parts.surroundings.host.nodeHeartbeats?.withdraw();
     this.#hasLed = this.#core.role === 'leader';
   }
 

@@ -26,7 +26,7 @@ const stallTimeouts = 5;
 /** So long a group is without a leader before a replica whose disk is full, or that is stalled, takes part in elections again. */
 const leaderlessTimeouts = 3;
 /** So long a leader waits for the successor that it has named before it names one again. */
-const handOverTimeouts = 4;
+const transferTimeouts = 4;
 /** So long one that is short of space leads on when it has named all others, or has come to lead again. */
 const shortOfSpaceTimeouts = 120;
 
@@ -54,7 +54,7 @@ export class StorageFaults {
   /** Since it has named the last one. */
   #namedTicks = Number.POSITIVE_INFINITY;
   /** Stalled, it has named a successor so many ticks ago. */
-  #handingOverTicks: number | undefined;
+  #transferTicks: number | undefined;
   #asksInTicks = 0;
 
   constructor(parts: StorageFaultsParts) {
@@ -85,7 +85,7 @@ export class StorageFaults {
     // What the disk under the log has is the worse of the two.
     const fault = host.storageFault() ?? (this.#applies.isStalled ? 'stall' : undefined);
     if (fault !== this.#partInSpiteOf) this.#partInSpiteOf = undefined;
-    if (fault !== undefined || this.#reported !== undefined || this.#handingOverTicks !== undefined) this.#see(fault);
+    if (fault !== undefined || this.#reported !== undefined || this.#transferTicks !== undefined) this.#see(fault);
     this.#tickSpace(host.isShortOfSpace());
   }
 
@@ -119,13 +119,13 @@ export class StorageFaults {
     const isRested = this.#namedTicks >= shortOfSpaceTimeouts * electionTicks;
     const isHandedOver = core.role !== 'leader' && core.leader !== noReplica;
     if (isRested || isHandedOver) this.#namedForSpace = [];
-    const isRefused = this.#namedForSpace.length > 0 && this.#namedTicks >= handOverTimeouts * electionTicks;
+    const isRefused = this.#namedForSpace.length > 0 && this.#namedTicks >= transferTimeouts * electionTicks;
     return isRested || isRefused;
   }
 
   #see(fault: StorageFault | undefined): void {
     const status = this.#parts.core.status();
-    if (status.role !== 'leader') this.#settleHandOver(status);
+    if (status.role !== 'leader') this.#settleTransfer(status);
     if (fault === 'stall' && status.role === 'leader') this.#handOver(status);
     else if (fault === undefined || !othersAreQuorum(status)) this.#clear();
     else if (fault !== this.#reported) this.#report(fault, status);
@@ -146,7 +146,7 @@ export class StorageFaults {
   }
 
   #clear(): void {
-    this.#handingOverTicks = undefined;
+    this.#transferTicks = undefined;
     if (this.#reported === undefined) return;
     this.#reported = undefined;
     this.#parts.core.onStorageFaultCleared();
@@ -165,14 +165,14 @@ export class StorageFaults {
   /** A stalled leader leads on until another does: what others ask of its log, it can still do. */
   #handOver(status: RaftStatus): void {
     const { core, logger, electionTicks } = this.#parts;
-    if (this.#handingOverTicks !== undefined) {
-      this.#handingOverTicks += 1;
-      if (this.#handingOverTicks < handOverTimeouts * electionTicks) return;
-      this.#handingOverTicks = undefined;
+    if (this.#transferTicks !== undefined) {
+      this.#transferTicks += 1;
+      if (this.#transferTicks < transferTimeouts * electionTicks) return;
+      this.#transferTicks = undefined;
     }
     const next = othersCanGoOn(status) ? this.#furthestOf(ableOthers(status)) : undefined;
     if (next === undefined || !core.transferLeader(next).ok) return;
-    this.#handingOverTicks = 0;
+    this.#transferTicks = 0;
     const why = describeStorageFault('stall');
     logger.warn(`leadership is given up, because ${why}`, { term: status.term, to: next });
   }
@@ -194,9 +194,9 @@ export class StorageFaults {
     return best?.replica;
   }
 
-  #settleHandOver(status: RaftStatus): void {
-    if (this.#handingOverTicks === undefined || status.leader === 0) return;
-    this.#handingOverTicks = undefined;
+  #settleTransfer(status: RaftStatus): void {
+    if (this.#transferTicks === undefined || status.leader === 0) return;
+    this.#transferTicks = undefined;
     this.#partInSpiteOf = undefined;
     this.#parts.onLeadershipGivenUp('stall');
   }
@@ -234,7 +234,7 @@ interface ApplyWatchParts {
 }
 
 /** How much longer than `stallTicks` a replica may take at the most that was taken for stalled and was not. */
-const patienceMax = 8;
+const timeoutFactorMax = 8;
 /** After so many ticks without a stall, half of the patience is gone. */
 const calmTicks = 1200;
 
@@ -250,7 +250,7 @@ class ApplyWatch {
   #applied = -1;
   #stillTicks = 0;
   #calmTicks = 0;
-  #patience = 1;
+  #timeoutFactor = 1;
   #isStalled = false;
 
   constructor(parts: ApplyWatchParts) {
@@ -269,7 +269,7 @@ class ApplyWatch {
     this.#applied = applied;
     this.#stillTicks = isStill ? this.#stillTicks + 1 : 0;
     const wasStalled = this.#isStalled;
-    this.#isStalled = this.#stillTicks >= this.#patience * stallTicks;
+    this.#isStalled = this.#stillTicks >= this.#timeoutFactor * stallTicks;
     if (this.#isStalled && !wasStalled) {
       logger.error('nothing is applied, though more is committed: the state store makes no progress', {
         appliedLsn: applied,
@@ -277,10 +277,11 @@ class ApplyWatch {
       });
     }
     if (wasStalled && !this.#isStalled) {
-      this.#patience = Math.min(patienceMax, 2 * this.#patience);
+      this.#timeoutFactor = Math.min(timeoutFactorMax, 2 * this.#timeoutFactor);
       logger.info('the replica applies again', { appliedLsn: applied, commitLsn: commit });
     }
     this.#calmTicks = this.#stillTicks >= stallTicks ? 0 : this.#calmTicks + 1;
-    if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0) this.#patience = Math.max(1, this.#patience / 2);
+    if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0)
+      this.#timeoutFactor = Math.max(1, this.#timeoutFactor / 2);
   }
 }

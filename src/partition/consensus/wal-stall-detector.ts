@@ -14,7 +14,7 @@ export interface WalStallDetectorParts {
 }
 
 /** How much longer than `hangMs` a disk may take at the most that was taken for hanging and was not. */
-const patienceMax = 8;
+const timeoutFactorMax = 8;
 /** After so many ticks without a write that takes longer than `hangMs`, half of the patience is gone. */
 const calmTicks = 1200;
 
@@ -25,7 +25,7 @@ const calmTicks = 1200;
  */
 export class WalStallDetector {
   readonly #parts: WalStallDetectorParts;
-  #patience = 1;
+  #timeoutFactor = 1;
   #calmTicks = 0;
   #lateTicks = 0;
   #fault: StorageFault | undefined;
@@ -42,7 +42,7 @@ export class WalStallDetector {
   tick(): void {
     const { wal, logger } = this.#parts;
     const { writeAgeMs } = wal;
-    const hangMs = this.#patience * this.#parts.hangMs;
+    const hangMs = this.#timeoutFactor * this.#parts.hangMs;
     // A process that stood still finds writes old that were done long since, and hears of it before its second tick.
     this.#lateTicks = writeAgeMs > hangMs ? this.#lateTicks + 1 : 0;
     const before = this.#fault;
@@ -52,11 +52,12 @@ export class WalStallDetector {
       logger.error('the disk hangs: a write to the log does not come to an end', { writeAgeMs, hangMs });
     }
     if (before === 'hang' && this.#fault !== 'hang') {
-      this.#patience = Math.min(patienceMax, 2 * this.#patience);
+      this.#timeoutFactor = Math.min(timeoutFactorMax, 2 * this.#timeoutFactor);
       logger.info('the disk takes writes to the log again');
     }
     this.#calmTicks = writeAgeMs > this.#parts.hangMs ? 0 : this.#calmTicks + 1;
-    if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0) this.#patience = Math.max(1, this.#patience / 2);
+    if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0)
+      this.#timeoutFactor = Math.max(1, this.#timeoutFactor / 2);
   }
 
   get #isFull(): boolean {

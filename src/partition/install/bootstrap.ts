@@ -25,7 +25,7 @@ export interface BootstrapParts {
   readonly repository: RepositoryAccess | undefined;
   readonly metrics: ArchivingMetrics;
   /** Of the node; one is taken for as long as something is imported. */
-  readonly places: ImportPermits;
+  readonly permits: ImportPermits;
   readonly retryMsMin: number;
   readonly retryMsMax: number;
   /** Builds a complete, closed, durable store of the snapshot in the staging directory, going on where it was interrupted. */
@@ -134,7 +134,7 @@ export class Bootstrap {
         this.#running = undefined;
         this.#status = undefined;
         // A replica that has stopped is in nobody's way for long: it is removed, or the process ends.
-        this.#parts.places.ended(this.#parts.partitionId);
+        this.#parts.permits.ended(this.#parts.partitionId);
         const next = this.#next;
         this.#next = undefined;
         if (next !== undefined) this.begin(next);
@@ -143,7 +143,7 @@ export class Bootstrap {
 
   async #cleanUp(): Promise<void> {
     await this.#parts.removeStaging();
-    this.#parts.places.ended(this.#parts.partitionId);
+    this.#parts.permits.ended(this.#parts.partitionId);
     this.#mayHaveLeftovers = false;
   }
 
@@ -178,7 +178,7 @@ export class Bootstrap {
         this.#problemCode = bootstrapProblemCode(error);
         metrics.bootstrapFailed();
         logger.warn('the replica cannot be brought up to date yet', { error: this.#problem, retryInMs: delayMs });
-        if (isLogboomError(error, 'DISK_FULL') && this.#parts.places.isInTheWay(this.#parts.partitionId)) {
+        if (isLogboomError(error, 'DISK_FULL') && this.#parts.permits.isInTheWay(this.#parts.partitionId)) {
           logger.warn('what was imported so far gives way to imports of other partitions', {});
           // What cannot be removed is gone on from, or removed by the next attempt.
           await this.#cleanUp().catch(() => {});
@@ -231,12 +231,12 @@ export class Bootstrap {
   }
 
   async #fromRepository(start: LogStart, signal: AbortSignal): Promise<boolean> {
-    const { repository, partitionId, places } = this.#parts;
+    const { repository, partitionId, permits } = this.#parts;
     if (repository === undefined) throw noRepository(partitionId);
     // One that is known to be away is not waited for in a place that others could use.
     const archive = repository.archive(partitionId);
     this.#show({ ...idle(start), isWaiting: true });
-    const release = await places.take(signal);
+    const release = await permits.take(signal);
     try {
       return await this.#fromArchive(archive, start, signal);
     } finally {
@@ -245,11 +245,11 @@ export class Bootstrap {
   }
 
   async #fromArchive(archive: PartitionArchive, start: LogStart, signal: AbortSignal): Promise<boolean> {
-    const { partitionId, environment, restore, install, places } = this.#parts;
+    const { partitionId, environment, restore, install, permits } = this.#parts;
     const candidates = await archive.candidates(this.#neededLsn(start), { signal });
     // Under load there is a newer one after each interruption: whoever always began with the newest might never finish.
     const stagedLsn = await this.#parts.stagedLsn();
-    if (stagedLsn !== undefined) places.begun(partitionId);
+    if (stagedLsn !== undefined) permits.begun(partitionId);
     candidates.sort((one, other) => Number(other.lsn === stagedLsn) - Number(one.lsn === stagedLsn));
     let failure: unknown = noSnapshot(partitionId, start.lsn);
     for (const { name, lsn } of candidates) {
@@ -260,7 +260,7 @@ export class Bootstrap {
         await restore(archive, manifest, {
           signal,
           onProgress: (progress) => {
-            places.begun(partitionId);
+            permits.begun(partitionId);
             this.#show({ ...status, progress });
           },
         });
@@ -292,7 +292,7 @@ export class Bootstrap {
   }
 
   async #fromPeer(replica: ReplicaId, start: LogStart, signal: AbortSignal): Promise<boolean> {
-    const { openPeer, restore, install, environment, places, partitionId } = this.#parts;
+    const { openPeer, restore, install, environment, permits, partitionId } = this.#parts;
     const status = { ...idle(start), fromReplica: replica };
     this.#show({ ...status, isPreparing: true });
     const peer = await openPeer(replica, this.#neededLsn(start), {
@@ -303,13 +303,13 @@ export class Bootstrap {
     const { lsn, term, confState } = peer.manifest;
     this.#show({ ...status, snapshotLsn: lsn, isWaiting: true });
     // Not before it is there: whoever has a place must not wait for a node that serves others first.
-    const release = await this.#placeFor(peer, signal);
+    const release = await this.#permitFor(peer, signal);
     try {
       this.#show({ ...status, snapshotLsn: lsn });
       await restore(peer, peer.manifest, {
         signal,
         onProgress: (progress) => {
-          places.begun(partitionId);
+          permits.begun(partitionId);
           this.#peer = { replica, failures: 0 };
           this.#show({ ...status, snapshotLsn: lsn, progress });
         },
@@ -326,12 +326,12 @@ export class Bootstrap {
   }
 
   /** Rejects also when the other side has let go of it meanwhile. */
-  async #placeFor(peer: SnapshotReceiver, signal: AbortSignal): Promise<() => void> {
+  async #permitFor(peer: SnapshotReceiver, signal: AbortSignal): Promise<() => void> {
     const lost = new AbortController();
     const taken = new AbortController();
     peer.keep(AbortSignal.any([signal, taken.signal])).catch((error: unknown) => lost.abort(error));
     try {
-      return await this.#parts.places.take(AbortSignal.any([signal, lost.signal]));
+      return await this.#parts.permits.take(AbortSignal.any([signal, lost.signal]));
     } finally {
       taken.abort();
     }

@@ -259,7 +259,7 @@ export class SnapshotSender {
     offered.abort.abort(gone);
     const close = async (): Promise<void> => {
       const none = new AbortController().signal;
-      for (let place = 0; place < sizes.chunksInFlightMax; place += 1) await offered.making.take(none);
+      for (let slot = 0; slot < sizes.chunksInFlightMax; slot += 1) await offered.making.take(none);
       await offered.snapshot.close();
     };
     const closing = close()

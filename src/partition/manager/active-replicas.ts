@@ -2,14 +2,14 @@
 import type { PartitionId } from '../../base/ids.js';
 
 /** Of a quiet replica only what comes with time can change: the age of a snapshot, what a repository answers. */
-const quietLooksEvery = 30;
+const quietSampleEvery = 30;
 
 export class ActiveReplicas<Replica> {
   readonly #replicas: ReadonlyMap<PartitionId, Replica>;
   readonly #awake = new Map<PartitionId, Replica>();
   /** To be looked at once more, though they may be quiet by now. */
   readonly #due = new Set<PartitionId>();
-  #looks = 0;
+  #samples = 0;
 
   /** @param replicas those of the node, as they come and go */
   constructor(replicas: ReadonlyMap<PartitionId, Replica>) {
@@ -45,20 +45,20 @@ export class ActiveReplicas<Replica> {
   }
 
   /** The next look is at this one as well. */
-  lookSoon(id: PartitionId): void {
+  sampleSoon(id: PartitionId): void {
     this.#due.add(id);
   }
 
   /** The replicas of one look: all that are awake or due, and a part of the quiet ones, so that each has its turn. */
   next(): { readonly replica: Replica; readonly isQuiet: boolean }[] {
-    this.#looks += 1;
+    this.#samples += 1;
     const chosen: { readonly replica: Replica; readonly isQuiet: boolean }[] = [];
-    let place = 0;
+    let position = 0;
     for (const [id, replica] of this.#replicas) {
-      const isTurn = (place + this.#looks) % quietLooksEvery === 0;
+      const isTurn = (position + this.#samples) % quietSampleEvery === 0;
       const isQuiet = !this.#awake.has(id);
       if (!isQuiet || isTurn || this.#due.has(id)) chosen.push({ replica, isQuiet });
-      place += 1;
+      position += 1;
     }
     this.#due.clear();
     return chosen;

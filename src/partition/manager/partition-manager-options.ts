@@ -8,7 +8,7 @@ import type { WalOptions } from '../../wal/index.js';
 import type { ReplicaObserver, ReplicaStart } from '../common/observer.js';
 import type { ReplicaOptions } from '../replica/replica-options.js';
 import type { RepositoryAccess } from '../archive/repository-access.js';
-import type { PresenceTransport, ReplicaTransport } from '../common/types.js';
+import type { NodeHeartbeatTransport, ReplicaTransport } from '../common/types.js';
 
 export interface PartitionManagerOptions<Result, Machine extends StateMachine<Result>> {
   readonly nodeId: NodeId;
@@ -21,7 +21,7 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly clusterId: string;
   readonly transport: ReplicaTransport;
   /** Undefined: groups do not fall quiet. */
-  readonly presence?: PresenceTransport;
+  readonly nodeHeartbeats?: NodeHeartbeatTransport;
   /** Nodes of the cluster that are known, this one included. */
   readonly nodesKnown: () => number;
   readonly storeProvider: OrderedStoreProvider;

@@ -68,7 +68,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       options: replicaOptions,
       replicas: this.#replicas,
       walHealth: this.walHealth,
-      transport: options.presence,
+      transport: options.nodeHeartbeats,
       onSample: () => this.#maintain(),
     });
   }
@@ -284,7 +284,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       storageFault: () => walHealth.fault,
       isShortOfSpace: () => walHealth.isShortOfSpace,
       isSound: () => walHealth.isSound,
-      presence: this.#scheduler.presenceFor(id),
+      nodeHeartbeats: this.#scheduler.heartbeatsFor(id),
       onQuiet: (partitionId, isQuiet) => this.#scheduler.onQuiet(partitionId, isQuiet),
       onFault: (partitionId, error) => {
         this.#scheduler.heartbeats.withdraw();
@@ -297,7 +297,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
 
   /** About once a second. */
   #maintain(): void {
-    this.#trimWarnings.look(this.#replicas.values());
+    this.#trimWarnings.check(this.#replicas.values());
     reclaimWal({
       wal: this.#wal,
       walHealth: this.walHealth,

@@ -12,7 +12,7 @@ export async function awaitReplay<Result, Machine extends StateMachine<Result>>(
   onProgress: ((progress: ReplayProgress) => void) | undefined,
 ): Promise<void> {
   // A group of several voters needs other nodes to go on; whether it can serve is for its status to say.
-  const goals = replicas.filter((replica) => replica.isAlone).map((replica) => ({ replica, ...replica.replayed }));
+  const goals = replicas.filter((replica) => replica.isSoleVoter).map((replica) => ({ replica, ...replica.replayed }));
   const entriesTotal = goals.reduce((sum, { from, to }) => sum + to - from, 0);
   const report = (): void => {
     const entriesDone = goals.reduce(

@@ -20,8 +20,8 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
   readonly #options: PartitionManagerOptions<Result, Machine>;
   readonly #storage: ReplicaStorage;
   readonly #offerSlots: Slots;
-  readonly #importPlaces: ImportPermits;
-  readonly #pace: SnapshotThrottle;
+  readonly #importPermits: ImportPermits;
+  readonly #throttle: SnapshotThrottle;
 
   constructor(
     environment: Environment,
@@ -40,8 +40,8 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       reads: { leaseClock, ...options.replica?.reads },
     };
     this.#offerSlots = new Slots(options.offersMax ?? 1);
-    this.#importPlaces = new ImportPermits(options.importsMax ?? 1);
-    this.#pace = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
+    this.#importPermits = new ImportPermits(options.importsMax ?? 1);
+    this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
   }
 
   open(log: PartitionLog, host: ReplicaHost): Promise<Replica<Result, Machine>> {
@@ -64,8 +64,8 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       clusterId: options.clusterId,
       snapshotSizes: { ...defaultSnapshotSizes, ...options.snapshotSizes },
       offerSlots: this.#offerSlots,
-      importPlaces: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPlaces,
-      pace: this.#pace,
+      importPermits: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPermits,
+      throttle: this.#throttle,
       restoreSnapshot: (source, manifest, restoreOptions) =>
         restoreSnapshot({
           ...restoreOptions,

@@ -6,8 +6,8 @@ import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { StateMachine } from '../../base/state-machine.js';
 import { managerMetrics, type ManagerMetrics } from '../common/metrics.js';
-import type { ReplicaPresence } from '../common/replica-host.js';
-import type { PresenceTransport } from '../common/types.js';
+import type { ReplicaNodeHeartbeats } from '../common/replica-host.js';
+import type { NodeHeartbeatTransport } from '../common/types.js';
 import type { Replica } from '../replica/replica.js';
 import type { ReplicaOptions } from '../replica/replica-options.js';
 import { ActiveReplicas } from './active-replicas.js';
@@ -26,7 +26,7 @@ export interface ReplicaSchedulerParts<Result, Machine extends StateMachine<Resu
   readonly replicas: ReadonlyMap<PartitionId, Replica<Result, Machine>>;
   readonly walHealth: WalHealth;
   /** Undefined: groups do not fall quiet. */
-  readonly transport: PresenceTransport | undefined;
+  readonly transport: NodeHeartbeatTransport | undefined;
   /** Called about once a second, after the replicas were sampled. */
   readonly onSample: () => void;
 }
@@ -89,11 +89,11 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
 
   /** The next sample includes this replica, even if it is quiet. */
   sampleSoon(partitionId: PartitionId): void {
-    this.#active.lookSoon(partitionId);
+    this.#active.sampleSoon(partitionId);
   }
 
   /** The node heartbeats as one replica sees them; undefined where groups do not fall quiet. */
-  presenceFor(partitionId: PartitionId): ReplicaPresence | undefined {
+  heartbeatsFor(partitionId: PartitionId): ReplicaNodeHeartbeats | undefined {
     const { transport } = this.#parts;
     const { heartbeats } = this;
     if (transport === undefined) return undefined;

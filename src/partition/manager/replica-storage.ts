@@ -127,7 +127,7 @@ export class ReplicaStorage {
   async #setAside(partitionId: PartitionId): Promise<void> {
     const { disk, logger } = this.#environment;
     const folder = `${this.directory}/diverged`;
-    const [state, place] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
+    const [state, target] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
     try {
       // Killed behind the rename, all that is left is to make it durable.
       const isThere = await disk.exists(state);
@@ -138,12 +138,12 @@ export class ReplicaStorage {
       // The folder itself may be new, by this attempt or by one that was interrupted.
       await disk.syncDirectory(this.directory);
       if (isThere) {
-        await disk.removeTree(place);
-        await disk.rename(state, place);
+        await disk.removeTree(target);
+        await disk.rename(state, target);
       }
       await disk.syncDirectory(folder);
       if (!isThere) return;
-      logger.warn('the state that has diverged is kept', { partition: partitionId, directory: place });
+      logger.warn('the state that has diverged is kept', { partition: partitionId, directory: target });
     } catch (error) {
       if (!isDiskError(error)) throw error;
       logger.error('the state that has diverged cannot be kept', { partition: partitionId, error: error.message });

@@ -11,14 +11,14 @@ export interface TrimmedReplica {
 }
 
 /** What is not there any more after so long has passed by itself: a node that has just come, a leader that has just been elected. */
-const lookEveryMs = 60_000;
+const checkEveryMs = 60_000;
 const repeatMs = 60 * 60_000;
 
 /** One line for all partitions that one thing holds: when it has lasted, and once an hour while it does. */
 export class TrimWarnings {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  #nextLookMs = Number.NEGATIVE_INFINITY;
+  #nextCheckMs = Number.NEGATIVE_INFINITY;
   #before: ReadonlyMap<TrimHoldCode, readonly PartitionId[]> = new Map();
   readonly #warnedMs = new Map<TrimHoldCode, number>();
 
@@ -28,10 +28,10 @@ export class TrimWarnings {
   }
 
   /** To be called at any time, about once a second; what followers say is for their leaders to tell. */
-  look(replicas: Iterable<TrimmedReplica>): void {
+  check(replicas: Iterable<TrimmedReplica>): void {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs < this.#nextLookMs) return;
-    this.#nextLookMs = nowMs + lookEveryMs;
+    if (nowMs < this.#nextCheckMs) return;
+    this.#nextCheckMs = nowMs + checkEveryMs;
     const found = new Map<TrimHoldCode, PartitionId[]>();
     const reasons = new Map<PartitionId, string>();
     for (const { partitionId, isLeader, status } of replicas) {

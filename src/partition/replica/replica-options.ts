@@ -74,9 +74,9 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly snapshotSizes: SnapshotSizes;
   /** The node's places for states that its replicas offer. */
   readonly offerSlots: Slots;
-  readonly importPlaces: ImportPermits;
+  readonly importPermits: ImportPermits;
   /** Of the snapshots of all replicas of the node. */
-  readonly pace: SnapshotThrottle;
+  readonly throttle: SnapshotThrottle;
   readonly softwareVersion: string;
   /** Of the file system that the store is on. */
   readonly freeBytes: () => Promise<number>;

@@ -47,7 +47,7 @@ export class ReplicaProposals<Result> {
     const leadsElsewhere = role !== 'leader' && leader !== 0;
     const refusedBy = leadsElsewhere ? undefined : (heldUp() ?? appendsRefused());
     if (refusedBy !== undefined) throw refusedBy;
-    if (group.isHandingOver) throw notLeader(partitionId, leader);
+    if (group.isTransferringLeadership) throw notLeader(partitionId, leader);
     this.pending.admit(command.length);
     const startedMs = clock.monotonicMs();
     const { lsn, term } = group.propose(command);
@@ -64,7 +64,7 @@ export class ReplicaProposals<Result> {
   proposeOwn(command: Uint8Array): { readonly lsn: Lsn; readonly term: Term } {
     const { partitionId, group, heldUp } = this.#parts;
     this.requireTaking();
-    if (group.isHandingOver) throw notLeader(partitionId, group.leadership.leader);
+    if (group.isTransferringLeadership) throw notLeader(partitionId, group.leadership.leader);
     // Nobody would hear of it before the store goes on.
     const cause = heldUp();
     if (cause !== undefined) throw cause;

@@ -54,7 +54,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #trimProposer: TrimProposer;
   readonly #responder: CheckpointResponder;
   readonly #bootstrap: Bootstrap;
-  readonly #supplier: SnapshotSender;
+  readonly #sender: SnapshotSender;
   readonly #comparison: StateComparison;
   readonly #checkpoints = new PendingProposals<Checkpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
   readonly #archives = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
@@ -69,7 +69,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#replica = replica;
     const { environment, options, repository, log, machine } = parts;
     this.#lastLsnAtStart = log.lastLsn;
-    this.#endWatch = parts.pace.watch(() => replica.appliedBytes + this.servedBytes);
+    this.#endWatch = parts.throttle.watch(() => replica.appliedBytes + this.servedBytes);
     const metrics = archivingMetrics(environment.metrics, log.partitionId);
     this.#agreement = new StateAgreement({
       partitionId: log.partitionId,
@@ -101,7 +101,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       ...context,
       schedule: this.#schedule,
       collection: this.#collection,
-      pace: parts.pace,
+      throttle: parts.throttle,
       metrics,
       facts: { nodeId: parts.nodeId, softwareVersion: parts.softwareVersion },
       checkpoint: () => this.#checkpoint(),
@@ -128,7 +128,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       environment,
       repository,
       metrics,
-      places: parts.importPlaces,
+      permits: parts.importPermits,
       retryMsMin: options.archiving.retryMsMin,
       retryMsMax: options.archiving.retryMsMax,
       restore: (source, manifest, restoreOptions) =>
@@ -163,7 +163,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       isNeeded: (start) => this.#isNeeded(start),
       install: (start, from) => this.#install(start, from),
     });
-    this.#supplier = new SnapshotSender({
+    this.#sender = new SnapshotSender({
       partitionId: log.partitionId,
       clusterId: parts.clusterId,
       environment,
@@ -243,7 +243,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (!this.#stopping.signal.aborted) this.#tickArchiving();
     // Behind the archiver: a snapshot that is due as well comes first, and will do.
     this.#comparison.tick();
-    this.#supplier.tick();
+    this.#sender.tick();
     if (!this.#isInstalling) this.#bootstrap.tick();
     // The log goes on from where it was: what an earlier process was importing is not needed.
     if (this.#replica.lastLsn > this.#lastLsnAtStart) this.#bootstrap.discardLeftovers();
@@ -261,7 +261,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** What another replica asks for of this one's state. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
-    return this.#supplier.answer(from, request, signal);
+    return this.#sender.answer(from, request, signal);
   }
 
   onMessage(from: ReplicaId, payload: Uint8Array): void {
@@ -322,14 +322,14 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#stopping.abort(reason);
     this.#comparison.halt(reason);
     this.#bootstrap.halt(reason);
-    this.#supplier.halt(reason);
+    this.#sender.halt(reason);
     this.rejectAll(reason);
   }
 
   /** Resolves when nothing is under way any more, after `halt`. */
   async ended(): Promise<void> {
     const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder];
-    const others = [this.#comparison, this.#bootstrap, this.#supplier];
+    const others = [this.#comparison, this.#bootstrap, this.#sender];
     // A snapshot or a trim that was cut off rejects; whoever began it hears of that.
     await Promise.all([
       Promise.allSettled(archiving.map((part) => part.ended())),

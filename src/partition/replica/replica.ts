@@ -115,7 +115,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       log: parts.log,
       watermarks: this.#watermarks,
       leadership: () => this.#group.leadership,
-      isOnlyMember: () => this.isAlone && membersOf(this.confState).length === 1,
+      isOnlyMember: () => this.isSoleVoter && membersOf(this.confState).length === 1,
       request: (context) => this.#group.readIndex(context),
       forget: (context) => this.#group.forgetRead(context),
       heldUp: () => this.#processor.heldUp,
@@ -247,8 +247,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /** It leads and takes nothing more, for another replica is about to lead. */
-  get isHandingOver(): boolean {
-    return this.isLeader && this.#group.isHandingOver;
+  get isTransferringLeadership(): boolean {
+    return this.isLeader && this.#group.isTransferringLeadership;
   }
 
   get leader(): ReplicaId {
@@ -493,8 +493,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /** Whether this replica is the only voter of its group. */
-  get isAlone(): boolean {
-    return this.#group.isAlone;
+  get isSoleVoter(): boolean {
+    return this.#group.isSoleVoter;
   }
 
   /**
@@ -560,7 +560,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   #settleCaughtUp(): void {
-    if (!this.isAlone) this.#caughtUpWaiters.releaseAll();
+    if (!this.isSoleVoter) this.#caughtUpWaiters.releaseAll();
     else if (this.leader !== 0) this.#caughtUpWaiters.applied(this.#watermarks.applied);
   }
 

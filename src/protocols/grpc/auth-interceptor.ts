@@ -11,7 +11,7 @@ const openRequestBytesMax = 1024;
  * Turns away calls without a valid token before anything of their requests is read: what strangers send must not fill the
  * memory of the node. Reflection, which has no rights of its own, is for everybody who passes here.
  */
-export function rejectUnauthenticated(gate: Authenticator): ServerInterceptor {
+export function rejectUnauthenticated(authenticator: Authenticator): ServerInterceptor {
   const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
     if (path.startsWith(openService)) {
       // The limit of the server is one for appends, and a connection has thousands of calls.
@@ -25,7 +25,7 @@ export function rejectUnauthenticated(gate: Authenticator): ServerInterceptor {
     call.start = (listener): void =>
       start({
         onReceiveMetadata: (metadata) => {
-          const refusal = gate.refusalOf(method, metadata.get('authorization')[0]?.toString());
+          const refusal = authenticator.refusalOf(method, metadata.get('authorization')[0]?.toString());
           if (refusal === undefined) listener.onReceiveMetadata(metadata);
           else call.sendStatus(toServiceError(refusal));
         },

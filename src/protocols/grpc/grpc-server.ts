@@ -22,7 +22,7 @@ export interface GrpcServerParts {
   readonly keepaliveMs: number;
   readonly keepaliveTimeoutMs: number;
   readonly credentials: ServerCredentials;
-  readonly gate: Authenticator;
+  readonly authenticator: Authenticator;
   readonly handlers: readonly GrpcHandler[];
 }
 
@@ -71,7 +71,7 @@ export class GrpcServer implements ServesGrpc {
       'grpc.keepalive_timeout_ms': parts.keepaliveTimeoutMs,
       // It would count and trace every call and message.
       'grpc.enable_channelz': 0,
-      ...(parts.gate.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.gate)] }),
+      ...(parts.authenticator.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.authenticator)] }),
     });
     for (const { method, handle } of parts.handlers)
       this.#server.register(method.path, handle, asIs, asIs, method.kind);

@@ -91,7 +91,7 @@ export class IncomingMessages {
 
   #handOn(frame: Frame): void | Promise<void> {
     if (frame.kind === FrameKind.presence) {
-      this.#parts.host.onPresence(this.#hello.nodeId, decodePresence(frame));
+      this.#parts.host.onNodeHeartbeat(this.#hello.nodeId, decodePresence(frame));
       return;
     }
     if (frame.kind !== FrameKind.messages) {

@@ -96,8 +96,8 @@ export class Links implements NodeLinks {
   }
 
   /** A sign of life to all peers that are connected; `epoch` is an integer from 0 to 2^53 - 1. */
-  sendPresence(epoch: number): void {
-    for (const peer of this.#peers.values()) peer.sendPresence(epoch);
+  sendNodeHeartbeat(epoch: number): void {
+    for (const peer of this.#peers.values()) peer.sendNodeHeartbeat(epoch);
   }
 
   /**

@@ -95,7 +95,7 @@ export class PeerLink {
   }
 
   /** Not to a peer that would not understand it. */
-  sendPresence(epoch: number): void {
+  sendNodeHeartbeat(epoch: number): void {
     if (this.#hello?.takesPresence === true) this.#connection?.writePresence(epoch);
   }
 

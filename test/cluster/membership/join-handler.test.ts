@@ -20,7 +20,7 @@ function deskOf(
   nodes = 3,
   prepare: () => string | undefined = () => undefined,
 ): {
-  desk: JoinHandler;
+  joins: JoinHandler;
   proposed: string[];
   clock: ManualClock;
   lead: (isLeader: boolean) => void;
@@ -40,7 +40,7 @@ function deskOf(
   let isLeader = leader === undefined;
   let hasApplied = true;
   const clock = new ManualClock();
-  const desk = new JoinHandler({
+  const joins = new JoinHandler({
     clock,
     nodeId: asNodeId(1),
     proposals: {
@@ -64,62 +64,62 @@ function deskOf(
     sharedName,
     scaleOut: { prepare },
   });
-  return { desk, proposed, clock, lead: (now) => (isLeader = now), knowAll: (now) => (hasApplied = now), cluster };
+  return { joins, proposed, clock, lead: (now) => (isLeader = now), knowAll: (now) => (hasApplied = now), cluster };
 }
 
 /** @param certifiedFor names of the certificate that the node shows; undefined: links are plain */
 async function ask(
-  desk: JoinHandler,
+  joins: JoinHandler,
   id: number,
   certifiedFor: readonly string[] | undefined,
   incarnation = id.toString(16).padStart(14, '0'),
 ) {
   const node = { ...describeNode(id), incarnation, linkAddress: `n${id}:7402` };
-  const door = desk.door as { handle: (request: Uint8Array, caller: object) => Promise<Uint8Array> };
+  const handler = joins.handler as { handle: (request: Uint8Array, caller: object) => Promise<Uint8Array> };
   const caller = {
     hello: { nodeId: node.id, incarnation: node.incarnation },
     isCertifiedFor: certifiedFor && ((host: string) => certifiedFor.includes(host)),
   };
-  return decodeJoinAnswer(await door.handle(encodeJoinRequest(node), caller));
+  return decodeJoinAnswer(await handler.handle(encodeJoinRequest(node), caller));
 }
 
 test('where links are plain, whoever reaches them joins', async () => {
-  const { desk, proposed } = deskOf('');
-  expect(await ask(desk, 4, undefined)).toMatchObject({ type: 'wait' });
+  const { joins, proposed } = deskOf('');
+  expect(await ask(joins, 4, undefined)).toMatchObject({ type: 'wait' });
   expect(proposed).toEqual(['register-node']);
 });
 
 test('a node that there is no room for is not registered, and told so', async () => {
-  const { desk, proposed } = deskOf('', undefined, 16);
+  const { joins, proposed } = deskOf('', undefined, 16);
   for (const certificate of [undefined, ['n17']]) {
-    expect(await ask(desk, 17, certificate)).toMatchObject({
+    expect(await ask(joins, 17, certificate)).toMatchObject({
       type: 'wait',
       because: 'a cluster has at most 16 nodes: another one can be let in when one was removed',
     });
   }
-  expect(desk.pending).toMatchObject([{ node: { id: 17 }, kind: 'none', because: expect.any(String) as string }]);
+  expect(joins.pending).toMatchObject([{ node: { id: 17 }, kind: 'none', because: expect.any(String) as string }]);
   expect(proposed).toEqual([]);
 });
 
 test('who waits for what the cluster has to do first, or is refused, is shown with the reason, and not once it is let in', async () => {
   const waits = ['it takes snapshots first'];
-  const { desk, clock } = deskOf('', undefined, 3, () => waits.pop());
-  await ask(desk, 4, undefined);
-  const refused = ask(desk, 1, undefined, 'aa000000000001');
+  const { joins, clock } = deskOf('', undefined, 3, () => waits.pop());
+  await ask(joins, 4, undefined);
+  const refused = ask(joins, 1, undefined, 'aa000000000001');
   await expect(refused).rejects.toMatchObject({ reason: 'NODE_INCARNATION_MISMATCH' });
-  expect(desk.pending.map(({ node, kind, because }) => [node.id, kind, because])).toEqual([
+  expect(joins.pending.map(({ node, kind, because }) => [node.id, kind, because])).toEqual([
     [4, 'none', 'it takes snapshots first'],
     [1, 'none', expect.stringContaining('another data directory')],
   ]);
-  await ask(desk, 4, undefined);
-  await ask(desk, 4, undefined);
-  expect(desk.pending.map(({ node }) => node.id)).toEqual([1]);
+  await ask(joins, 4, undefined);
+  await ask(joins, 4, undefined);
+  expect(joins.pending.map(({ node }) => node.id)).toEqual([1]);
   await clock.advance(11_000);
-  expect(desk.pending).toEqual([]);
+  expect(joins.pending).toEqual([]);
 });
 
 test('a new node gets the id of a removed one only when the metadata group has let that one go', async () => {
-  const { desk, proposed, clock, cluster } = deskOf('');
+  const { joins, proposed, clock, cluster } = deskOf('');
   const [partitionId, replicaId] = [0, cluster.partition(0).nextReplicaId];
   const removed = describeNode(4);
   cluster.accept({ type: 'register-node', clusterId: cluster.state.clusterId, node: removed });
@@ -130,20 +130,20 @@ test('a new node gets the id of a removed one only when the metadata group has l
   cluster.accept({ type: 'remove-node', nodeId: 4, expectedVersion: undefined });
   const because = 'the node that had its id before was removed, and is still to leave the group of the metadata';
   for (const certificate of [undefined, ['n4']]) {
-    expect(await ask(desk, 4, certificate)).toEqual({ type: 'wait', because });
+    expect(await ask(joins, 4, certificate)).toEqual({ type: 'wait', because });
   }
-  const refused = expect(desk.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'PLACEMENT_IN_PROGRESS' });
+  const refused = expect(joins.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'PLACEMENT_IN_PROGRESS' });
   await clock.advance(3000);
   await refused;
   expect(proposed).toEqual([]);
   cluster.accept({ type: 'replica-removed', partitionId, replicaId });
-  await ask(desk, 4, undefined);
+  await ask(joins, 4, undefined);
   expect(proposed).toEqual(['register-node']);
 });
 
 test('of two nodes that ask for the last place, one is let in and the other waits', async () => {
-  const { desk, proposed } = deskOf('', undefined, 15);
-  const answers = await Promise.all([ask(desk, 16, undefined), ask(desk, 17, undefined)]);
+  const { joins, proposed } = deskOf('', undefined, 15);
+  const answers = await Promise.all([ask(joins, 16, undefined), ask(joins, 17, undefined)]);
   expect(proposed).toEqual(['register-node', 'register-node']);
   expect(answers).toMatchObject([
     { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' },
@@ -152,66 +152,66 @@ test('of two nodes that ask for the last place, one is let in and the other wait
 });
 
 test('the name that nodes share lets in whose certificate carries it, and nobody else', async () => {
-  const { desk, proposed } = deskOf('nodes.example');
-  await expect(ask(desk, 4, ['n4', 'client.example'])).rejects.toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
+  const { joins, proposed } = deskOf('nodes.example');
+  await expect(ask(joins, 4, ['n4', 'client.example'])).rejects.toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
   expect(proposed).toEqual([]);
-  await ask(desk, 4, ['nodes.example']);
+  await ask(joins, 4, ['nodes.example']);
   expect(proposed).toEqual(['register-node']);
 });
 
 test('a certificate of its host makes it wait for an operator; that many wait costs no memory without end', async () => {
-  const { desk, proposed } = deskOf('');
-  await expect(ask(desk, 4, ['n5'])).rejects.toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
-  expect(await ask(desk, 4, ['n4'])).toMatchObject({
+  const { joins, proposed } = deskOf('');
+  await expect(ask(joins, 4, ['n5'])).rejects.toMatchObject({ reason: 'NODE_CERTIFICATE_MISMATCH' });
+  expect(await ask(joins, 4, ['n4'])).toMatchObject({
     type: 'wait',
     because: expect.stringContaining('cluster add 4') as string,
   });
-  expect(desk.pending.map(({ node }) => node.id)).toEqual([4]);
-  for (let id = 5; id < 205; id++) await ask(desk, id, [`n${id}`]);
-  expect(desk.pending.length).toBeLessThanOrEqual(64);
-  expect(desk.pending.at(-1)?.node.id).toBe(204);
+  expect(joins.pending.map(({ node }) => node.id)).toEqual([4]);
+  for (let id = 5; id < 205; id++) await ask(joins, id, [`n${id}`]);
+  expect(joins.pending.length).toBeLessThanOrEqual(64);
+  expect(joins.pending.at(-1)?.node.id).toBe(204);
   expect(proposed).toEqual([]);
 });
 
 test('of two nodes that ask for one id none is let in, until one has stopped asking', async () => {
-  const { desk, proposed, clock } = deskOf('');
-  await ask(desk, 4, ['n4'], 'aa000000000001');
-  await ask(desk, 4, ['n4'], 'bb000000000002');
-  expect(desk.pending.map(({ node }) => node.incarnation)).toEqual(['aa000000000001', 'bb000000000002']);
-  await expect(desk.approve(asNodeId(4))).rejects.toMatchObject({
+  const { joins, proposed, clock } = deskOf('');
+  await ask(joins, 4, ['n4'], 'aa000000000001');
+  await ask(joins, 4, ['n4'], 'bb000000000002');
+  expect(joins.pending.map(({ node }) => node.incarnation)).toEqual(['aa000000000001', 'bb000000000002']);
+  await expect(joins.approve(asNodeId(4))).rejects.toMatchObject({
     reason: 'NODE_INCARNATION_MISMATCH',
     message: expect.stringContaining('bb000000000002') as string,
   });
-  await ask(desk, 3, ['n3'], 'cc000000000003');
-  await ask(desk, 3, ['n3'], 'dd000000000004');
-  await expect(desk.replace(asNodeId(3))).rejects.toMatchObject({ reason: 'NODE_INCARNATION_MISMATCH' });
+  await ask(joins, 3, ['n3'], 'cc000000000003');
+  await ask(joins, 3, ['n3'], 'dd000000000004');
+  await expect(joins.replace(asNodeId(3))).rejects.toMatchObject({ reason: 'NODE_INCARNATION_MISMATCH' });
   expect(proposed).toEqual([]);
   await clock.advance(60_000);
-  await ask(desk, 4, ['n4'], 'bb000000000002');
-  await desk.approve(asNodeId(4));
+  await ask(joins, 4, ['n4'], 'bb000000000002');
+  await joins.approve(asNodeId(4));
   expect(proposed).toEqual(['register-node']);
 });
 
 test('an operator may be faster than the node, by some seconds', async () => {
-  const { desk, proposed, clock } = deskOf('');
-  const approved = desk.approve(asNodeId(4));
-  const replaced = desk.replace(asNodeId(3));
+  const { joins, proposed, clock } = deskOf('');
+  const approved = joins.approve(asNodeId(4));
+  const replaced = joins.replace(asNodeId(3));
   await clock.advance(1000);
-  await ask(desk, 4, ['n4']);
-  await ask(desk, 3, ['n3'], 'cc000000000003');
+  await ask(joins, 4, ['n4']);
+  await ask(joins, 3, ['n3'], 'cc000000000003');
   await clock.advance(1000);
   await Promise.all([approved, replaced]);
   expect(proposed).toEqual(['register-node', 'replace-node']);
 
-  const refused = expect(desk.approve(asNodeId(5))).rejects.toMatchObject({ reason: 'NODE_NOT_FOUND' });
+  const refused = expect(joins.approve(asNodeId(5))).rejects.toMatchObject({ reason: 'NODE_NOT_FOUND' });
   await clock.advance(2900);
   await clock.advance(200);
   await refused;
 });
 
 test('an operator is sent on when another node has come to lead the metadata meanwhile', async () => {
-  const { desk, clock, lead } = deskOf('');
-  const refused = expect(desk.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  const { joins, clock, lead } = deskOf('');
+  const refused = expect(joins.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
   await clock.advance(100);
   lead(false);
   await clock.advance(100);
@@ -222,16 +222,16 @@ test('a member that was removed itself does not pass its own removal on to a nod
   const removed = (node: number) => async () => {
     throw new LogboomError('NODE_REMOVED', `node ${node} was removed`, { facts: { node } });
   };
-  await expect(ask(deskOf('', removed(1)).desk, 4, undefined)).rejects.toMatchObject({ reason: 'NOT_LEADER' });
-  await expect(ask(deskOf('', removed(4)).desk, 4, undefined)).rejects.toMatchObject({ reason: 'NODE_REMOVED' });
+  await expect(ask(deskOf('', removed(1)).joins, 4, undefined)).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  await expect(ask(deskOf('', removed(4)).joins, 4, undefined)).rejects.toMatchObject({ reason: 'NODE_REMOVED' });
   // A second node under this node's id hears what the cluster thinks of it.
-  await expect(ask(deskOf('', removed(1)).desk, 1, undefined)).rejects.toMatchObject({ reason: 'NODE_REMOVED' });
+  await expect(ask(deskOf('', removed(1)).joins, 1, undefined)).rejects.toMatchObject({ reason: 'NODE_REMOVED' });
 });
 
 test('a data directory that is registered as one node is not let in as another', async () => {
-  const { desk, proposed } = deskOf('');
-  await ask(desk, 4, undefined);
-  await expect(ask(desk, 5, undefined, (4).toString(16).padStart(14, '0'))).rejects.toMatchObject({
+  const { joins, proposed } = deskOf('');
+  await ask(joins, 4, undefined);
+  await expect(ask(joins, 5, undefined, (4).toString(16).padStart(14, '0'))).rejects.toMatchObject({
     reason: 'NODE_INCARNATION_MISMATCH',
     message: expect.stringContaining('is registered as that of node 4: start it with that id') as string,
   });
@@ -239,26 +239,26 @@ test('a data directory that is registered as one node is not let in as another',
 });
 
 test('a leader that was just elected lets nobody in, nor replaces a node, before it knows the cluster', async () => {
-  const { desk, proposed, knowAll } = deskOf('');
-  expect(await ask(desk, 3, undefined, 'e'.repeat(14))).toMatchObject({ type: 'wait' });
-  expect(await ask(desk, 4, ['n4'])).toMatchObject({ type: 'wait' });
+  const { joins, proposed, knowAll } = deskOf('');
+  expect(await ask(joins, 3, undefined, 'e'.repeat(14))).toMatchObject({ type: 'wait' });
+  expect(await ask(joins, 4, ['n4'])).toMatchObject({ type: 'wait' });
   knowAll(false);
-  await expect(desk.replace(asNodeId(3))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
-  await expect(desk.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  await expect(joins.replace(asNodeId(3))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
+  await expect(joins.approve(asNodeId(4))).rejects.toMatchObject({ reason: 'NOT_LEADER' });
   expect(proposed).toEqual([]);
   knowAll(true);
-  await desk.replace(asNodeId(3));
+  await joins.replace(asNodeId(3));
   expect(proposed).toEqual(['replace-node']);
 });
 
 test('a node that came back with a new disk was taken for dead, and never got its replica of the metadata', async () => {
-  const { desk, clock } = deskOf('');
+  const { joins, clock } = deskOf('');
   // Registered by this.
-  await ask(desk, 4, undefined);
-  expect(desk.arriving).toEqual([]);
+  await ask(joins, 4, undefined);
+  expect(joins.arriving).toEqual([]);
   // No link is made to a node that does not belong to the cluster yet: that it asks is the only sign of life.
-  expect(await ask(desk, 4, undefined)).toMatchObject({ type: 'wait' });
-  expect(desk.arriving).toEqual([4]);
+  expect(await ask(joins, 4, undefined)).toMatchObject({ type: 'wait' });
+  expect(joins.arriving).toEqual([4]);
   await clock.advance(6000);
-  expect(desk.arriving).toEqual([]);
+  expect(joins.arriving).toEqual([]);
 });

@@ -6,7 +6,7 @@ import { expectApplied } from '../../../src/metadata/index.js';
 import { registrationHandler } from '../../../src/cluster/membership/registration.js';
 import {
   keepRepositoryVerified,
-  provenRepository,
+  verifiedRepository,
   withdrawAfterMs,
 } from '../../../src/cluster/membership/repository-verification.js';
 import { Cluster, clusterId, describeNode, initialize } from '../../metadata/support/cluster.js';
@@ -20,17 +20,17 @@ describe('the record of which repository a node sees', () => {
   const other = 'b'.repeat(32);
 
   it('is what it sees, as soon as it sees it', () => {
-    expect(provenRepository({ recorded: '', seen: shared, blindForMs: 0 })).toBe(shared);
-    expect(provenRepository({ recorded: shared, seen: other, blindForMs: 0 })).toBe(other);
+    expect(verifiedRepository({ recorded: '', seen: shared, unreachableForMs: 0 })).toBe(shared);
+    expect(verifiedRepository({ recorded: shared, seen: other, unreachableForMs: 0 })).toBe(other);
   });
 
   it('stays while the repository is away for a moment, as at a start, and is withdrawn when that lasts', () => {
-    expect(provenRepository({ recorded: shared, seen: '', blindForMs: withdrawAfterMs - 1 })).toBe(shared);
-    expect(provenRepository({ recorded: shared, seen: '', blindForMs: withdrawAfterMs })).toBe('');
+    expect(verifiedRepository({ recorded: shared, seen: '', unreachableForMs: withdrawAfterMs - 1 })).toBe(shared);
+    expect(verifiedRepository({ recorded: shared, seen: '', unreachableForMs: withdrawAfterMs })).toBe('');
   });
 
   it('is withdrawn at once where no repository is configured any more', () => {
-    expect(provenRepository({ recorded: shared, seen: undefined, blindForMs: 0 })).toBe('');
+    expect(verifiedRepository({ recorded: shared, seen: undefined, unreachableForMs: 0 })).toBe('');
   });
 
   it.each([

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 import { LogboomError } from '../../../src/base/errors.js';
 import { asPartitionId } from '../../../src/base/ids.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
-import { ScaleOut, type GrowingReplica } from '../../../src/cluster/membership/scale-out.js';
+import { ScaleOut, type ScaleOutReplica } from '../../../src/cluster/membership/scale-out.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
-class Partition implements GrowingReplica {
+class Partition implements ScaleOutReplica {
   readonly partitionId;
   readonly status: { firstLsn: number; archivedLsn?: number; snapshotFailure: string };
   snapshots = 0;
@@ -34,61 +34,61 @@ class Partition implements GrowingReplica {
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-function growthOf(partitions: readonly Partition[], { hasRepository = true, isAlone = true } = {}) {
+function scaleOutOf(partitions: readonly Partition[], { hasRepository = true, isAlone = true } = {}) {
   const clock = new ManualClock();
-  const growth = new ScaleOut({
+  const scaleOut = new ScaleOut({
     clock,
     logger: noLogger,
     replicas: { all: partitions },
     hasRepository,
     view: { presentNodes: undefined, isSingleNode: isAlone },
   });
-  return { clock, growth };
+  return { clock, scaleOut };
 }
 
 test('a log that was never trimmed, or only to what is archived, holds nobody up', () => {
   const partitions = [new Partition(1, { firstLsn: 1 }), new Partition(2, { firstLsn: 6, archivedLsn: 5 })];
-  const { growth } = growthOf(partitions);
-  expect(growth.prepare()).toBeUndefined();
-  expect(growth.hasBegun).toBe(true);
+  const { scaleOut } = scaleOutOf(partitions);
+  expect(scaleOut.prepare()).toBeUndefined();
+  expect(scaleOut.hasBegun).toBe(true);
 });
 
 test('what was trimmed is archived first, once a partition; a failed snapshot is taken again', async () => {
   const [one, two] = [new Partition(1, { firstLsn: 8 }), new Partition(2, { firstLsn: 10, archivedLsn: 8 })];
-  const { growth } = growthOf([one, two, new Partition(3, { firstLsn: 1 })]);
-  expect(growth.prepare()).toContain('of 2 of 3 partitions');
-  expect(growth.prepare()).toContain('of 2 of 3 partitions');
+  const { scaleOut } = scaleOutOf([one, two, new Partition(3, { firstLsn: 1 })]);
+  expect(scaleOut.prepare()).toContain('of 2 of 3 partitions');
+  expect(scaleOut.prepare()).toContain('of 2 of 3 partitions');
   expect([one.snapshots, two.snapshots]).toEqual([1, 1]);
   one.archive();
   two.fail();
   await settled();
-  expect(growth.prepare()).toMatch(/of 1 of 3 partitions still; the last one failed: the store is away$/);
+  expect(scaleOut.prepare()).toMatch(/of 1 of 3 partitions still; the last one failed: the store is away$/);
   expect([one.snapshots, two.snapshots]).toEqual([1, 2]);
   two.archive();
   await settled();
-  expect(growth.prepare()).toBeUndefined();
+  expect(scaleOut.prepare()).toBeUndefined();
 });
 
 test('without a repository the second node waits for nothing, and the log is trimmed no further', () => {
   const partition = new Partition(4, { firstLsn: 8 });
-  const { growth } = growthOf([partition], { hasRepository: false });
-  expect(growth.prepare()).toBeUndefined();
-  expect(growth.hasBegun).toBe(true);
+  const { scaleOut } = scaleOutOf([partition], { hasRepository: false });
+  expect(scaleOut.prepare()).toBeUndefined();
+  expect(scaleOut.hasBegun).toBe(true);
   expect(partition.snapshots).toBe(0);
 });
 
 test('trimming to the persisted LSN is off while somebody asks, and on again when nobody does', async () => {
-  const { clock, growth } = growthOf([]);
-  expect(growth.hasBegun).toBe(false);
-  growth.prepare();
+  const { clock, scaleOut } = scaleOutOf([]);
+  expect(scaleOut.hasBegun).toBe(false);
+  scaleOut.prepare();
   await clock.advance(59_000);
-  expect(growth.hasBegun).toBe(true);
+  expect(scaleOut.hasBegun).toBe(true);
   await clock.advance(2000);
-  expect(growth.hasBegun).toBe(false);
+  expect(scaleOut.hasBegun).toBe(false);
 });
 
 test('a cluster of several has nothing to prepare', () => {
-  const { growth } = growthOf([new Partition(1, { firstLsn: 8 })], { isAlone: false });
-  expect(growth.prepare()).toBeUndefined();
-  expect(growth.hasBegun).toBe(false);
+  const { scaleOut } = scaleOutOf([new Partition(1, { firstLsn: 8 })], { isAlone: false });
+  expect(scaleOut.prepare()).toBeUndefined();
+  expect(scaleOut.hasBegun).toBe(false);
 });

@@ -21,7 +21,7 @@ function linksOfOne(): ClusterLinks {
     self: { id: asNodeId(1), incarnation: '1'.repeat(14), featureLevel: 2 },
     security: { linkTls: undefined, onLinkRenewal: () => {}, followNodes: () => {} },
     makeLinks: () => noLinks,
-    alone: () => {
+    formationState: () => {
       throw new Error('nobody asks');
     },
   });

@@ -15,7 +15,7 @@ test('a node whose disk is full lives on, and holds what it was given when there
   const added: ReplicaPlacement[] = [];
   const fatal: Error[] = [];
   let isFull = true;
-  const keeper = new ReplicaReconciler({
+  const reconciler = new ReplicaReconciler({
     environment: { clock, logger: noLogger },
     nodeId: asNodeId(1),
     manager: {
@@ -32,14 +32,14 @@ test('a node whose disk is full lives on, and holds what it was given when there
     onRemoving: () => {},
     onFatal: (error: Error) => void fatal.push(error),
   } as unknown as ReplicaReconcilerParts);
-  keeper.follow(cluster.state);
+  reconciler.follow(cluster.state);
   for (let passed = 0; passed < 20; passed++) await clock.advance(1000);
   // The node serves meanwhile.
-  await keeper.settled;
+  await reconciler.settled;
   expect([added, fatal]).toEqual([[], []]);
   isFull = false;
   for (let passed = 0; passed < 10; passed++) await clock.advance(1000);
   expect(added.length).toBeGreaterThan(0);
   expect(fatal).toEqual([]);
-  await keeper.stop();
+  await reconciler.stop();
 });

@@ -10,7 +10,7 @@ import { readFormationRecord } from '../../../src/cluster/common/formation-recor
 import type { Disk } from '../../../src/base/ports/disk.js';
 import type { FormationRecord } from '../../../src/cluster/common/formation-record.js';
 import type { FormationState } from '../../../src/cluster/formation/formation-verdict.js';
-import { InitHandler, type InitOutcome } from '../../../src/cluster/formation/formation-call.js';
+import { InitRequests, type InitOutcome } from '../../../src/cluster/formation/formation-call.js';
 
 export const listOf = (count: number): readonly { readonly id: number; readonly linkAddress: string }[] =>
   Array.from({ length: count }, (_, index) => ({ id: index + 1, linkAddress: `n${index + 1}:7402` }));
@@ -92,7 +92,7 @@ function mortalDisk(next: () => void): Disk {
 
 interface Running {
   readonly promise: FormationPromise;
-  readonly inits: InitHandler;
+  readonly inits: InitRequests;
   readonly end: AbortController;
 }
 
@@ -157,7 +157,7 @@ export class Formation {
       });
     const promise = await FormationPromise.open({ environment, directory, id: own.self.id, listed, ask });
     if (end.signal.aborted) throw new Killed();
-    const running = { promise, inits: new InitHandler(), end };
+    const running = { promise, inits: new InitRequests(), end };
     // As the node does it: whoever asks is answered only once it is known what is there.
     this.#running.set(id, running);
     this.alive.add(id);

@@ -223,7 +223,7 @@ test('strangers on links: without a certificate, of another authority, or not on
           identity: () => identity,
           admit: () => undefined,
           deliver: () => {},
-          onPresence: () => {},
+          onNodeHeartbeat: () => {},
           onUnreachable: () => {},
         },
       },

@@ -24,7 +24,7 @@ class Watched {
       return Promise.resolve(this.isThere);
     };
     const archive = { hasSnapshotOf: look('whole'), hasManifestOf: look('brief') };
-    const repository = { provenId: 'id', archive: () => archive, noteArchived: () => {} };
+    const repository = { verifiedId: 'id', archive: () => archive, noteArchived: () => {} };
     const clock = { wallMs: () => this.nowMs, monotonicMs: () => this.nowMs, setTimer: () => ({ cancel: () => {} }) };
     const { signal } = new AbortController();
     const onBug = (error: unknown): void => expect.unreachable(String(error));
@@ -41,7 +41,7 @@ class Watched {
   async ask(use: SnapshotUse, time: { readonly everyMs: number; readonly forMs: number }): Promise<string> {
     let word = '';
     for (const untilMs = this.nowMs + time.forMs; this.nowMs < untilMs; this.nowMs += time.everyMs) {
-      word = this.#sight.wordOn(lsn, use, () => {});
+      word = this.#sight.reportOn(lsn, use, () => {});
       await new Promise((resolve) => setImmediate(resolve));
     }
     return word;

@@ -304,15 +304,15 @@ describe('a repository', () => {
     await group.run(async () => {
       connection.run();
       await group.world.sleep(5500);
-      expect([connection.provenId, connection.problem]).toEqual(['r1', '']);
+      expect([connection.verifiedId, connection.problem]).toEqual(['r1', '']);
       isHanging = true;
       await group.world.sleep(5000);
-      expect(connection.provenId).toBe('');
+      expect(connection.verifiedId).toBe('');
       expect(connection.problem).toContain('has not answered for');
       expect(() => connection.archive(partitionId)).toThrow('has not answered for');
       isHanging = false;
       await group.world.sleep(100);
-      expect([connection.provenId, connection.problem]).toEqual(['r1', '']);
+      expect([connection.verifiedId, connection.problem]).toEqual(['r1', '']);
       await connection.stop();
     });
   });
@@ -358,7 +358,7 @@ describe('a bootstrap', () => {
       } as unknown as Environment,
       repository: undefined,
       metrics: archivingMetrics(noMetrics, partitionId),
-      places: new ImportPermits(1),
+      permits: new ImportPermits(1),
       retryMsMin: 1,
       retryMsMax: 1,
       restore: () => Promise.resolve(),
@@ -511,7 +511,7 @@ describe('a bootstrap', () => {
       environment: { clock, logger: noLogger } as unknown as Environment,
       repository: { archive: () => archive } as unknown as RepositoryConnection,
       metrics: archivingMetrics(noMetrics, partitionId),
-      places: new ImportPermits(1),
+      permits: new ImportPermits(1),
       retryMsMin: 1,
       retryMsMax: 1,
       restore: (_archive, _manifest, { signal }) =>

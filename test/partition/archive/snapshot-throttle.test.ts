@@ -1,11 +1,15 @@
 import { describe, expect, it, test } from 'vitest';
 import type { ArchivingOptions } from '../../../src/partition/index.js';
-import { SnapshotThrottle, snapshotShare, type PaceOptions } from '../../../src/partition/archive/snapshot-throttle.js';
+import {
+  SnapshotThrottle,
+  snapshotShare,
+  type ThrottleOptions,
+} from '../../../src/partition/archive/snapshot-throttle.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { archived } from '../support/archived-groups.js';
 import { sharedObjects, singleNode } from '../support/nodes.js';
 
-const options: PaceOptions = { logBytes: 1000, busyBytesPerSecond: 100, busyShare: 1 / 8 };
+const options: ThrottleOptions = { logBytes: 1000, busyBytesPerSecond: 100, busyShare: 1 / 8 };
 
 test('snapshots have all of the time while hardly anything is appended', () => {
   expect(snapshotShare(0, 99, options)).toBe(1);
@@ -21,51 +25,51 @@ test('all snapshots that are due count, those that wait for their turn as well, 
   const clock = new ManualClock();
   let [applied, ofOthers] = [5000, 0];
   let [first, second] = [6000, 7000];
-  const pace = new SnapshotThrottle(clock, options);
-  const endWatch = pace.watch(() => applied);
-  pace.watch(() => ofOthers);
-  const endFirst = pace.begin(() => first);
+  const throttle = new SnapshotThrottle(clock, options);
+  const endWatch = throttle.watch(() => applied);
+  throttle.watch(() => ofOthers);
+  const endFirst = throttle.begin(() => first);
   // Nothing was measured yet.
   first = 0;
-  expect(pace.share).toBe(1 / 8);
+  expect(throttle.share).toBe(1 / 8);
   clock.nowMs += 250;
-  expect(pace.share).toBe(1);
+  expect(throttle.share).toBe(1);
   applied += 50;
   ofOthers += 50;
   clock.nowMs += 250;
-  expect(pace.share).toBe(1 / 8);
+  expect(throttle.share).toBe(1 / 8);
 
-  const endSecond = pace.begin(() => second);
+  const endSecond = throttle.begin(() => second);
   first = 6000;
-  expect(pace.share).toBe(25 / 32);
+  expect(throttle.share).toBe(25 / 32);
   endFirst();
-  expect(pace.share).toBe(11 / 32);
+  expect(throttle.share).toBe(11 / 32);
   second = 100;
-  expect(pace.share).toBe(1 / 8);
+  expect(throttle.share).toBe(1 / 8);
   endSecond();
 
   // A replica with all that it had applied is gone.
   endWatch();
   clock.nowMs += 10_000;
-  expect(pace.share).toBe(1);
+  expect(throttle.share).toBe(1);
 });
 
 test('what was appended before a snapshot is no measure for it', () => {
   const clock = new ManualClock();
   let applied = 0;
-  const pace = new SnapshotThrottle(clock, options);
-  pace.watch(() => applied);
-  pace.begin(() => 0)();
-  expect(pace.share).toBe(1 / 8);
+  const throttle = new SnapshotThrottle(clock, options);
+  throttle.watch(() => applied);
+  throttle.begin(() => 0)();
+  expect(throttle.share).toBe(1 / 8);
   clock.nowMs += 1000;
-  expect(pace.share).toBe(1);
+  expect(throttle.share).toBe(1);
   // An hour without snapshots, and a burst at its beginning.
   applied = 1e9;
   clock.nowMs += 3_600_000;
-  pace.begin(() => 0);
-  expect(pace.share).toBe(1 / 8);
+  throttle.begin(() => 0);
+  expect(throttle.share).toBe(1 / 8);
   clock.nowMs += 200;
-  expect(pace.share).toBe(1);
+  expect(throttle.share).toBe(1);
 });
 
 describe('the snapshots of a node', () => {

@@ -113,7 +113,7 @@ describe('a snapshot of a group of three', () => {
     await three(13, { ...options, manager }, async (group, leader) => {
       await appendMany(group, 5);
       const away = group.nodes.find((node) => node !== leader)!;
-      recorded.set(away.id, recordedOf(leader.repository!.provenId));
+      recorded.set(away.id, recordedOf(leader.repository!.verifiedId));
       away.crash('process');
       const other = group.nodes.find((node) => node !== leader && node !== away)!;
       leader.replica.transferLeader(asReplicaId(other.id));
@@ -136,7 +136,7 @@ describe('a snapshot of a group of three', () => {
       group.node(3).options = { ...archived(sharedObjects()), manager };
       await group.startAll();
       await group.until(() => group.nodes.every(({ repository }) => repository?.problem === ''));
-      for (const { id } of group.nodes) recorded.set(id, group.node(1).repository!.provenId);
+      for (const { id } of group.nodes) recorded.set(id, group.node(1).repository!.verifiedId);
       const leader = await group.leader();
       if (leader.id === 3) leader.replica.transferLeader(asReplicaId(1));
       await group.until(() => group.nodes.some(({ id, replica }) => id !== 3 && replica.isLeader));
@@ -153,7 +153,7 @@ describe('a snapshot of a group of three', () => {
     const options = archived(sharedObjects());
     const manager = { ...options.manager, recordedRepository: (_: number, id: number) => recorded.get(id) ?? '' };
     await three(15, { ...options, manager }, async (group, leader) => {
-      for (const { id } of group.nodes) recorded.set(id, leader.repository!.provenId);
+      for (const { id } of group.nodes) recorded.set(id, leader.repository!.verifiedId);
       await appendMany(group, 5);
       await trimmedTo(group, (await leader.replica.snapshot()).archivedLsn);
       const { groupTrimPoint } = leader.replica.status;
@@ -184,7 +184,7 @@ describe('a snapshot of a group of three', () => {
       await moved.stop();
       moved.options = archived(copy);
       await moved.start();
-      await group.until(() => moved.repository?.provenId === leader.repository?.provenId);
+      await group.until(() => moved.repository?.verifiedId === leader.repository?.verifiedId);
       await appendMany(group, 5);
       const second = await leader.replica.snapshot();
       for (const node of group.nodes) await node.replica.flush();
@@ -192,7 +192,7 @@ describe('a snapshot of a group of three', () => {
       expect(leader.replica.status.groupTrimPoint).toBe(first.archivedLsn);
       expect(leader.replica.status.trimHeldBecause).toContain(`replica ${moved.id}: the node has not proved`);
       // Nor is it recorded, to count while the node is silent.
-      expect(moved.repository?.provenId).not.toBe('');
+      expect(moved.repository?.verifiedId).not.toBe('');
       expect(moved.repository?.recordableId).toBe('');
       // What is lacking comes, manifests before what they name.
       const come = (isTime: (name: string) => boolean): void => {
@@ -204,7 +204,7 @@ describe('a snapshot of a group of three', () => {
       expect(moved.repository?.recordableId).toBe('');
       come(() => true);
       await trimmedTo(group, second.archivedLsn);
-      expect(moved.repository?.recordableId).toBe(leader.repository?.provenId);
+      expect(moved.repository?.recordableId).toBe(leader.repository?.verifiedId);
     });
   });
 
@@ -220,7 +220,7 @@ describe('a snapshot of a group of three', () => {
       await moved.stop();
       moved.options = archived(copy);
       await moved.start();
-      await group.until(() => moved.repository?.provenId === leader.repository?.provenId);
+      await group.until(() => moved.repository?.verifiedId === leader.repository?.verifiedId);
       await appendMany(group, 5);
       const { archivedLsn } = await leader.replica.snapshot();
       for (const [name, bytes] of place.objects) copy.objects.set(name, bytes);
@@ -237,7 +237,7 @@ describe('a snapshot of a group of three', () => {
       leader.replica.transferLeader(moved.replica.replicaId);
       await group.until(() => moved.replica.isLeader);
       await group.until(() => moved.replica.status.groupTrimPoint === archivedLsn);
-      expect(moved.repository?.recordableId).toBe(leader.repository?.provenId);
+      expect(moved.repository?.recordableId).toBe(leader.repository?.verifiedId);
     }, 3_600_000);
   });
 

@@ -106,7 +106,7 @@ describe('proposeTrim', () => {
     ],
     marginEntries: 0,
     delayMs: 0,
-    unproven: [],
+    unverified: [],
     bootstrapping: [],
     ...over,
   });
@@ -118,7 +118,7 @@ describe('proposeTrim', () => {
     ['has nothing to do', { archive: archive(100, 100) }, 100, ''],
     ['waits: an older one is ripe', { delayMs: 2000 }, 60, ''],
     ['waits: none is ripe', { delayMs: 6000 }, 10, 'trim.delayMs'],
-    ['needs the proof of every voter', { unproven: [asReplicaId(2), asReplicaId(3)] }, 10, 'replicas 2, 3'],
+    ['needs the proof of every voter', { unverified: [asReplicaId(2), asReplicaId(3)] }, 10, 'replicas 2, 3'],
     [
       'waits for a bootstrap',
       { bootstrapping: [{ replica: asReplicaId(3), forMs: 9000, holdMs: 10_000 }] },
@@ -127,7 +127,7 @@ describe('proposeTrim', () => {
     ],
     [
       'says all that replicas hold it for',
-      { unproven: [asReplicaId(2)], bootstrapping: [{ replica: asReplicaId(3), forMs: 9000, holdMs: 10_000 }] },
+      { unverified: [asReplicaId(2)], bootstrapping: [{ replica: asReplicaId(3), forMs: 9000, holdMs: 10_000 }] },
       10,
       'repository; replica 3 is fetching',
     ],
@@ -171,11 +171,11 @@ describe('what is archived while a delay runs', () => {
       archived: [{ lsn: asLsn(100), forMs: 1 }],
       marginEntries: 0,
       delayMs: 1000,
-      unproven: [],
+      unverified: [],
       bootstrapping: [],
     };
     expect(isHeldUp(proposeTrim(facts).holds)).toBe(false);
-    expect(isHeldUp(proposeTrim({ ...facts, unproven: [asReplicaId(2)] }).holds)).toBe(true);
+    expect(isHeldUp(proposeTrim({ ...facts, unverified: [asReplicaId(2)] }).holds)).toBe(true);
     expect(isHeldUp([])).toBe(false);
   });
 });

@@ -127,12 +127,12 @@ describe('a node that returns when the logs of its partitions were trimmed', () 
 });
 
 it('what an import has written is in the way when another one has begun as well', () => {
-  const places = new ImportPermits(1);
+  const permits = new ImportPermits(1);
   const [one, other] = [asPartitionId(1), asPartitionId(2)];
-  places.begun(one);
-  expect([one, other].map((partition) => places.isInTheWay(partition))).toEqual([false, true]);
-  places.begun(other);
-  expect([one, other].map((partition) => places.isInTheWay(partition))).toEqual([true, true]);
-  places.ended(one);
-  expect([one, other].map((partition) => places.isInTheWay(partition))).toEqual([true, false]);
+  permits.begun(one);
+  expect([one, other].map((partition) => permits.isInTheWay(partition))).toEqual([false, true]);
+  permits.begun(other);
+  expect([one, other].map((partition) => permits.isInTheWay(partition))).toEqual([true, true]);
+  permits.ended(one);
+  expect([one, other].map((partition) => permits.isInTheWay(partition))).toEqual([true, false]);
 });

@@ -67,7 +67,7 @@ async function interrupted(meanwhile: {
     environment: { clock: realClock, logger: noLogger } as unknown as BootstrapParts['environment'],
     repository: { archive: () => archive } as unknown as BootstrapParts['repository'],
     metrics: archivingMetrics(noMetrics, partitionId),
-    places: new ImportPermits(1),
+    permits: new ImportPermits(1),
     retryMsMin: 300,
     retryMsMax: 300,
     restore: (_source, wanted, { signal, onProgress }) =>
@@ -101,7 +101,7 @@ it('not of a snapshot that the log was trimmed past meanwhile', async () => {
 });
 
 it('gives way where the disk is full and another partition has begun as well', async () => {
-  const places = new ImportPermits(1);
+  const permits = new ImportPermits(1);
   const removed: number[] = [];
   let attempts = 0;
   const bootstrap = new Bootstrap({
@@ -114,15 +114,15 @@ it('gives way where the disk is full and another partition has begun as well', a
       }),
     } as unknown as BootstrapParts['repository'],
     metrics: archivingMetrics(noMetrics, partitionId),
-    places,
+    permits,
     retryMsMin: 1,
     retryMsMax: 1,
     restore: (_source, _manifest, { onProgress }) => {
       attempts += 1;
       onProgress({ bytesDone: 1, bytesTotal: 2 });
       // The other one begins after the first attempt, and is done after the second.
-      if (attempts === 2) places.begun(asPartitionId(99));
-      if (attempts === 3) places.ended(asPartitionId(99));
+      if (attempts === 2) permits.begun(asPartitionId(99));
+      if (attempts === 3) permits.ended(asPartitionId(99));
       return attempts === 4 ? Promise.resolve() : Promise.reject(new LogboomError('DISK_FULL', 'no room'));
     },
     leader: () => undefined,

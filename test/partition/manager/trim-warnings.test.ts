@@ -67,7 +67,7 @@ it('is said hourly for all partitions together, and anew when it comes back', ()
   }));
   const minuteMs = 60_000;
   const until = (endMs: number): void => {
-    for (; nowMs < endMs; nowMs += 1000) warnings.look(replicas);
+    for (; nowMs < endMs; nowMs += 1000) warnings.check(replicas);
   };
   until(130 * minuteMs);
   expect(lines.map(({ atMs }) => atMs / minuteMs)).toEqual([1, 61, 121]);

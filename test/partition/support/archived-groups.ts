@@ -12,7 +12,7 @@ const archiving: ArchivingOptions = {
   ...defaultArchivingOptions,
   automatic: false,
   agreementMs: 3000,
-  proofMs: 10_000,
+  verifyAccessMs: 10_000,
   retryMsMin: 100,
   retryMsMax: 1000,
   trimDelayMs: 0,

@@ -312,7 +312,7 @@ export class TestGroup {
   }
 
   send(from: TestNode, partition: number, messages: readonly WireMessage[]): void {
-    const seen = from.repository?.provenId ?? '';
+    const seen = from.repository?.verifiedId ?? '';
     if (seen !== '') from.recordedRepository = seen;
     for (const message of messages) {
       checkPromise(from, partition, message);

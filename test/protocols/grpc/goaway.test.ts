@@ -27,7 +27,7 @@ async function startServer(keepaliveMs = neverMs) {
     keepaliveMs,
     keepaliveTimeoutMs: neverMs,
     credentials: ServerCredentials.createInsecure(),
-    gate: { isOpen: true } as Authenticator,
+    authenticator: { isOpen: true } as Authenticator,
     handlers: [
       { method: methods.Append, handle: (_: unknown, respond: sendUnaryData<Buffer>) => void waiting.push(respond) },
     ],

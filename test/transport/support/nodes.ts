@@ -78,7 +78,7 @@ export async function startNode(id: number, setup: TestNodeSetup = {}): Promise<
         for (const delivery of deliveries) node.delivered.push({ from, delivery });
         return setup.deliver?.();
       },
-      onPresence: (from, epoch) => void node.signsOfLife.push({ from, epoch }),
+      onNodeHeartbeat: (from, epoch) => void node.signsOfLife.push({ from, epoch }),
       onUnreachable: (lost, partitions) => void node.losses.push({ node: lost, partitions }),
     },
   };
