@@ -3,8 +3,8 @@
  *
  * ```
  * DIR/node.json     identity, written before anything else; final once there is anything else
- * DIR/cluster.json  what the node's cluster was formed of (cluster/formation-record.ts)
- * DIR/formation.json  what the node has promised before there was a cluster (cluster/formation-promise.ts)
+ * DIR/cluster.json  what the node's cluster was formed of (formation-record.ts)
+ * DIR/formation.json  what the node has promised before there was a cluster (formation/formation-promise.ts)
  * DIR/restored.json of a node that was restored from a snapshot repository: from what (restore/restore-node.ts)
  * DIR/lock          held by the process that uses the directory
  * DIR/holder.json   which process that is, for messages only; may be stale

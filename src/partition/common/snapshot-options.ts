@@ -21,7 +21,7 @@ export interface ArchivingOptions {
   readonly bytesPerSecondMax: number;
   /** A node that applies, and sends to readers, so many bytes a second is busy: its snapshots give way ... */
   readonly busyBytesPerSecond: number;
-  /** ... and work for this part of the time, see snapshot-pace.ts. */
+  /** ... and work for this part of the time, see snapshot-throttle.ts. */
   readonly busyShare: number;
   readonly manifestsKept: number;
   /** Snapshots are collected this often at most. */

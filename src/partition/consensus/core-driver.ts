@@ -108,7 +108,7 @@ export class CoreDriver {
     const { persist } = output;
     if (persist !== undefined) {
       // That a configuration is committed is synced at once, also where nothing else is written: a replica that forgot it in a power
-      // loss would count votes by the one before. What relies on it waits until a majority knows (conf-seal.ts).
+      // loss would count votes by the one before. What relies on it waits until a majority knows (conf-durability.ts).
       const confLsn = persist.hardState === undefined ? 0 : parts.core.unappliedConfLsn;
       const coversConf = confLsn > this.#confLsn;
       if (coversConf) this.#confLsn = confLsn;

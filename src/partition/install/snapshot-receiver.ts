@@ -1,4 +1,4 @@
-/** A snapshot that another replica of the group streams of its own state: the asking side of snapshot-supplier.ts. */
+/** A snapshot that another replica of the group streams of its own state: the asking side of snapshot-sender.ts. */
 import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';

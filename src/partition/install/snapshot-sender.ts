@@ -1,6 +1,6 @@
 /**
  * Streams the state of a replica to others of its group that need it and find it nowhere else: the other side of
- * peer-snapshot.ts.
+ * snapshot-receiver.ts.
  *
  * What is offered is pinned: one state, of an LSN at which a quorum has the same, as of a snapshot in a repository. It is made by
  * the leader, but goes on being served by the replica that made it, whoever leads then, until nobody has asked for anything
