@@ -1,4 +1,4 @@
-// `npx tsx scripts/generate-docs.ts`: writes the pages of docs/ that are made from the code. test/tooling/docs.test.ts
+// Part of `npm run generate`: writes the pages of docs/ that are made from the code. test/tooling/docs.test.ts
 // fails while they are out of date.
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';

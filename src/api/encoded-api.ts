@@ -5,10 +5,10 @@
 import type { Caller } from '../auth/authenticator.js';
 import type { Requirement } from '../auth/permissions.js';
 import { LogboomError } from '../base/errors.js';
-import { methods, type Method } from '../proto/methods.js';
+import type { Method } from '../proto/methods.js';
 import type { IncomingCall } from './common/calls.js';
 import type { MessageSink, MessageWriter } from './common/context.js';
-import { methodTable, type StreamRow, type UnaryRow } from './method-table.js';
+import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
 import type { Services } from './services.js';
 import type { SessionChannel } from './streams/append-session.js';
 import { decodeColdRequest } from './wire/cold-requests.js';
@@ -46,12 +46,14 @@ export class EncodedApi {
     });
   }
 
-  /** The right is checked for each message. */
-  appendSession(channel: SessionChannel, call: IncomingCall): Promise<void> {
+  /** A right on streams is for the implementation to check, message by message. */
+  session(method: Method, channel: SessionChannel, call: IncomingCall): Promise<void> {
     const services = this.#services;
-    return services.calls.run(methods.AppendSession.name, call, (context) =>
-      methodTable.AppendSession.handle(services, channel, context),
-    );
+    const { requires, handle } = methodTable[method.name] as SessionRow;
+    return services.calls.run(method.name, call, (context) => {
+      if (requires.on !== 'each-message') context.caller.require(requires, '');
+      return handle(services, channel, context);
+    });
   }
 }
 

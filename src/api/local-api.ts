@@ -70,7 +70,7 @@ export class LocalApi implements Api {
           next.onSent();
         }
       }
-      await (outcome as Promise<void>);
+      await outcome;
     } finally {
       call.end();
     }

@@ -28,7 +28,8 @@ export class LocalSession implements AppendSession {
 
   constructor(api: EncodedApi, call: LocalCall) {
     this.#requestBytesMax = api.requestBytesMax;
-    const session = api.appendSession(
+    const session = api.session(
+      methods.AppendSession,
       {
         listen: (listener) => void (this.#listener = listener),
         pause: () => void (this.#isPaused = true),

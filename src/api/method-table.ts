@@ -36,7 +36,7 @@ export interface StreamRow<Request, Response> {
   ) => Promise<void>;
 }
 
-interface SessionRow {
+export interface SessionRow {
   readonly requires: Requirement;
   readonly handle: (services: Services, channel: SessionChannel, context: CallContext) => Promise<void>;
 }

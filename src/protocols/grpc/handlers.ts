@@ -1,5 +1,4 @@
 /** The gRPC adapter of the API: grpc-js handlers that pass messages on as bytes, and count calls. */
-import type { ServerHttp2Stream } from 'node:http2';
 import type {
   ServerDuplexStream,
   ServerUnaryCall,
@@ -77,7 +76,7 @@ export function grpcHandlers(api: EncodedApi, environment: Pick<Environment, 'cl
           api.serverStream(method, call.request, call, incoming(call, clock)),
         );
       case 'bidi':
-        return streaming(method, (call: SessionCall) => api.appendSession(channelOf(call), incoming(call, clock)));
+        return streaming(method, (call: SessionCall) => api.session(method, channelOf(call), incoming(call, clock)));
     }
   };
   return allMethods.map((method) => ({ method, handle: handlerOf(method) }));
@@ -131,7 +130,7 @@ function incoming(call: AnyCall, clock: Clock): IncomingCall {
 
 /** The whole connection: its other calls may be the next in the queue for the memory. grpc-js has no public way to it. */
 function closeConnection(call: object): void {
-  const { stream } = (call as { readonly call: { readonly stream: ServerHttp2Stream } }).call;
+  const { stream } = (call as { readonly call: { readonly stream: { readonly session?: { destroy(): void } } } }).call;
   stream.session?.destroy();
 }
 
