@@ -6,6 +6,7 @@
  * that are not UTF-8. Unknown fields that are well-formed can be skipped.
  */
 import { allocateBytes, encodeUtf8 } from './bytes.js';
+import { varintBytesMax, writeVarint } from './varint.js';
 import { joinWords } from './whole-numbers.js';
 
 export const WireType = { varint: 0, fixed64: 1, lengthDelimited: 2, fixed32: 5 } as const;
@@ -247,13 +248,6 @@ export function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
   return true;
 }
 
-/** Bytes of the varint of a safe non-negative integer. */
-export function varintBytes(value: number): number {
-  let length = 1;
-  for (let rest = value; rest >= 128; rest = Math.floor(rest / 128)) length += 1;
-  return length;
-}
-
 /** Few bytes at first, which V8 allocates quickest; then twice as many at a time. */
 const scratchBytesMin = 64;
 const scratchBytesMax = 4096;
@@ -333,24 +327,22 @@ export class ProtobufWriter {
 
   #varint(value: number): this {
     if (!Number.isSafeInteger(value) || value < 0) throw new ProtobufError(`${value} is no unsigned integer`);
-    let rest = value;
-    while (rest > 0x7fff_ffff) {
-      this.#byte((rest % 128) | 0x80);
-      rest = Math.floor(rest / 128);
-    }
-    while (rest >= 0x80) {
-      this.#byte((rest & 0x7f) | 0x80);
-      rest >>>= 7;
-    }
-    return this.#byte(rest);
+    this.#reserve(varintBytesMax);
+    const end = writeVarint(this.#scratch, this.#to, value);
+    this.length += end - this.#to;
+    this.#to = end;
+    return this;
+  }
+
+  #reserve(bytes: number): void {
+    if (this.#to + bytes <= this.#scratch.length) return;
+    this.#close();
+    this.#scratch = allocateBytes(Math.min(scratchBytesMax, 2 * this.#scratch.length));
+    this.#from = this.#to = 0;
   }
 
   #byte(value: number): this {
-    if (this.#to === this.#scratch.length) {
-      this.#close();
-      this.#scratch = allocateBytes(Math.min(scratchBytesMax, 2 * this.#scratch.length));
-      this.#from = this.#to = 0;
-    }
+    this.#reserve(1);
     this.#scratch[this.#to++] = value;
     this.length += 1;
     return this;

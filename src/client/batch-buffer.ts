@@ -1,4 +1,4 @@
-import { varintLength, varintLengthBigint, writeVarint, writeVarintBigint } from './varint.js';
+import { varintBytes, bigVarintBytes, writeVarint, writeBigVarint } from '../base/varint.js';
 
 /** A record with more than a value. */
 export interface RecordFields {
@@ -148,11 +148,11 @@ export class BatchBuffer {
   }
 
   #measured(valueBytes: number, tail: Tail): number {
-    const valueField = valueBytes === 0 ? 0 : 1 + varintLength(valueBytes) + valueBytes;
+    const valueField = valueBytes === 0 ? 0 : 1 + varintBytes(valueBytes) + valueBytes;
     this.#valueBytes = valueBytes;
     this.#tail = tail;
     this.#bodyBytes = valueField + tail.bytes.length;
-    return 1 + varintLength(this.#bodyBytes) + this.#bodyBytes;
+    return 1 + varintBytes(this.#bodyBytes) + this.#bodyBytes;
   }
 
   /** Writes what stands before the value; answers where the value goes. */
@@ -198,14 +198,14 @@ function encodeTail(record: RecordFields): Tail {
   const { timestampNanos, attributes } = record;
   if (timestampNanos === undefined && attributes === undefined) return noTail;
   const pairs: { key: Buffer; value: Buffer; bodyBytes: number }[] = [];
-  let size = timestampNanos === undefined ? 0 : 1 + varintLengthBigint(timestampNanos);
+  let size = timestampNanos === undefined ? 0 : 1 + bigVarintBytes(timestampNanos);
   let attributeBytes = 0;
   for (const [name, text] of Object.entries(attributes ?? {})) {
     const key = Buffer.from(name, 'utf8');
     const value = Buffer.from(text, 'utf8');
-    const bodyBytes = 2 + varintLength(key.length) + key.length + varintLength(value.length) + value.length;
+    const bodyBytes = 2 + varintBytes(key.length) + key.length + varintBytes(value.length) + value.length;
     pairs.push({ key, value, bodyBytes });
-    size += 1 + varintLength(bodyBytes) + bodyBytes;
+    size += 1 + varintBytes(bodyBytes) + bodyBytes;
     attributeBytes += key.length + value.length;
   }
   const tail = Buffer.allocUnsafe(size);
@@ -214,7 +214,7 @@ function encodeTail(record: RecordFields): Tail {
     if (BigInt.asIntN(64, timestampNanos) !== timestampNanos)
       throw new RangeError(`timestampNanos is not a signed 64-bit integer: ${timestampNanos}`);
     tail[at] = timestampTag;
-    at = writeVarintBigint(tail, at + 1, timestampNanos);
+    at = writeBigVarint(tail, at + 1, timestampNanos);
   }
   for (const { key, value, bodyBytes } of pairs) {
     tail[at] = attributeTag;

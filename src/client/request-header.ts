@@ -1,6 +1,6 @@
 import type { Codec } from '../base/ports/compressor.js';
+import { varintBytes, writeVarint } from '../base/varint.js';
 import { appendRequest } from '../proto/hot-messages.js';
-import { varintLength, writeVarint } from './varint.js';
 
 /** What all requests of an appender have in common. */
 export interface AppendTarget {
@@ -48,7 +48,7 @@ export class HeaderWriter {
     // Encoded as a request with nothing but the producer, less tag and length of the producer itself.
     if (producer) {
       const field = appendRequest.encode({ producer: { ...producer, firstRecordNumber: 0 } });
-      this.#producerConstant = field.subarray(1 + varintLength(producerLength(producer)));
+      this.#producerConstant = field.subarray(1 + varintBytes(producerLength(producer)));
     }
     this.bytesMax = this.#constant.length + (this.#producerConstant?.length ?? 0) + 96;
   }
@@ -57,21 +57,21 @@ export class HeaderWriter {
   writeBefore(target: Buffer, end: number, header: BatchHeader): number {
     const batchHeaderBytes =
       (header.codec === 0 ? 0 : 2) +
-      (1 + varintLength(header.recordCount)) +
-      (1 + varintLength(header.uncompressedBytes)) +
-      (1 + varintLength(header.payloadBytes));
+      (1 + varintBytes(header.recordCount)) +
+      (1 + varintBytes(header.uncompressedBytes)) +
+      (1 + varintBytes(header.payloadBytes));
     const batchBytes = batchHeaderBytes + header.payloadBytes;
     let beforeBatch = this.#constant.length;
     let producerBytes = 0;
     if (this.#producerConstant) {
       producerBytes = this.#producerConstant.length;
-      if (header.firstRecordNumber > 0) producerBytes += 1 + varintLength(header.firstRecordNumber);
-      beforeBatch += 1 + varintLength(producerBytes) + producerBytes;
+      if (header.firstRecordNumber > 0) producerBytes += 1 + varintBytes(header.firstRecordNumber);
+      beforeBatch += 1 + varintBytes(producerBytes) + producerBytes;
     }
-    if (header.expectedNextSeq !== undefined) beforeBatch += 1 + varintLength(header.expectedNextSeq);
-    const appendBytes = beforeBatch + 1 + varintLength(batchBytes) + batchBytes;
+    if (header.expectedNextSeq !== undefined) beforeBatch += 1 + varintBytes(header.expectedNextSeq);
+    const appendBytes = beforeBatch + 1 + varintBytes(batchBytes) + batchBytes;
     const inSession = header.requestId > 0;
-    const sessionBytes = inSession ? 1 + varintLength(header.requestId) + 1 + varintLength(appendBytes) : 0;
+    const sessionBytes = inSession ? 1 + varintBytes(header.requestId) + 1 + varintBytes(appendBytes) : 0;
 
     const start = end - (sessionBytes + appendBytes - header.payloadBytes);
     let at = start;
@@ -105,7 +105,6 @@ function writeField(target: Buffer, position: number, tag: number, value: number
 function producerLength(producer: { readonly id: string; readonly epoch: number }): number {
   const idBytes = Buffer.byteLength(producer.id, 'utf8');
   return (
-    (idBytes > 0 ? 1 + varintLength(idBytes) + idBytes : 0) +
-    (producer.epoch > 0 ? 1 + varintLength(producer.epoch) : 0)
+    (idBytes > 0 ? 1 + varintBytes(idBytes) + idBytes : 0) + (producer.epoch > 0 ? 1 + varintBytes(producer.epoch) : 0)
   );
 }

@@ -7,6 +7,7 @@
  * not send a request twice, because a call may be given up for the sake of the others.
  */
 import type { Timer } from '../base/ports/clock.js';
+import { varintBytes, writeVarint } from '../base/varint.js';
 import type { Connection, Duplex } from './connection.js';
 import { ClientError, decodeResponse } from './errors.js';
 import { Gathering } from './gathering.js';
@@ -15,7 +16,6 @@ import { appendSessionResponse } from '../proto/hot-messages.js';
 import type { SessionAnswer } from '../proto/hot-messages.js';
 import type { Route } from './routes.js';
 import { SilenceWatch } from './silence-watch.js';
-import { varintLength, writeVarint } from './varint.js';
 import { methods } from '../proto/methods.js';
 
 /** Who takes part in a call. */
@@ -334,7 +334,7 @@ export function messagesOf(requests: readonly Buffer[], appendsMax: number): rea
     let bytes = 0;
     while (to < requests.length && to - from < appendsMax) {
       const { length } = requests[to] as Buffer;
-      const fieldBytes = 1 + varintLength(length) + length;
+      const fieldBytes = 1 + varintBytes(length) + length;
       if (to > from && bytes + fieldBytes > messageBytesMax) break;
       bytes += fieldBytes;
       to += 1;

@@ -1,7 +1,8 @@
 import { assert } from '../base/assert.js';
 import { asReplicaId, type ReplicaId } from '../base/ids.js';
+import { varintBytes } from '../base/varint.js';
 import type { ConfChange, ConfChangeStep, ConfState } from './types.js';
-import { ByteReader, ByteWriter, RaftDecodeError, varintBytes } from './wire.js';
+import { ByteReader, ByteWriter, RaftDecodeError } from './wire.js';
 
 /** A change that the current configuration does not allow. */
 export class ConfChangeError extends Error {

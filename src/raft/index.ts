@@ -13,5 +13,5 @@ export { decodeMessage, encodeMessage, messageBytes, writeMessage } from './mess
 export { isRaftMutant, raftMutants, type RaftMutant } from './mutants.js';
 export { isQuorum } from './quorum.js';
 export { RaftCore } from './raft.js';
-export { RaftDecodeError, varintBytes, type ByteSink } from './wire.js';
+export { RaftDecodeError, type ByteSink } from './wire.js';
 export * from './types.js';

@@ -25,8 +25,9 @@
  */
 import { assert, unreachable } from '../base/assert.js';
 import { asLsn, asReplicaId, asTerm, type Lsn, type ReplicaId } from '../base/ids.js';
+import { varintBytes } from '../base/varint.js';
 import { EntryKind, type ConfState, type Entry, type LogStart, type WireMessage, type Proposal } from './types.js';
-import { ByteReader, ByteWriter, RaftDecodeError, varintBytes, type ByteSink } from './wire.js';
+import { ByteReader, ByteWriter, RaftDecodeError, type ByteSink } from './wire.js';
 
 const formatVersion = 1;
 

@@ -1,18 +1,12 @@
 import { allocateBytes } from '../base/bytes.js';
+import { readVarint, varintBytes, writeVarint } from '../base/varint.js';
 
 /** What could not be decoded. The only error that decoders of this folder throw, whatever the bytes are. */
 export class RaftDecodeError extends Error {
   override readonly name = 'RaftDecodeError';
 }
 
-/** Bytes of `value` as LEB128; values are safe integers. */
-export function varintBytes(value: number): number {
-  if (value < 0x80) return 1;
-  if (value < 0x4000) return 2;
-  let bytes = 3;
-  for (let rest = Math.floor(value / 0x20_0000); rest > 0; rest = Math.floor(rest / 0x80)) bytes += 1;
-  return bytes;
-}
+const decodeError = (problem: string): Error => new RaftDecodeError(problem);
 
 /** Where an encoder writes to. */
 export interface ByteSink {
@@ -42,13 +36,7 @@ export class ByteWriter implements ByteSink {
   }
 
   varint(value: number): void {
-    let rest = value;
-    if (rest < 0x80) return this.byte(rest);
-    while (rest >= 0x80) {
-      this.byte((rest % 0x80) | 0x80);
-      rest = Math.floor(rest / 0x80);
-    }
-    this.byte(rest);
+    this.#at = writeVarint(this.bytes, this.#at, value);
   }
 
   blob(value: Uint8Array): void {
@@ -79,21 +67,9 @@ export class ByteReader {
   }
 
   varint(): number {
-    const first = this.byte();
-    if (first < 0x80) return first;
-    let value = first & 0x7f;
-    let scale = 0x80;
-    for (;;) {
-      const byte = this.byte();
-      value += (byte & 0x7f) * scale;
-      if (value > Number.MAX_SAFE_INTEGER) throw new RaftDecodeError(`number too large at byte ${this.#at}`);
-      if (byte < 0x80) {
-        if (byte === 0 && scale > 1) throw new RaftDecodeError(`padded number at byte ${this.#at}`);
-        return value;
-      }
-      scale *= 0x80;
-      if (scale > 2 ** 53) throw new RaftDecodeError(`number too long at byte ${this.#at}`);
-    }
+    const value = readVarint(this.#bytes, this.#at, decodeError);
+    this.#at += varintBytes(value);
+    return value;
   }
 
   /** A view of the input, not a copy. */

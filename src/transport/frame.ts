@@ -20,14 +20,8 @@
 import { assert } from '../base/assert.js';
 import { asPartitionId, type PartitionId } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
-import {
-  decodeMessage,
-  RaftDecodeError,
-  varintBytes,
-  writeMessage,
-  type ByteSink,
-  type WireMessage,
-} from '../raft/index.js';
+import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../base/varint.js';
+import { decodeMessage, RaftDecodeError, writeMessage, type ByteSink, type WireMessage } from '../raft/index.js';
 
 export const FrameKind = { messages: 1, payload: 2, end: 3, error: 4, presence: 5 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
@@ -73,8 +67,6 @@ export class LinkFormatError extends Error {
 const blockBytes = 64 * 1024;
 /** Below this, a copy is cheaper than one more chunk. */
 const gatherBytesMin = 4096;
-/** Of a varint. */
-const numberBytesMax = 8;
 
 /**
  * What the last frame has left of its block, for the next one. Most frames have a few dozen bytes, and memory of its own for each is
@@ -110,10 +102,8 @@ class ChunkSink implements ByteSink {
   }
 
   varint(value: number): void {
-    this.#reserve(numberBytesMax);
-    let rest = value;
-    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.#block[this.#at++] = (rest % 0x80) | 0x80;
-    this.#block[this.#at++] = rest;
+    this.#reserve(varintBytesMax);
+    this.#at = writeVarint(this.#block, this.#at, value);
   }
 
   blob(value: Uint8Array): void {
@@ -194,7 +184,7 @@ export function encodePresence(crc32: Crc32, epoch: number): EncodedFrame {
  */
 export function decodePresence({ body }: Frame): number {
   const cursor = { bytes: new Uint8Array(body.buffer, body.byteOffset, body.byteLength), at: 0 };
-  const epoch = readVarint(cursor);
+  const epoch = takeVarint(cursor);
   if (cursor.at !== body.length) {
     throw new LinkFormatError('message', `${body.length - cursor.at} bytes left over after a sign of life`);
   }
@@ -323,8 +313,8 @@ export function decodeMessages(frame: Frame): Delivery[] {
   const bytes = new Uint8Array(frame.body.buffer, frame.body.byteOffset, frame.body.byteLength);
   const cursor = { bytes, at: 0 };
   for (let left = frame.count; left > 0; left -= 1) {
-    const partitionId = asPartitionId(readVarint(cursor));
-    const length = readVarint(cursor);
+    const partitionId = asPartitionId(takeVarint(cursor));
+    const length = takeVarint(cursor);
     if (length > bytes.length - cursor.at) {
       throw new LinkFormatError('message', `a message of ${length} bytes, ${bytes.length - cursor.at} left`);
     }
@@ -346,17 +336,12 @@ function messageOf(bytes: Uint8Array): WireMessage {
   }
 }
 
-function readVarint(cursor: { readonly bytes: Uint8Array; at: number }): number {
-  let value = 0;
-  for (let scale = 1; ; scale *= 0x80) {
-    const byte = cursor.bytes[cursor.at++];
-    if (byte === undefined) throw new LinkFormatError('message', 'a number is cut short');
-    value += (byte & 0x7f) * scale;
-    if (value > Number.MAX_SAFE_INTEGER || scale > 2 ** 49) throw new LinkFormatError('message', 'a number too large');
-    if (byte >= 0x80) continue;
-    if (byte === 0 && scale > 1) throw new LinkFormatError('message', 'a padded number');
-    return value;
-  }
+const messageError = (problem: string): Error => new LinkFormatError('message', problem);
+
+function takeVarint(cursor: { readonly bytes: Uint8Array; at: number }): number {
+  const value = readVarint(cursor.bytes, cursor.at, messageError);
+  cursor.at += varintBytes(value);
+  return value;
 }
 
 function asBuffer(bytes: Uint8Array): Buffer {

@@ -2,7 +2,8 @@ import { loadSync } from '@grpc/proto-loader';
 import type { MessageTypeDefinition } from '@grpc/proto-loader';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { isUtf8, ProtobufError, ProtobufReader, ProtobufWriter, varintBytes } from '../../src/base/protobuf.js';
+import { isUtf8, ProtobufError, ProtobufReader, ProtobufWriter } from '../../src/base/protobuf.js';
+import { varintBytes } from '../../src/base/varint.js';
 
 const proto = loadSync('proto/logboom/v1/streams.proto', { longs: Number, enums: Number });
 interface Tested {
