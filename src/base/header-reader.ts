@@ -1,6 +1,26 @@
 /** The fields of a command's header, read strictly and in order, whatever encoding they came in. */
 import { InvariantViolation } from './assert.js';
 
+/** A list holds texts, or one array of fields an item. */
+export type HeaderField = number | string | boolean | null | readonly HeaderField[];
+
+/**
+ * A command's header is an array: the command's version, the leader's time, then its own fields.
+ *
+ * @param codec msgpackr, which base/ may not import
+ * @throws InvariantViolation
+ */
+export function readHeader(codec: { unpack(bytes: Uint8Array): unknown }, bytes: Uint8Array): HeaderReader {
+  let header: unknown;
+  try {
+    header = codec.unpack(bytes);
+  } catch (error) {
+    throw new InvariantViolation(`entry cannot be decoded: its header is not valid: ${String(error)}`);
+  }
+  if (!Array.isArray(header)) throw new InvariantViolation('entry cannot be decoded: its header is not an array');
+  return new HeaderReader(header);
+}
+
 /** An entry that does not fit is damage or a bug: it stops the partition. */
 export class HeaderReader {
   readonly #fields: readonly unknown[];

@@ -1,10 +1,9 @@
 /** What a command is applied to, and the answers that it can get. */
 import type { ErrorFacts, Reason } from '../../base/errors.js';
-import type { HeaderReader } from '../../base/header-reader.js';
+import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { Lsn, NodeId, PartitionId } from '../../base/ids.js';
 import type { Draft } from '../cluster-table.js';
 import type { MetadataMutant } from '../mutants.js';
-import type { HeaderField } from './header.js';
 import type { NodeView, PartitionView, RefusedResult } from '../types.js';
 
 export interface ApplyContext {

@@ -1,12 +1,13 @@
 /** Commands as entries of the log: the envelope of base/command-entry.ts and a msgpack header. No command has a payload. */
+import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../base/assert.js';
 import { encodeEntry, splitEntry } from '../../base/command-entry.js';
 import { firstFeatureLevel, requireFeatureLevel } from '../../base/feature-level.js';
+import { readHeader } from '../../base/header-reader.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext, CommandDefinition, Verdict } from './apply-context.js';
 import type { MetadataCommand } from './commands.js';
 import { drainNode } from './drain-node.js';
-import { encodeHeader, readHeader } from './header.js';
 import { initializeCluster } from './initialize-cluster.js';
 import { raiseFeatureLevel } from './raise-feature-level.js';
 import { registerNode } from './register-node.js';
@@ -19,6 +20,8 @@ import { setPlacement } from './set-placement.js';
 import { setRepository } from './set-repository.js';
 import { setSetting } from './set-setting.js';
 import { updateNode } from './update-node.js';
+
+const packr = new Packr({ useRecords: false });
 
 type CommandOf<Type extends MetadataCommand['type']> = Extract<MetadataCommand, { readonly type: Type }>;
 
@@ -59,7 +62,7 @@ export function encodeCommand(
   const definition = definitionOf(command);
   requireFeatureLevel(command.type, definition.sinceFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   const timeMs = Math.max(0, Math.floor(stamp.timeMs));
-  const header = encodeHeader([definition.version, timeMs, ...definition.encode(command)]);
+  const header = packr.pack([definition.version, timeMs, ...definition.encode(command)]);
   return encodeEntry({ type: definition.type, header, payload: nothing });
 }
 
@@ -72,7 +75,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
       `entry was written by a newer version: command type ${type} is not known to this node`,
     );
   }
-  const header = readHeader(headerBytes);
+  const header = readHeader(packr, headerBytes);
   const version = header.integer();
   if (version !== definition.version) {
     throw new InvariantViolation(

@@ -1,12 +1,11 @@
 /** A node's description in a command: fields, limits, and how it becomes part of the table. */
 import { decodeUtf8, encodeUtf8 } from '../../base/bytes.js';
+import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { asNodeId } from '../../base/ids.js';
-import type { HeaderReader } from '../../base/header-reader.js';
 import { metadataLimits } from '../limits.js';
 import type { ClusterRecord, NodeDescription, NodeView, RefusedResult } from '../types.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
-import type { HeaderField } from './header.js';
 
 export function encodeDescription(node: NodeDescription): readonly HeaderField[] {
   return [

@@ -1,17 +1,18 @@
 /** A command as an entry of the log: the envelope of base/command-entry.ts, a msgpack header, and the payload of an append. */
+import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../base/assert.js';
 import { encodeEntry, splitEntry } from '../../base/command-entry.js';
 import { firstFeatureLevel, requireFeatureLevel } from '../../base/feature-level.js';
-import type { HeaderReader } from '../../base/header-reader.js';
+import { readHeader, type HeaderField, type HeaderReader } from '../../base/header-reader.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
 import type { StreamsCommand } from './commands.js';
 import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
 import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDeleteStream } from './delete-stream.js';
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
-import { encodeHeader, readHeader } from './header.js';
-import type { HeaderField } from './header.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import { decodeUpdateStream, encodeUpdateStream, updateStreamType, updateStreamVersion } from './update-stream.js';
+
+const packr = new Packr({ useRecords: false });
 
 const nothing = new Uint8Array(0);
 
@@ -33,7 +34,7 @@ export function encodeCommand(
 ): Uint8Array {
   requireFeatureLevel(command.type, sinceFeatureLevels[command.type], stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
-  const header = encodeHeader([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields]);
+  const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields]);
   const payload = command.type === 'append' ? command.payload : nothing;
   return encodeEntry({ type, header, payload });
 }
@@ -73,7 +74,7 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
 export function decodeCommand(entry: Uint8Array): StampedCommand {
   const { type, header: headerBytes, payload } = splitEntry(entry);
   const decoder = decoderOf(type);
-  const header = readHeader(headerBytes);
+  const header = readHeader(packr, headerBytes);
   const version = header.integer();
   if (version !== decoder.version) {
     throw new InvariantViolation(

@@ -1,5 +1,4 @@
-import type { HeaderReader } from '../../base/header-reader.js';
-import type { HeaderField } from './header.js';
+import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { fencingMismatch, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
