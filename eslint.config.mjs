@@ -215,7 +215,7 @@ export default defineConfig(
   {
     // The simulator has one seed and one clock; its main program may tell how long it took.
     files: ['cluster-sim/**/*.ts'],
-    ignores: ['cluster-sim/main.ts'],
+    ignores: ['cluster-sim/main.ts', 'cluster-sim/cli/bundle.ts'],
     rules: { 'no-restricted-properties': restrictProperties('One seed and one clock: use the simulated ones.') },
   },
   {

@@ -1,8 +1,5 @@
-/** Deliberate bugs of storage and of the node, made in the simulated adapters; those of consensus are in src/raft/mutants.ts. */
-import { metadataMutants, type MetadataMutant } from '../src/metadata/index.js';
-
+/** Deliberate bugs of storage and of the node, made in the simulated adapters. Those that patch src/ are in mutants/source-mutants.ts. */
 export const simulationMutants = {
-  ...metadataMutants,
   'deleted-replica-is-forgotten': 'a node that starts does not read which replicas it has deleted',
   'leaving-replica-is-gone': 'a node deletes its replica when it is to leave its group, before the group has let it go',
   'applied-lsn-in-second-batch': 'the applied LSN is written to the index in a batch of its own, before the next one',
@@ -40,8 +37,4 @@ export type SimulationMutant = keyof typeof simulationMutants;
 
 export function isSimulationMutant(name: string): name is SimulationMutant {
   return Object.hasOwn(simulationMutants, name);
-}
-
-export function isMetadataMutant(name: SimulationMutant | undefined): name is MetadataMutant {
-  return name !== undefined && Object.hasOwn(metadataMutants, name);
 }

@@ -1,5 +1,4 @@
 /** One run: a cluster, clients, what is done to them, and what was found out. */
-import type { RaftMutant } from '../src/raft/index.js';
 import { StreamBooks } from './checkers/stream-books.js';
 import type { Violation } from './checkers/verdict.js';
 import { checkHistory } from './checkers/check-history.js';
@@ -54,7 +53,6 @@ export interface RunResult {
 
 export interface RunOptions {
   readonly plan: Plan;
-  readonly raftMutant?: RaftMutant;
   readonly mutant?: SimulationMutant;
   /** Keeps what a time line shows. */
   readonly keepTimeLine?: boolean;
@@ -89,7 +87,7 @@ class Simulation {
   readonly #sampler: Sampler;
   #clientsRun = true;
 
-  constructor({ plan, raftMutant, mutant, keepTimeLine = false, onLine }: RunOptions) {
+  constructor({ plan, mutant, keepTimeLine = false, onLine }: RunOptions) {
     this.#plan = plan;
     this.#timeLine = new TimeLine(keepTimeLine || onLine !== undefined);
     this.#timeLine.onLine = onLine;
@@ -98,7 +96,6 @@ class Simulation {
       plan,
       counts: this.#counts,
       timeLine: this.#timeLine,
-      raftMutant,
       mutant,
     });
     this.#sampler = new Sampler(this.#cluster, this.#timeLine);

@@ -1,2 +1,2 @@
-// What the bundle of the simulator takes for the global `Buffer` (scripts/sim.mjs).
+// What the bundle of the simulator takes for the global `Buffer` (cluster-sim/cli/bundle.ts).
 export { Buffer } from 'node:buffer';

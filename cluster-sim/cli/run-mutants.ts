@@ -1,8 +1,9 @@
 /** `mutants`: proof that the checkers find bugs. Each deliberate bug runs, seed after seed, until it is caught. */
 import { fork, type ChildProcess } from 'node:child_process';
-import { raftMutants } from '../../src/raft/index.js';
-import { simulationMutants } from '../mutants.js';
+import { mutantDescriptions } from '../mutants/descriptions.js';
+import { isSourceMutant } from '../mutants/source-mutants.js';
 import type { Profile } from '../plan.js';
+import { bundleSimulator } from './bundle.js';
 import { describeOutcome, kindOf, type SeedOptions, type SeedReport } from './run-seed.js';
 
 export const defaultTries = 3;
@@ -14,6 +15,7 @@ export interface MutantsOptions {
   readonly jobs: number;
   /** No further mutant is begun after so many wall milliseconds. */
   readonly forMs: number;
+  /** The bundle without patches. */
   readonly program: string;
   readonly print: (line: string) => void;
 }
@@ -26,9 +28,7 @@ interface Hunt {
   readonly seed: number | undefined;
 }
 
-const all: Readonly<Record<string, string>> = { ...raftMutants, ...simulationMutants };
-
-export const isMutant = (name: string): boolean => name in all;
+export const isMutant = (name: string): boolean => Object.hasOwn(mutantDescriptions, name);
 
 /** Where a bug shows itself soonest; the swarm finds the others. */
 const profileOf: Readonly<Record<string, Profile>> = {
@@ -74,7 +74,7 @@ const provenBy: Readonly<Record<string, string>> = {
 const durationMs = 120_000;
 
 export function listMutants(print: (line: string) => void): void {
-  for (const [name, what] of Object.entries(all)) print(`${name.padEnd(44)} ${what}`);
+  for (const [name, what] of Object.entries(mutantDescriptions)) print(`${name.padEnd(44)} ${what}`);
 }
 
 /** Answers the exit status: 1 when one was missed. */
@@ -85,15 +85,18 @@ export async function runMutants(options: MutantsOptions): Promise<number> {
     print(`there is no mutant ${unknown.join(', ')}; npm run sim -- mutants --list names them`);
     return 1;
   }
-  const queue = Object.keys(all).filter((name) => only?.includes(name) !== false);
+  const queue = Object.keys(mutantDescriptions).filter((name) => only?.includes(name) !== false);
   // Where time may run out, it is not always the same ones that are left.
   if (options.forMs < Infinity) queue.push(...queue.splice(0, process.pid % queue.length));
+  // All at once, so that a patch that no longer applies is reported first, and later edits of the sources change nothing.
+  const patched = new Map<string, string>();
+  for (const mutant of queue.filter(isSourceMutant)) patched.set(mutant, await bundleSimulator(mutant));
   const hunts: Hunt[] = [];
   const startedMs = performance.now();
   const next = (): string | undefined => (performance.now() - startedMs > options.forMs ? undefined : queue.shift());
   const work = async (): Promise<void> => {
     for (let mutant = next(); mutant !== undefined; mutant = next()) {
-      const hunt = await huntDown(mutant, options);
+      const hunt = await huntDown(mutant, patched.get(mutant) ?? options.program, options);
       hunts.push(hunt);
       print(describe(hunt));
     }
@@ -104,18 +107,20 @@ export async function runMutants(options: MutantsOptions): Promise<number> {
   print('| --- | --- | --- | --- | --- |');
   for (const hunt of hunts.sort((a, b) => (a.mutant < b.mutant ? -1 : 1))) {
     const median = medianOf(hunt.caughtAfter) ?? 'MISSED';
-    print(`| ${hunt.mutant} | ${all[hunt.mutant]} | ${median} | ${triesText(hunt)} | ${hunt.invariants.join(', ')} |`);
+    print(
+      `| ${hunt.mutant} | ${mutantDescriptions[hunt.mutant]} | ${median} | ${triesText(hunt)} | ${hunt.invariants.join(', ')} |`,
+    );
   }
   if (queue.length > 0) print(`LEFT OUT, for want of time: ${queue.join(', ')}`);
   return hunts.every(({ caughtAfter }) => medianOf(caughtAfter) !== undefined) ? 0 : 1;
 }
 
-async function huntDown(mutant: string, options: MutantsOptions): Promise<Hunt> {
+async function huntDown(mutant: string, mutated: string, options: MutantsOptions): Promise<Hunt> {
   const caughtAfter: (number | undefined)[] = [];
   const invariants = new Set<string>();
   let seed: number | undefined;
   for (let attempt = 0; attempt < options.tries; attempt += 1) {
-    const { seeds, report } = await runUntilCaught(mutant, 1 + 1000 * attempt, options);
+    const { seeds, report } = await runUntilCaught(mutant, mutated, 1 + 1000 * attempt, options);
     caughtAfter.push(report === undefined ? undefined : seeds);
     if (report !== undefined) invariants.add(kindOf(report.outcome));
     seed ??= report?.seed;
@@ -123,16 +128,24 @@ async function huntDown(mutant: string, options: MutantsOptions): Promise<Hunt> 
   return { mutant, caughtAfter, invariants: [...invariants], seed };
 }
 
-async function runUntilCaught(mutant: string, firstSeed: number, options: MutantsOptions): Promise<Catch> {
+/** @param mutated the bundle that runs the mutant */
+async function runUntilCaught(
+  mutant: string,
+  mutated: string,
+  firstSeed: number,
+  options: MutantsOptions,
+): Promise<Catch> {
   const { program, seedsMax, print } = options;
-  const worker = new Worker(program, mutant);
+  const worker = new Worker(mutated, mutant);
+  const control = mutated === program ? worker : new Worker(program, mutant);
   const profile = profileFor(mutant);
   try {
     return await huntSeeds({ mutant, firstSeed, seedsMax, print }, (seed, planted) =>
-      worker.run(seed, { profile, durationMs, mutant: planted }),
+      (planted === undefined ? control : worker).run(seed, { profile, durationMs, mutant: planted }),
     );
   } finally {
     worker.end();
+    control.end();
   }
 }
 
@@ -166,6 +179,8 @@ export async function huntSeeds(
 
 function isCaught(mutant: string, { outcome }: SeedReport): boolean {
   if (outcome.type === 'passed') return false;
+  // Patches are not type-checked. One that uses a name which is gone fails every run, and proves no checker.
+  if (/ is not (defined|a function)/.test(describeOutcome(outcome))) return false;
   return provenBy[mutant] === undefined || provenBy[mutant] === kindOf(outcome);
 }
 

@@ -1,7 +1,8 @@
 /** One run, and how it is told. */
 import { makePlan } from '../faults/make-plan.js';
-import { isRaftMutant } from '../../src/raft/index.js';
 import { isSimulationMutant } from '../mutants.js';
+import { patchedMutant } from '../mutants/patched-mutant.js';
+import { isSourceMutant } from '../mutants/source-mutants.js';
 import type { Plan, Profile } from '../plan.js';
 import { exitStatus, runSimulation, type Outcome, type RunOptions, type RunResult } from '../simulation.js';
 
@@ -23,10 +24,16 @@ export interface SeedReport {
   readonly counts: Readonly<Record<string, number>>;
 }
 
-/** @throws Error for a mutant that does not exist */
-export function mutantOptions(mutant: string | undefined): Pick<RunOptions, 'raftMutant' | 'mutant'> {
-  if (mutant === undefined) return {};
-  if (isRaftMutant(mutant)) return { raftMutant: mutant };
+/** @throws Error for a mutant that does not exist, and when this code was bundled with other patches than the run needs */
+export function mutantOptions(mutant: string | undefined): Pick<RunOptions, 'mutant'> {
+  const needed = isSourceMutant(mutant) ? mutant : undefined;
+  if (needed !== patchedMutant) {
+    throw new Error(
+      `this run needs a bundle with ${needed ?? 'no mutant'}, but the code has ${patchedMutant ?? 'no mutant'}; ` +
+        'start it with npm run sim, or load it with importMutated in a test',
+    );
+  }
+  if (mutant === undefined || mutant === patchedMutant) return {};
   if (isSimulationMutant(mutant)) return { mutant };
   throw new Error(`there is no mutant ${mutant}; npm run sim -- mutants --list names them`);
 }

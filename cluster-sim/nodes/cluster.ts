@@ -2,7 +2,6 @@
 import type { ConfState, StorageFault, WireMessage } from '../../src/raft/types.js';
 import { isDiskError } from '../../src/base/ports/disk.js';
 import type { ReplicaObserver, ReplicaStart } from '../../src/partition/index.js';
-import type { RaftMutant } from '../../src/raft/index.js';
 import { ArchiveChecker } from '../checkers/archive-checker.js';
 import { ClusterChecker } from '../checkers/cluster-checker.js';
 import type { ReplicaRecord } from '../checkers/replica-record.js';
@@ -45,7 +44,6 @@ export interface ClusterParts {
   readonly plan: Plan;
   readonly counts: Counts;
   readonly timeLine: TimeLine;
-  readonly raftMutant: RaftMutant | undefined;
   readonly mutant: SimulationMutant | undefined;
 }
 
@@ -64,7 +62,6 @@ export class Cluster implements Surroundings {
   objectsOutage: OutagePeriod | undefined;
   readonly applied = new AppliedCommands();
   readonly nodes: readonly SimulatedNode[];
-  readonly raftMutant: RaftMutant | undefined;
   readonly mutant: SimulationMutant | undefined;
   /** Indexes of streams that the keeper is to delete. */
   readonly streamsToDelete: number[] = [];
@@ -88,7 +85,6 @@ export class Cluster implements Surroundings {
     const { world, plan, counts, timeLine } = parts;
     this.world = world;
     this.plan = plan;
-    this.raftMutant = parts.raftMutant;
     this.mutant = parts.mutant;
     this.#counts = counts;
     this.#timeLine = timeLine;

@@ -1,7 +1,7 @@
 /** The metadata of a node as the checkers see it, and the mutants of the server's cluster code. */
 import type { Disk } from '../../src/base/ports/disk.js';
 import { MetadataMachine, type ClusterState } from '../../src/metadata/index.js';
-import { isMetadataMutant, type SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants.js';
 
 export class ObservedMetadata extends MetadataMachine {
   readonly #mutant: SimulationMutant | undefined;
@@ -13,7 +13,7 @@ export class ObservedMetadata extends MetadataMachine {
     readonly onShown: (state: ClusterState) => void;
   }) {
     const { supportedFeatureLevel, mutant, onShown } = parts;
-    super({ supportedFeatureLevel, ...(isMetadataMutant(mutant) ? { mutant } : {}) });
+    super({ supportedFeatureLevel });
     this.#mutant = mutant;
     this.#onShown = onShown;
   }

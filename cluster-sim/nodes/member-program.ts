@@ -206,7 +206,7 @@ export class MemberProgram implements ServerProgram {
 
   /** The same code with the sizes of a simulated machine, watched by the checkers. */
   #sized(options: ManagerOptions): ManagerOptions {
-    const { plan, mutant, raftMutant } = this.#cluster;
+    const { plan, mutant } = this.#cluster;
     const { id, settings } = this.#machine;
     const replica = sizedReplicaOptions(plan, settings);
     return {
@@ -220,7 +220,6 @@ export class MemberProgram implements ServerProgram {
         raftLimits: { ...options.replica?.raftLimits, ...replica.raftLimits },
       },
       observe: (start) => mutatedObserver(this.#cluster.observe(id, start), start, { mutant, logs: new Map() }),
-      ...(raftMutant === undefined ? {} : { mutant: raftMutant }),
     };
   }
 

@@ -1,7 +1,6 @@
 /** What a node sees of the cluster around it. */
 import type { Environment } from '../../src/base/ports/environment.js';
 import type { PartitionManager, ReplicaObserver, ReplicaStart, RepositoryAccess } from '../../src/partition/index.js';
-import type { RaftMutant } from '../../src/raft/index.js';
 import type { WireMessage } from '../../src/raft/types.js';
 import type { StreamsResult } from '../../src/streams/index.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';
@@ -55,7 +54,6 @@ export interface Surroundings {
   readonly staleMessages: StaleMessages | undefined;
   readonly verdict: Verdict;
   readonly checker: ClusterChecker;
-  readonly raftMutant: RaftMutant | undefined;
   readonly mutant: SimulationMutant | undefined;
   readonly faultsOn: boolean;
   /** That have happened. */

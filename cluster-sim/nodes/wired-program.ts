@@ -95,7 +95,6 @@ export class WiredProgram implements ServerProgram {
       observe: (start: ReplicaStart) =>
         mutatedObserver(this.#cluster.observe(this.#node.id, start), start, { mutant, logs }),
       ...(repository === undefined ? {} : { repository }),
-      ...(this.#cluster.raftMutant === undefined ? {} : { mutant: this.#cluster.raftMutant }),
     };
     const manager = await PartitionManager.open<StreamsResult, ObservedMachine>(environment, options, dataDirectory);
     if (isAlive()) {

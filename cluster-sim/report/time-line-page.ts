@@ -2,9 +2,8 @@
  * The time line of a run as one HTML page without anything from outside: time runs down, a column for the cluster, one a
  * node, one for clients. Drawn by the script of time-line-script.ts from the data that is embedded here.
  */
-import { raftMutants } from '../../src/raft/index.js';
 import { invariants } from '../checkers/invariants.js';
-import { simulationMutants } from '../mutants.js';
+import { mutantDescriptions } from '../mutants/descriptions.js';
 import type { Plan } from '../plan.js';
 import type { RunResult } from '../simulation.js';
 import { conflictOf, describeAnswer, describeConflict, failedPartition, lastMoments } from './last-moments.js';
@@ -108,12 +107,8 @@ function explanation(result: RunResult, mutant: string | undefined): string {
   const lines: string[] = [];
   if (conflict !== undefined) lines.push(describeConflict(conflict, result));
   if (outcome.type === 'violated') lines.push(invariants[outcome.violation.invariant]);
-  if (mutant !== undefined) lines.push(`Deliberate bug: ${mutantText(mutant)}.`);
+  if (mutant !== undefined) lines.push(`Deliberate bug: ${mutantDescriptions[mutant] ?? mutant}.`);
   return lines.map((line) => `<p class="meaning">${escape(line)}</p>\n`).join('');
-}
-
-function mutantText(mutant: string): string {
-  return ({ ...raftMutants, ...simulationMutants } as Readonly<Record<string, string>>)[mutant] ?? mutant;
 }
 
 /** The settings that decide when a log is trimmed. */

@@ -27,7 +27,6 @@ export { supportedFeatureLevel } from './feature-level.js';
 
 export { encodeCommand } from './commands/codec.js';
 export type * from './commands/commands.js';
-export { metadataMutants, type MetadataMutant } from './mutants.js';
 export { expectApplied, MetadataMachine, tableTopic } from './metadata-machine.js';
 
 export { presentNodes } from './present-nodes.js';

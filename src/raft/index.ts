@@ -10,7 +10,6 @@ export {
   membersOf,
 } from './conf-change.js';
 export { decodeMessage, encodeMessage, messageBytes, writeMessage } from './message-codec.js';
-export { isRaftMutant, raftMutants, type RaftMutant } from './mutants.js';
 export { isQuorum } from './quorum.js';
 export { RaftCore } from './raft.js';
 export { RaftDecodeError, type ByteSink } from './wire.js';

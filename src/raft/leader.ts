@@ -2,7 +2,7 @@ import { asLsn, noReplica, type Lsn, type ReplicaId } from '../base/ids.js';
 import { changeConf, decodeConfChange, isJoint, isVoter } from './conf-change.js';
 import type { Handover } from './durability.js';
 import type { Progress } from './progress.js';
-import { leaderRests, mustRest } from './quiet.js';
+import { leaderRests } from './quiet.js';
 import { Replication } from './replication.js';
 import type { ReplicaState } from './replica-state.js';
 import {
@@ -51,7 +51,7 @@ export class Leader {
 
   /** The replica was just elected. The empty entry is what lets entries of earlier terms commit (dissertation 3.6.2). */
   start(): void {
-    const { log, tracker, term, id, mutant } = this.#state;
+    const { log, tracker, term, id } = this.#state;
     this.#heartbeatElapsed = 0;
     this.#transferee = noReplica;
     this.#timeoutNowSent = false;
@@ -62,7 +62,7 @@ export class Leader {
     if (own !== undefined) own.recentActive = true;
     // Some entry of the inherited log may be a configuration change. Looking for it costs more than waiting until the
     // log is applied up to here.
-    this.#pendingConfLsn = mutant === 'conf-change-before-current-term-commit' ? asLsn(0) : log.lastLsn;
+    this.#pendingConfLsn = log.lastLsn;
     this.#termStart = log.append(term, EntryKind.normal, noData);
     this.#state.ownAppends.add(this.#termStart);
     this.#replication.broadcastAppend();
@@ -94,8 +94,7 @@ export class Leader {
 
   #proposalRefused(): RefusalReason | undefined {
     if (this.#state.storageFault !== undefined) return 'storage-fault';
-    if (this.#state.tracker.get(this.#state.id) === undefined && this.#state.mutant !== 'removed-leader-counts-itself')
-      return 'removed';
+    if (this.#state.tracker.get(this.#state.id) === undefined) return 'removed';
     return this.#transferee === noReplica ? undefined : 'transferring';
   }
 
@@ -146,15 +145,16 @@ export class Leader {
   // ---- Commit ------------------------------------------------------------------------------------------------------
 
   /**
-   * Commits what a quorum holds, and says so to everyone at once. Only entries of the own term are committed by
-   * counting; earlier ones are committed by them (dissertation 3.6.2).
+   * The commit rule (Raft paper, figure 2): the commit LSN rises to the highest LSN that a quorum holds, provided that
+   * the entry there is of the current term. Entries of earlier terms are committed only with such an entry, because a
+   * later leader may overwrite them even when a quorum holds them (section 5.4.2). Followers are told at once.
    */
   advanceCommit(): boolean {
-    const { log, tracker, mutant, uncommitted, reads } = this.#state;
-    const reached = Math.min(tracker.committed(), log.lastLsn);
-    if (reached <= log.commit) return false;
-    if (reached < this.#termStart && mutant !== 'drop-current-term-check') return false;
-    log.commitTo(asLsn(reached));
+    const { log, tracker, term, uncommitted, reads } = this.#state;
+    const quorumLsn = asLsn(Math.min(tracker.committed(), log.lastLsn));
+    if (quorumLsn <= log.commit) return false;
+    if (log.termAt(quorumLsn) !== term) return false;
+    log.commitTo(quorumLsn);
     uncommitted.committedTo(log.commit);
     for (const { origin, context } of reads.takeEarly()) this.addRead(origin, context);
     this.#replication.broadcastAppend();
@@ -164,12 +164,9 @@ export class Leader {
   /** Entries of this leader are durable in its own WAL. */
   onOwnDurable(handover: Handover): void {
     const own = this.#state.tracker.get(this.#state.id);
+    // Removed from the configuration: its copy counts for nothing any more.
+    if (own === undefined) return;
     for (const lsn of handover.ownAppends) {
-      // Removed from the configuration: its copy counts for nothing any more.
-      if (own === undefined) {
-        if (this.#state.tracker.extraCopy !== undefined) this.advanceCommit();
-        continue;
-      }
       own.recentActive = true;
       if (own.advance(lsn)) this.advanceCommit();
     }
@@ -261,10 +258,10 @@ export class Leader {
 
   /** @returns false when there are too many */
   addRead(origin: ReplicaId, context: number): boolean {
-    const { log, tracker, reads, limits, leases, mutant, id } = this.#state;
+    const { log, tracker, reads, limits, leases, id } = this.#state;
     if (reads.waiting >= limits.pendingReadsMax) return false;
     this.#stir();
-    if (log.commit < this.#termStart && mutant !== 'read-before-term-commit') {
+    if (log.commit < this.#termStart) {
       // What earlier leaders committed is known to be committed only now that this term has (dissertation 6.4, step 1).
       reads.addEarly(origin, context);
       return true;
@@ -406,7 +403,7 @@ export class Leader {
     const fromRound = this.#quietFromRound;
     if (fromRound === undefined || !this.#rests()) return;
     for (const [replica, progress] of tracker.progress) {
-      if (replica !== id && progress.quietRound < fromRound && mustRest(this.#state, progress)) return;
+      if (replica !== id && progress.quietRound < fromRound) return;
     }
     // They have just answered, and their nodes are heard.
     for (const progress of tracker.progress.values()) progress.recentActive = true;

@@ -40,13 +40,11 @@ export function isFromLeader(message: Message): boolean {
  */
 export class Outbox {
   readonly #from: ReplicaId;
-  readonly #voteBeforeDurable: boolean;
   #messages: Message[] = nothing;
   #afterDurable: Message[] = nothing;
 
-  constructor(from: ReplicaId, voteBeforeDurable: boolean) {
+  constructor(from: ReplicaId) {
     this.#from = from;
-    this.#voteBeforeDurable = voteBeforeDurable;
   }
 
   get empty(): boolean {
@@ -158,14 +156,7 @@ export class Outbox {
 
   /** A granted vote promises that this replica will never vote otherwise in `term` (dissertation 3.8). */
   voteResponse(to: ReplicaId, term: Term, preVote: boolean, rejected: boolean): void {
-    const message: Message = {
-      type: preVote ? 'pre-vote-response' : 'vote-response',
-      from: this.#from,
-      to,
-      term,
-      rejected,
-    };
-    if (this.#voteBeforeDurable) this.#send(message);
-    else this.#sendAfterDurable(message);
+    const type = preVote ? 'pre-vote-response' : 'vote-response';
+    this.#sendAfterDurable({ type, from: this.#from, to, term, rejected });
   }
 }

@@ -102,7 +102,7 @@ export class Protocol {
   }
 
   campaign(kind: CampaignKind): void {
-    const { role, log, storageFault, mutant } = this.#state;
+    const { role, log, storageFault } = this.#state;
     if (role === 'leader' || !this.promotable) return;
     if (kind !== 'transfer' && this.#isPatient) return;
     if (storageFault !== undefined) {
@@ -111,7 +111,7 @@ export class Protocol {
       return;
     }
     // It would count votes under a configuration that is replaced already.
-    if (log.hasUnappliedConfChange && mutant !== 'campaign-with-unapplied-conf-change') return;
+    if (log.hasUnappliedConfChange) return;
     this.#askForVotes(kind);
   }
 
@@ -302,14 +302,12 @@ export class Protocol {
 
   #onAppend(message: AppendRequest): void {
     const state = this.#state;
-    const { log, outbox, term, canStore, installBegun, mutant } = state;
+    const { log, outbox, term, canStore, installBegun } = state;
     const { from, previousLsn, previousTerm, entries, commit } = message;
     // A disk that does not write must not make entries pile up in memory; the leader comes again.
     if (!canStore && entries.length > 0) return;
     if (installBegun !== undefined) return;
-    if (previousLsn < log.commit && mutant !== 'accept-stale-append') {
-      if (mutant === 'accept-append-below-snapshot' && previousLsn + 1 < log.firstLsn)
-        log.commitDownTo(asLsn(Math.min(commit, previousLsn + entries.length)));
+    if (previousLsn < log.commit) {
       outbox.appendAccepted(from, term, log.commit);
       return;
     }

@@ -28,7 +28,7 @@ export function leaderRests(state: ReplicaState): boolean {
   if (quiet === undefined || leases || storageFault !== undefined) return false;
   if (log.commit !== log.lastLsn || reads.waiting > 0 || !isSettled(state)) return false;
   for (const [replica, progress] of tracker.progress) {
-    if (replica === id || !mustRest(state, progress)) continue;
+    if (replica === id) continue;
     if (lags(state, progress) || quiet.epochOf(replica) === undefined) return false;
   }
   return quiet.isIdle();
@@ -56,9 +56,4 @@ function isSettled({ log }: ReplicaState): boolean {
 
 function lags({ log }: ReplicaState, progress: Progress): boolean {
   return progress.state !== 'replicate' || progress.match !== log.lastLsn;
-}
-
-/** Whether a group is awake for as long as a member is: always, but for a deliberate bug. */
-export function mustRest(state: ReplicaState, progress: Progress): boolean {
-  return state.mutant !== 'quiet-although-a-follower-lags' || !lags(state, progress);
 }

@@ -28,10 +28,9 @@ export class RaftLog {
   #confChangeLsns: Lsn[] = [];
   /** At or below it there may be configuration entries that were not in memory at start. */
   #unscannedUpTo: Lsn;
-  readonly #acceptStaleAppend: boolean;
 
   /** @param pageBytes how much of the log is looked through at a time: what is not in memory is brought there */
-  constructor(reader: LogReader, commit: Lsn, applied: Lsn, pageBytes: number, acceptStaleAppend: boolean) {
+  constructor(reader: LogReader, commit: Lsn, applied: Lsn, pageBytes: number) {
     this.#reader = reader;
     this.#lastLsn = reader.lastLsn;
     const lastTerm = reader.termAt(reader.lastLsn);
@@ -41,7 +40,6 @@ export class RaftLog {
     this.#applied = applied;
     this.#durable = this.#lastLsn;
     this.#unscannedUpTo = applied;
-    this.#acceptStaleAppend = acceptStaleAppend;
     assert(applied <= commit, () => `applied ${applied} above commit ${commit}`);
     assert(commit <= this.#lastLsn, () => `commit ${commit} above the last entry ${this.#lastLsn}`);
     assert(applied >= reader.firstLsn - 1, () => `applied ${applied} below the start of the log ${reader.firstLsn}`);
@@ -121,26 +119,20 @@ export class RaftLog {
    * does not hold yet and answers the last LSN that is now known to match; otherwise undefined.
    */
   tryAppend(previousLsn: Lsn, previousTerm: Term, entries: readonly Entry[], leaderCommit: Lsn): Lsn | undefined {
-    if (!this.#matchesPrevious(previousLsn, previousTerm)) return undefined;
+    if (!this.matches(previousLsn, previousTerm)) return undefined;
     const lastNew = asLsn(previousLsn + entries.length);
     for (let i = 0; i < entries.length; i += 1) {
       const entry = at(entries, i);
-      if (!this.#acceptStaleAppend && entry.lsn <= this.#lastLsn && this.matches(entry.lsn, entry.term)) continue;
+      if (entry.lsn <= this.#lastLsn && this.matches(entry.lsn, entry.term)) continue;
       assert(
-        entry.lsn > this.#commit || this.#acceptStaleAppend,
+        entry.lsn > this.#commit,
         () => `entry ${entry.lsn} of term ${entry.term} conflicts below commit ${this.#commit}`,
       );
       for (let j = i; j < entries.length; j += 1) this.#put(at(entries, j));
       break;
     }
-    if (this.#acceptStaleAppend) this.#commit = leaderCommit < lastNew ? leaderCommit : lastNew;
-    else this.commitTo(leaderCommit < lastNew ? leaderCommit : lastNew);
+    this.commitTo(leaderCommit < lastNew ? leaderCommit : lastNew);
     return lastNew;
-  }
-
-  #matchesPrevious(lsn: Lsn, term: Term): boolean {
-    if (this.#acceptStaleAppend && lsn < this.#commit && lsn >= this.firstLsn - 1) return true;
-    return this.matches(lsn, term);
   }
 
   /** Raises the commit LSN; a lower one is old news. */
@@ -151,11 +143,6 @@ export class RaftLog {
       () => `commit ${lsn} above the last entry ${this.#lastLsn}: was the log damaged or truncated?`,
     );
     this.#commit = lsn;
-  }
-
-  /** A deliberate bug, see mutants.ts: nothing ever lowers the commit LSN. */
-  commitDownTo(lsn: Lsn): void {
-    if (lsn < this.#commit) this.#commit = lsn;
   }
 
   appliedTo(lsn: Lsn): void {

@@ -1,4 +1,4 @@
-import { asLsn, noReplica, type Lsn, type ReplicaId, type Term } from '../base/ids.js';
+import { noReplica, type Lsn, type ReplicaId, type Term } from '../base/ids.js';
 import { assert } from '../base/assert.js';
 import { changeConf, ConfChangeError, encodeConfChange, isVoter, leaveJoint } from './conf-change.js';
 import { Durability, type Handover } from './durability.js';
@@ -236,7 +236,7 @@ export class RaftCore {
   }
 
   #noteHandover(token: DurabilityToken): void {
-    const { term, log, selfVote, ownAppends, mutant, role } = this.#state;
+    const { term, log, selfVote, ownAppends } = this.#state;
     const handover: Handover = {
       token,
       term,
@@ -247,7 +247,6 @@ export class RaftCore {
     };
     if (handover.votesForSelf) this.#state.selfVote = 'none';
     this.#durability.handedOver(handover);
-    if (mutant === 'leader-counts-itself-at-send' && role === 'leader') this.#protocol.leader.onOwnDurable(handover);
   }
 
   #takeAppliable(): Lsn | undefined {
@@ -312,15 +311,12 @@ export class RaftCore {
    * needs no sync, while an earlier one is not synced. Lower tokens than before are ignored.
    */
   onWalDurable(token: DurabilityToken): void {
-    const { log, mutant } = this.#state;
+    const { log } = this.#state;
     for (const handover of this.#durability.reported(token)) {
       // A report of an earlier term says nothing about the log of this one: what it speaks of may have been replaced,
       // and be about to be put back by a write that is still under way (ABA). Every change of term is itself handed
       // over, so a report of this term follows, and speaks for the whole log.
-      if (handover.term !== this.#state.term) {
-        if (mutant === 'ignore-durability-term') log.durableTo(lower(handover.lastLsn, log.lastLsn));
-        continue;
-      }
+      if (handover.term !== this.#state.term) continue;
       if (log.matches(handover.lastLsn, handover.lastTerm)) log.durableTo(handover.lastLsn);
       if (handover.votesForSelf) this.#protocol.onVote(this.#state.id, true, false);
       if (this.#state.role === 'leader') this.#protocol.leader.onOwnDurable(handover);
@@ -386,11 +382,10 @@ export class RaftCore {
    * @param ticks since the last sign of life
    */
   onSilence(isSilent: (replica: ReplicaId) => boolean, ticks: number): void {
-    const { role, leader, quiet, mutant } = this.#state;
+    const { role, leader, quiet } = this.#state;
     if (!quiet) return;
     const isLeader = role === 'leader';
     if (isLeader ? !this.#protocol.leader.onSilence(isSilent) : !this.#isAnotherSilent(isSilent)) return;
-    if (!isLeader && mutant === 'quiet-under-a-dead-leader') return;
     // Where it is not the leader's node, leadership may have gone to it unheard: the leader is asked for its word.
     this.#protocol.wake(isLeader || isSilent(leader) ? ticks : 0);
     this.#protocol.askLeader();
@@ -457,14 +452,11 @@ export class RaftCore {
    * same atomic batch as the applied LSN.
    */
   applyConfChange(change: ConfChange): ConfState {
-    const { tracker, log, id, options, mutant } = this.#state;
+    const { tracker, log, id, options } = this.#state;
     const conf = this.#changedConf(change);
     tracker.switchTo(conf, log.lastLsn);
     if (isVoter(conf, id)) {
-      tracker.extraCopy = undefined;
       if (this.#state.role === 'leader') this.#protocol.leader.onConfChanged();
-    } else if (this.#state.role === 'leader' && mutant === 'removed-leader-counts-itself') {
-      tracker.extraCopy = () => log.durable;
     } else if (this.#state.role !== 'leader' || (options.stepDownOnRemoval ?? true)) {
       if (this.#state.role !== 'follower') this.#protocol.becomeFollower(this.#state.term, noReplica);
     }
@@ -529,8 +521,4 @@ export class RaftCore {
   overrideElectionTimeout(ticks: number): void {
     this.#state.electionTimeout = ticks;
   }
-}
-
-function lower(a: Lsn, b: Lsn): Lsn {
-  return asLsn(Math.min(a, b));
 }

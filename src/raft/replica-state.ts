@@ -3,7 +3,6 @@ import { asLsn, noReplica, type Lsn, type ReplicaId, type Term } from '../base/i
 import { nextInteger } from '../base/ports/random.js';
 import { OwnAppends, UncommittedBytes } from './durability.js';
 import { Outbox } from './messages.js';
-import { isRaftMutant, type RaftMutant } from './mutants.js';
 import { RaftLog } from './raft-log.js';
 import { leaseTicksFor, ReadIndex } from './read-index.js';
 import { Tracker } from './tracker.js';
@@ -27,7 +26,6 @@ export class ReplicaState {
   readonly preVote: boolean;
   readonly checkQuorum: boolean;
   readonly leases: boolean;
-  readonly mutant: RaftMutant | undefined;
 
   readonly log: RaftLog;
   readonly tracker: Tracker;
@@ -82,15 +80,14 @@ export class ReplicaState {
     this.preVote = options.preVote ?? true;
     this.checkQuorum = options.checkQuorum ?? true;
     this.leases = options.readMode === 'lease';
-    this.mutant = options.mutant as RaftMutant | undefined;
     assert(!this.leases || this.checkQuorum, () => 'lease reads need checkQuorum');
 
     const { hardState, applied } = options;
     const commit = hardState.commit > applied ? hardState.commit : applied;
     const { inflightMessagesMax, inflightBytesMax, messageBytesMax } = this.limits;
-    this.log = new RaftLog(options.log, commit, applied, messageBytesMax, this.mutant === 'accept-stale-append');
+    this.log = new RaftLog(options.log, commit, applied, messageBytesMax);
     this.tracker = new Tracker(options.confState, this.log.lastLsn, inflightMessagesMax, inflightBytesMax);
-    this.outbox = new Outbox(this.id, this.mutant === 'vote-before-durable');
+    this.outbox = new Outbox(this.id);
     this.reads = new ReadIndex(this.#leaseTicks());
     this.ownAppends = new OwnAppends(options.acknowledgeEachAppend ?? false);
     this.#term = hardState.term;
@@ -99,7 +96,6 @@ export class ReplicaState {
 
   #leaseTicks(): number {
     if (!this.leases) return 0;
-    if (this.mutant === 'ignore-lease-drift-bound') return this.options.electionTicks;
     return leaseTicksFor(this.options.electionTicks, this.options.clockDriftBound ?? 2);
   }
 
@@ -178,7 +174,7 @@ export class ReplicaState {
 }
 
 function checkOptions(options: RaftOptions): void {
-  const { id, electionTicks, heartbeatTicks, clockDriftBound, mutant } = options;
+  const { id, electionTicks, heartbeatTicks, clockDriftBound } = options;
   assert(id > 0, () => `replica id ${id}`);
   assert(heartbeatTicks > 0, () => `heartbeat every ${heartbeatTicks} ticks`);
   assert(
@@ -186,5 +182,4 @@ function checkOptions(options: RaftOptions): void {
     () => `election after ${electionTicks} ticks, heartbeat every ${heartbeatTicks}`,
   );
   assert(clockDriftBound === undefined || clockDriftBound > 1, () => `clock drift bound ${clockDriftBound}`);
-  assert(mutant === undefined || isRaftMutant(mutant), () => `no mutant ${mutant}`);
 }

@@ -1,8 +1,7 @@
-import { at } from './at.js';
 import { asLsn, type Lsn, type ReplicaId } from '../base/ids.js';
 import { assertValidConf, isJoint, membersOf, votersOf } from './conf-change.js';
 import { Progress } from './progress.js';
-import { jointReached, jointVote, majorityOf, type VoteResult } from './quorum.js';
+import { jointReached, jointVote, type VoteResult } from './quorum.js';
 import type { ConfState } from './types.js';
 
 /** The configuration in force, the progress of its members, and the votes of an election. */
@@ -13,8 +12,6 @@ export class Tracker {
   /** Ascending by replica, so that messages always leave in the same order. */
   #progress = new Map<ReplicaId, Progress>();
   #votes = new Map<ReplicaId, boolean>();
-  /** Mutant only: what a removed leader stores itself and counts as one more copy. */
-  extraCopy: (() => number) | undefined;
 
   readonly #matchOf = (replica: ReplicaId): number => this.#progress.get(replica)?.match ?? 0;
   readonly #ackedRoundOf = (replica: ReplicaId): number => this.#progress.get(replica)?.ackedRound ?? 0;
@@ -74,13 +71,7 @@ export class Tracker {
 
   /** Highest LSN that is durable on a quorum. */
   committed(): number {
-    if (this.extraCopy !== undefined) return this.#committedWithExtra(this.extraCopy());
     return jointReached(this.#conf.voters, this.#conf.votersOutgoing, this.#matchOf);
-  }
-
-  #committedWithExtra(extra: number): number {
-    const copies = [...this.#conf.voters.map((replica) => this.#matchOf(replica)), extra].sort((a, b) => b - a);
-    return at(copies, majorityOf(this.#conf.voters.length) - 1);
   }
 
   /** Highest heartbeat round that a quorum answered. */

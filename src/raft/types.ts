@@ -469,6 +469,4 @@ export interface RaftOptions {
   readonly acknowledgeEachAppend?: boolean;
   /** Undefined: the group never falls quiet. */
   readonly quiet?: QuietOptions;
-  /** A deliberate bug, see mutants.ts. Only the simulator and tests set it. */
-  readonly mutant?: string;
 }

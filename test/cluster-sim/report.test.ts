@@ -2,12 +2,13 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { invariants } from '../../cluster-sim/checkers/invariants.js';
 import { concludeRange, inMacrotask } from '../../cluster-sim/cli/run-range.js';
-import { describeReport, mutantOptions, runPlan, statusOf } from '../../cluster-sim/cli/run-seed.js';
+import { describeReport, statusOf } from '../../cluster-sim/cli/run-seed.js';
 import { parseDuration, parseSeeds } from '../../cluster-sim/cli/seeds.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import { missingCoverage } from '../../cluster-sim/report/coverage.js';
 import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
 import type { Outcome } from '../../cluster-sim/simulation.js';
+import { mutatedRunPlan } from '../support/mutated.js';
 
 test('docs/simulator.md explains every invariant', () => {
   const page = readFileSync('docs/simulator.md', 'utf8');
@@ -88,7 +89,8 @@ test('seeds and durations are read as they are written', () => {
 test('the page of a failed run says what the invariant means, and lists the last moments', async () => {
   const mutant = 'leader-counts-itself-at-send';
   const plan = makePlan(1, 'wired', 30_000);
-  const { result } = await inMacrotask(() => runPlan(plan, { ...mutantOptions(mutant), keepTimeLine: true }));
+  const runMutated = await mutatedRunPlan(mutant);
+  const { result } = await inMacrotask(() => runMutated(plan, { keepTimeLine: true }));
   const page = timeLinePage(result, { commit: 'test', mutant });
   expect(page).toContain(invariants['committed-is-on-a-durable-quorum']);
   expect(page).toContain('Deliberate bug: a leader counts its own entries');

@@ -6,6 +6,7 @@ import { shrinkPlan } from '../../cluster-sim/cli/shrink.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import type { Plan, Profile } from '../../cluster-sim/plan.js';
 import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
+import { mutatedRunPlan } from '../support/mutated.js';
 
 const run = (plan: Plan, mutant?: string): Promise<SeedReport> =>
   inMacrotask(() => runPlan(plan, mutantOptions(mutant)).report);
@@ -43,8 +44,10 @@ test.each([11, 12, 13, 14, 15, 16])('all faults, on replicas and on the whole se
 test.each([
   ['vote-before-durable', 'promises-are-durable'],
   ['leader-counts-itself-at-send', 'committed-is-on-a-durable-quorum'],
-])('the mutant %s is caught as %s', async (mutant, invariant) => {
-  expect(kindOf((await run(makePlan(1, 'wired', 30_000), mutant)).outcome)).toBe(invariant);
+] as const)('the mutant %s is caught as %s', async (mutant, invariant) => {
+  const runMutated = await mutatedRunPlan(mutant);
+  const { report } = await inMacrotask(() => runMutated(makePlan(1, 'wired', 30_000)));
+  expect(kindOf(report.outcome)).toBe(invariant);
 });
 
 test('a replica that is deleted before its group has let it go is caught', async () => {
@@ -55,11 +58,12 @@ test('a replica that is deleted before its group has let it go is caught', async
 test('a failing run shrinks, and its time line names what is broken', async () => {
   const mutant = 'leader-counts-itself-at-send';
   const plan = makePlan(2, 'wired', 20_000);
-  const kind = kindOf((await run(plan, mutant)).outcome);
-  const fails = (candidate: Plan): boolean => kindOf(runPlan(candidate, mutantOptions(mutant)).report.outcome) === kind;
+  const runMutated = await mutatedRunPlan(mutant);
+  const kind = kindOf((await inMacrotask(() => runMutated(plan))).report.outcome);
+  const fails = (candidate: Plan): boolean => kindOf(runMutated(candidate).report.outcome) === kind;
   const smallest = await inMacrotask(() => shrinkPlan(plan, { fails, print: () => {}, runsMax: 40 }));
   expect(smallest.actions.length).toBeLessThan(plan.actions.length);
-  const { result } = await inMacrotask(() => runPlan(smallest, { ...mutantOptions(mutant), keepTimeLine: true }));
+  const { result } = await inMacrotask(() => runMutated(smallest, { keepTimeLine: true }));
   const page = timeLinePage(result, { commit: 'test', mutant });
   expect(page).toContain(kind);
   expect(page).not.toMatch(/<(script|link|img)[^>]+(src|href)=/);

@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { inMacrotask } from '../../cluster-sim/cli/run-range.js';
-import { mutantOptions, runPlan } from '../../cluster-sim/cli/run-seed.js';
 import type { StreamOperation } from '../../cluster-sim/clients/history.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import {
@@ -17,6 +16,7 @@ import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
 import { partitionNamed, TimeLine, type TimeLineEvent } from '../../cluster-sim/report/time-line.js';
 import type { RunResult } from '../../cluster-sim/simulation.js';
 import { openPage } from './support/page.js';
+import { mutatedRunPlan } from '../support/mutated.js';
 
 const spacing = { gap: 10, slideMax: 40 };
 const message = (wanted: number): Label => ({ wanted, isAlwaysShown: false });
@@ -164,12 +164,13 @@ test('what a disk did long before a failure stands in the list, with what the re
 });
 
 const mutant = 'read-before-term-commit';
+const runMutated = await mutatedRunPlan(mutant);
 
 /** A seed is good for one commit: the first one in whose run a read goes wrong after a node went down. */
 function runWithStaleRead(): RunResult {
   for (let seed = 12; seed < 60; seed += 1) {
     const plan = makePlan(seed, 'wired', 120_000);
-    const { result } = runPlan(plan, { ...mutantOptions(mutant), keepTimeLine: true });
+    const { result } = runMutated(plan, { keepTimeLine: true });
     if (conflictOf(result) !== undefined && lossOfPower(result) !== undefined) return result;
   }
   throw new Error(`no seed shows a stale read with ${mutant}`);
@@ -198,7 +199,7 @@ describe('the page of a stale read', () => {
   });
 
   test('a run that is watched takes the same course', async () => {
-    const { result: unwatched } = await inMacrotask(() => runPlan(result.plan, mutantOptions(mutant)));
+    const { result: unwatched } = await inMacrotask(() => runMutated(result.plan));
     expect(unwatched.traceHash).toBe(result.traceHash);
     expect(unwatched.timeLine).toMatchObject({ events: [], details: [], heartbeats: [], samples: [] });
   });

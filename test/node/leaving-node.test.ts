@@ -18,7 +18,6 @@ function clusterIn(world: World): Cluster {
     plan: { ...calm, tickMs: 100, electionTicks: 10 },
     counts: new Counts(),
     timeLine: new TimeLine(false),
-    raftMutant: undefined,
     mutant: undefined,
   });
 }

@@ -1,6 +1,8 @@
 import { describe, expect, it } from 'vitest';
+import type { SourceMutant } from '../../cluster-sim/mutants/source-mutants.js';
 import { asLsn, asReplicaId, asTerm } from '../../src/base/ids.js';
 import type { Message, QuietOptions, RaftOptions } from '../../src/raft/index.js';
+import { importMutated } from '../support/mutated.js';
 import { bytes, Host, settleAll } from './harness.js';
 
 const electionTicks = 10;
@@ -21,11 +23,16 @@ class Nodes {
   }
 }
 
-function group(nodes: Nodes, voters = [1, 2, 3], options: Partial<RaftOptions> = {}): Host[] {
-  const hosts = voters.map((id) => new Host(id, voters, { ...nodes.optionsOf(id), ...options, electionTicks }));
+function group(nodes: Nodes, voters = [1, 2, 3], options: Partial<RaftOptions> = {}, HostClass = Host): Host[] {
+  const hosts = voters.map((id) => new HostClass(id, voters, { ...nodes.optionsOf(id), ...options, electionTicks }));
   hosts[0]!.core.campaign();
   settleAll(hosts);
   return hosts;
+}
+
+async function mutatedGroup(mutant: SourceMutant): Promise<Host[]> {
+  const mutated = await importMutated<{ Host: typeof Host }>('test/raft/harness.ts', mutant);
+  return group(new Nodes(), [1, 2, 3], {}, mutated.Host);
 }
 
 function tick(hosts: readonly Host[], times: number, lost?: (message: Message) => boolean): void {
@@ -125,8 +132,8 @@ describe('a group stays awake', () => {
     expect(quietOf(hosts)).toEqual([1, 2, 3]);
   });
 
-  it('falls quiet although a follower lags, with that bug', () => {
-    const hosts = group(new Nodes(), [1, 2, 3], { mutant: 'quiet-although-a-follower-lags' });
+  it('falls quiet although a follower lags, with that bug', async () => {
+    const hosts = await mutatedGroup('quiet-although-a-follower-lags');
     hosts[0]!.core.propose([bytes(3)]);
     const isOfThird = ({ from, to }: Message): boolean => from === 3 || to === 3;
     settleAll(hosts, isOfThird);
@@ -194,8 +201,8 @@ describe('when a node is heard no more', () => {
     expect(others.map(({ core }) => core.role).toSorted()).toEqual(['follower', 'leader']);
   });
 
-  it('followers sleep on, with that bug', () => {
-    const hosts = group(new Nodes(), [1, 2, 3], { mutant: 'quiet-under-a-dead-leader' });
+  it('followers sleep on, with that bug', async () => {
+    const hosts = await mutatedGroup('quiet-under-a-dead-leader');
     tick(hosts, 10);
     for (const { core } of hosts.slice(1)) core.onSilence((replica) => replica === 1, 8);
     expect(quietOf(hosts)).toEqual([1, 2, 3]);

@@ -1,14 +1,20 @@
 import { describe, expect, it } from 'vitest';
-import { raftMutants, type RaftMutant } from '../../src/raft/index.js';
+import { sourceMutants, type SourceMutant } from '../../cluster-sim/mutants/source-mutants.js';
+import { importMutated } from '../support/mutated.js';
 import { runSoup } from './soup.js';
 
 /** Enough schedules for every kind of event to have happened often; the simulator and nightly runs do many more. */
 const seeds = 1000;
 const steps = 4000;
 
-/** Nodes are no part of the soup, so its groups never fall quiet: the cluster simulator catches these. */
-const uncaught = ['epoch-is-never-withdrawn', 'quiet-although-a-follower-lags', 'quiet-under-a-dead-leader'] as const;
-type SoupMutant = Exclude<RaftMutant, (typeof uncaught)[number]>;
+/** Nodes are no part of the soup, so its groups never fall quiet, and it has no metadata: the cluster simulator catches these. */
+const uncaught = [
+  'epoch-is-never-withdrawn',
+  'quiet-although-a-follower-lags',
+  'quiet-under-a-dead-leader',
+  'replicas-move-at-once',
+] as const;
+type SoupMutant = Exclude<SourceMutant, (typeof uncaught)[number]>;
 
 /** The first seed from 1 that catches each, so that this test is quick. A change of the soup moves them: search again. */
 const caughtAt: Record<SoupMutant, number> = {
@@ -47,12 +53,13 @@ describe('consensus under random schedules', () => {
   });
 
   it('has a seed for every mutant that it can catch', () => {
-    expect([...Object.keys(caughtAt), ...uncaught].toSorted()).toEqual(Object.keys(raftMutants).toSorted());
+    expect([...Object.keys(caughtAt), ...uncaught].toSorted()).toEqual(Object.keys(sourceMutants).toSorted());
   });
 
-  it.each(Object.keys(caughtAt) as SoupMutant[])('catches the mutant %s', (mutant) => {
+  it.each(Object.keys(caughtAt) as SoupMutant[])('catches the mutant %s', async (mutant) => {
+    const mutated = await importMutated<{ runSoup: typeof runSoup }>('test/raft/soup.ts', mutant);
     const seed = caughtAt[mutant];
-    expect(runSoup({ seed, steps: 6000, mutant }).violation).toBeDefined();
+    expect(mutated.runSoup({ seed, steps: 6000 }).violation).toBeDefined();
     expect(runSoup({ seed, steps: 6000 }).violation).toBeUndefined();
   });
 });

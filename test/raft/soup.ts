@@ -25,7 +25,6 @@ import { SoupChecker, SoupViolation, type CheckedReplica } from './soup-checker.
 export interface SoupOptions {
   readonly seed: number;
   readonly steps: number;
-  readonly mutant?: string;
 }
 
 export interface SoupResult {
@@ -193,7 +192,6 @@ export class Soup {
       readMode: this.#leases ? 'lease' : 'read-index',
       clockDriftBound,
       disableProposalForwarding: this.#options.seed % 3 === 0,
-      ...(this.#options.mutant === undefined ? {} : { mutant: this.#options.mutant }),
     });
   }
 

@@ -3,7 +3,6 @@ import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { Lsn, NodeId, PartitionId } from '../../base/ids.js';
 import type { Draft } from '../cluster-table.js';
-import type { MetadataMutant } from '../mutants.js';
 import type { NodeView, PartitionView, RefusedResult } from '../types.js';
 
 export interface ApplyContext {
@@ -11,8 +10,6 @@ export interface ApplyContext {
   /** Entry time: the leader's stamp, but never before that of an entry that changed something. */
   readonly timeMs: number;
   readonly draft: Draft;
-  /** A deliberate bug, see mutants.ts. */
-  readonly mutant: MetadataMutant | undefined;
 }
 
 export interface Accepted {

@@ -30,7 +30,6 @@ export interface CoreSurroundings {
   readonly environment: Environment;
   readonly host: ReplicaHost;
   readonly log: PartitionLog;
-  readonly mutant?: RaftOptions['mutant'];
   readonly options: CoreOptions;
 }
 
@@ -46,7 +45,7 @@ export interface CoreOptions {
 
 /** What decides a core's behaviour, of the replica's options; what it starts from is given. */
 export function makeCore(
-  { options, environment, mutant, host }: CoreSurroundings,
+  { options, environment, host }: CoreSurroundings,
   start: StartState & Pick<RaftOptions, 'log' | 'applied'>,
   isIdle: () => boolean,
 ): RaftCore {
@@ -62,7 +61,6 @@ export function makeCore(
     limits: options.raftLimits,
     ...options.reads,
     ...(quiet === undefined ? {} : { quiet }),
-    ...(mutant === undefined ? {} : { mutant }),
   });
 }
 

@@ -8,8 +8,6 @@ export interface NodeHeartbeatsParts {
   readonly silentAfterTicks: number;
   /** Nothing was heard of a node for so many ticks, or what is heard now has another epoch. */
   readonly onSilence: (nodeId: NodeId, ticks: number) => void;
-  /** A deliberate bug, see src/raft/mutants.ts. */
-  readonly mutant?: string;
 }
 
 interface Heard {
@@ -38,7 +36,7 @@ export class NodeHeartbeats {
 
   /** What this node promises with its epoch cannot be kept: it takes another. */
   withdraw(): void {
-    if (this.#parts.mutant !== 'epoch-is-never-withdrawn') this.#epoch += 1;
+    this.#epoch += 1;
   }
 
   /** As of the last sign of life; undefined when that is too long ago, or there was none. */

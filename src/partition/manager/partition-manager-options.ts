@@ -53,8 +53,6 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   /** Free bytes of the disk that the import of a new replica of the partition leaves to the rest of the node. */
   readonly importReserveBytes?: (partitionId: PartitionId) => number;
   readonly softwareVersion?: string;
-  /** A deliberate bug; only the simulator sets it. */
-  readonly mutant?: string;
   /** Called for every replica as it starts; only the simulator sets it. */
   readonly observe?: (start: ReplicaStart) => ReplicaObserver;
 }

@@ -80,7 +80,6 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly softwareVersion: string;
   /** Of the file system that the store is on. */
   readonly freeBytes: () => Promise<number>;
-  readonly mutant?: string;
   /** Called once, before the replica does anything. */
   readonly observe?: (start: ReplicaStart) => ReplicaObserver;
 }

@@ -1,0 +1,2 @@
+/** The source mutant that this code was bundled with. The bundler patches this line along with the mutant's own. */
+export const patchedMutant: string | undefined = undefined;

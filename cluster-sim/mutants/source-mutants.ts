@@ -1,0 +1,159 @@
+/** Deliberate bugs in the server's own logic, as patches that are applied to src/ while it is bundled (cli/bundle.ts). */
+
+export interface Patch {
+  /** Relative to the project's root. */
+  readonly file: string;
+  /** Text that must occur in the file exactly once. */
+  readonly find: string;
+  readonly replace: string;
+}
+
+const replace = (file: string, find: string, text: string): Patch => ({ file, find, replace: text });
+const remove = (file: string, find: string): Patch => replace(file, find, '');
+const before = (file: string, find: string, text: string): Patch => replace(file, find, `${text} ${find}`);
+const after = (file: string, find: string, text: string): Patch => replace(file, find, `${find} ${text}`);
+
+const leader = 'src/raft/leader.ts';
+const protocol = 'src/raft/protocol.ts';
+const core = 'src/raft/raft.ts';
+const log = 'src/raft/raft-log.ts';
+const tracker = 'src/raft/tracker.ts';
+
+export const sourceMutants = {
+  'vote-before-durable': {
+    description: 'answers a vote before it is persisted',
+    patches: [
+      replace(
+        'src/raft/messages.ts',
+        'this.#sendAfterDurable({ type, from: this.#from, to, term, rejected });',
+        'this.#send({ type, from: this.#from, to, term, rejected });',
+      ),
+    ],
+  },
+  'leader-counts-itself-at-send': {
+    description: 'a leader counts its own entries when they are handed to the WAL, not when they are synced',
+    patches: [
+      after(
+        core,
+        'this.#durability.handedOver(handover);',
+        "if (this.#state.role === 'leader') this.#protocol.leader.onOwnDurable(handover);",
+      ),
+    ],
+  },
+  'drop-current-term-check': {
+    description: 'a leader commits entries of older terms by counting replicas',
+    patches: [remove(leader, 'if (log.termAt(quorumLsn) !== term) return false;')],
+  },
+  'read-before-term-commit': {
+    description: 'ReadIndex does not wait for the first commit of the term',
+    patches: [replace(leader, 'if (log.commit < this.#termStart) {', 'if (false) {')],
+  },
+  'ignore-lease-drift-bound': {
+    description: 'a lease lasts a whole election timeout of the leader, however fast other clocks run',
+    patches: [before('src/raft/replica-state.ts', 'return leaseTicksFor(', 'return this.options.electionTicks;')],
+  },
+  'conf-change-before-current-term-commit': {
+    description: 'a new leader proposes a configuration change while an inherited one may be pending',
+    patches: [replace(leader, 'this.#pendingConfLsn = log.lastLsn;', 'this.#pendingConfLsn = 0;')],
+  },
+  'removed-leader-counts-itself': {
+    description: 'a leader that was removed goes on and adds itself to the quorum',
+    patches: [
+      after(core, 'if (isVoter(conf, id)) {', 'tracker.extraCopy = undefined;'),
+      before(
+        core,
+        "} else if (this.#state.role !== 'leader' || (options.stepDownOnRemoval ?? true)) {",
+        "} else if (this.#state.role === 'leader') { tracker.extraCopy = () => log.durable;",
+      ),
+      remove(leader, "if (this.#state.tracker.get(this.#state.id) === undefined) return 'removed';"),
+      after(
+        leader,
+        'onOwnDurable(handover: Handover): void {',
+        `if (this.#state.tracker.extraCopy && !this.#state.tracker.get(this.#state.id))
+           for (const _ of handover.ownAppends) this.advanceCommit();`,
+      ),
+      after(
+        tracker,
+        'committed(): number {',
+        `if (this.extraCopy) {
+           const copies = [...this.#conf.voters.map(this.#matchOf), this.extraCopy()].sort((a, b) => b - a);
+           return copies[Math.floor(this.#conf.voters.length / 2)];
+         }`,
+      ),
+    ],
+  },
+  'accept-stale-append': {
+    description: 'an append below the commit LSN is written, and the commit LSN follows it down',
+    patches: [
+      replace(protocol, 'if (previousLsn < log.commit) {', 'if (false) {'),
+      before(
+        log,
+        'if (!this.matches(previousLsn, previousTerm)) return undefined;',
+        'if (previousLsn >= this.#commit || previousLsn < this.firstLsn - 1)',
+      ),
+      remove(log, 'if (entry.lsn <= this.#lastLsn && this.matches(entry.lsn, entry.term)) continue;'),
+      replace(log, 'entry.lsn > this.#commit,', 'true,'),
+      replace(
+        log,
+        'this.commitTo(leaderCommit < lastNew ? leaderCommit : lastNew);',
+        'this.#commit = Math.min(leaderCommit, lastNew);',
+      ),
+    ],
+  },
+  'accept-append-below-snapshot': {
+    description:
+      'an append from before a snapshot counts as if the log still reached so far, and the commit LSN follows it down',
+    patches: [
+      after(log, 'export class RaftLog {', 'commitDownTo(lsn) { this.#commit = Math.min(this.#commit, lsn); }'),
+      after(
+        protocol,
+        'if (previousLsn < log.commit) {',
+        'if (previousLsn + 1 < log.firstLsn) log.commitDownTo(Math.min(commit, previousLsn + entries.length));',
+      ),
+    ],
+  },
+  'campaign-with-unapplied-conf-change': {
+    description: 'campaigns under a configuration that a committed entry already replaced',
+    patches: [remove(protocol, 'if (log.hasUnappliedConfChange) return;')],
+  },
+  'quiet-although-a-follower-lags': {
+    description: 'a group falls quiet although a follower does not hold all of the log',
+    patches: [
+      before('src/raft/quiet.ts', 'if (replica === id) continue;', 'if (lags(state, progress)) continue;'),
+      after(
+        leader,
+        'progress.quietRound < fromRound',
+        "&& progress.state === 'replicate' && progress.match === this.#state.log.lastLsn",
+      ),
+    ],
+  },
+  'quiet-under-a-dead-leader': {
+    description: "followers stay quiet when nothing is heard of their leader's node any more",
+    patches: [before(core, 'this.#protocol.wake(isLeader || isSilent(leader) ? ticks : 0);', 'if (!isLeader) return;')],
+  },
+  'epoch-is-never-withdrawn': {
+    description:
+      'a node goes on giving the same sign of life when a replica that others are quiet under cannot lead any more',
+    patches: [remove('src/partition/manager/node-heartbeats.ts', 'this.#epoch += 1;')],
+  },
+  'ignore-durability-term': {
+    description: 'a durability report counts although the log was overwritten in a later term',
+    patches: [
+      before(
+        core,
+        'if (handover.term !== this.#state.term) continue;',
+        'if (handover.term !== this.#state.term) log.durableTo(Math.min(handover.lastLsn, log.lastLsn));',
+      ),
+    ],
+  },
+  'replicas-move-at-once': {
+    description: 'a second replica of a partition is moved before the first one has arrived',
+    patches: [replace('src/metadata/commands/set-placement.ts', 'progressRefusal(partition, edit);', 'undefined;')],
+  },
+} satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
+
+export type SourceMutant = keyof typeof sourceMutants;
+
+export function isSourceMutant(name: string | undefined): name is SourceMutant {
+  return name !== undefined && Object.hasOwn(sourceMutants, name);
+}
