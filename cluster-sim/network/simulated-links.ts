@@ -3,6 +3,7 @@
  * messages and calls arrive. What travels goes through the simulated network, so it may come late, twice or never; but never to
  * another process than the one that the connection was made with, for a connection ends with either of its processes.
  */
+import { jitteredBackoffMs } from '../../src/base/backoff.js';
 import { isLogboomError, LogboomError } from '../../src/base/errors.js';
 import type { NodeId, PartitionId } from '../../src/base/ids.js';
 import { isDiskError } from '../../src/base/ports/disk.js';
@@ -10,7 +11,6 @@ import type { Timer } from '../../src/base/ports/clock.js';
 import type { Environment } from '../../src/base/ports/environment.js';
 import { decodeMessage, encodeMessage } from '../../src/raft/index.js';
 import type { WireMessage } from '../../src/raft/types.js';
-import { backoffMs } from '../../src/transport/backoff.js';
 import { decodeError, encodeError } from '../../src/transport/error-codec.js';
 import { linkFailure, unreachable } from '../../src/transport/failures.js';
 import {
@@ -508,7 +508,7 @@ class Peer {
     this.state = 'waiting';
     this.#failedAttempts += 1;
     const limits = { minMs: options.backoffMinMs, maxMs: options.backoffMaxMs };
-    this.#wait(backoffMs(limits, this.#failedAttempts, environment.random), () => this.connect());
+    this.#wait(jitteredBackoffMs(limits, this.#failedAttempts, environment.random), () => this.connect());
     this.#tellWaiting(unreachable(error.message, 'not-sent', error));
     if (hadWork) host.onUnreachable(this.nodeId, 'all');
   }

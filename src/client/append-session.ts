@@ -4,7 +4,7 @@ import type { Connection } from './connection.js';
 import type { AppendResponseMessage, SessionAnswer } from '../proto/hot-messages.js';
 import type { Timer } from '../base/ports/clock.js';
 import type { ClientClock } from './ports.js';
-import { backoffMs } from './retry.js';
+import { retryDelayMs } from './retry.js';
 import type { GatheringLimits } from './gathering.js';
 import type { SessionCalls, SessionMember, SessionSeat } from './session-calls.js';
 import { errorOfAppend } from './status.js';
@@ -264,7 +264,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     const delayMs =
       isClientError(cause, 'UNREACHABLE') && this.#failures < this.#connection.addressCount
         ? 0
-        : backoffMs(options.retry, this.#failures, cause, options.random);
+        : retryDelayMs(options.retry, this.#failures, cause, options.random);
     const nowMs = this.#clock.monotonicMs();
     // Not since the progress: a process that stood still meanwhile has tried nothing yet.
     this.#failingSinceMs ??= nowMs;

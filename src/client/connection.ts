@@ -4,7 +4,7 @@ import type { Logger } from '../base/ports/logger.js';
 import { Channels } from './channels.js';
 import type { Credentials } from './credentials.js';
 import { ClientError, decodeResponse, isClientError, isRetryable } from './errors.js';
-import { abortError, backoffMs, expectListeners, pause } from './retry.js';
+import { abortError, expectListeners, pause, retryDelayMs } from './retry.js';
 import type { RetryOptions } from './retry.js';
 import { MapRefresh } from './map-refresh.js';
 import { Routes } from './routes.js';
@@ -239,7 +239,7 @@ export class Connection {
         const delayMs =
           isClientError(error, 'UNREACHABLE') && failures < this.addressCount
             ? 0
-            : backoffMs(retry, failures, error, random);
+            : retryDelayMs(retry, failures, error, random);
         // No time for another attempt.
         if (bounds.deadlineAtMs !== undefined && this.clock.wallMs() + delayMs >= bounds.deadlineAtMs) throw previous;
         logger.debug('request failed, trying again', { ...call, ...route, failures, delayMs, error });

@@ -1,12 +1,12 @@
+import { backoffMs } from '../base/backoff.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { DescribeClusterResponse as ClusterDescription } from '../proto/generated/logboom/v1/cluster.js';
 import type { Routes } from './routes.js';
 
 /** How old what is known of the cluster may become while it is used. */
 const ageMsMax = 10_000;
-/** Least time between two refreshes; while they do not help it doubles up to the second. */
-const intervalMsMin = 200;
-const intervalMsMax = 5_000;
+/** Least time between two refreshes; while they do not help it doubles. */
+const intervalLimits = { minMs: 200, maxMs: 5_000 };
 /** Nodes asked in one refresh. */
 const askedMax = 3;
 
@@ -49,7 +49,7 @@ export class MapRefresh {
   /** Resolves when it is done, whether it succeeded or not; at once when the last one was just now. */
   refresh(): Promise<void> {
     if (this.#running) return this.#running;
-    const intervalMs = Math.min(intervalMsMax, intervalMsMin * 2 ** this.#fruitless);
+    const intervalMs = backoffMs(intervalLimits, this.#fruitless + 1);
     const nowMs = this.#nowMs();
     if (nowMs - this.#startedAtMs < intervalMs) return Promise.resolve();
     if (nowMs - this.#startedAtMs > ageMsMax) this.#fruitless = 0;

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { backoffMs, withJitter } from '../base/backoff.js';
 import { LogboomError } from '../base/errors.js';
 import type { ClientClock } from './ports.js';
 
@@ -14,13 +15,9 @@ export interface RetryOptions {
 
 export const defaultRetry: RetryOptions = { attemptsMax: 8, initialDelayMs: 50, delayMsMax: 2000 };
 
-/**
- * The delay before the attempt after `failures` failures. Jitter spreads clients that failed together; half of the bound
- * is kept as a floor so that no attempt is wasted at once.
- */
-export function backoffMs(options: RetryOptions, failures: number, error: unknown, random: () => number): number {
-  const bound = Math.min(options.delayMsMax, options.initialDelayMs * 2 ** Math.max(0, failures - 1));
-  const delay = bound / 2 + (random() * bound) / 2;
+/** The delay before the attempt after `failures` failures, the last of them with `error`. */
+export function retryDelayMs(options: RetryOptions, failures: number, error: unknown, random: () => number): number {
+  const delay = withJitter(backoffMs({ minMs: options.initialDelayMs, maxMs: options.delayMsMax }, failures), random());
   const hint = error instanceof LogboomError ? (error.retryAfterMs ?? 0) : 0;
   // A hint is when the server expects to be ready: everybody coming back in that very instant would undo it.
   return hint > 0 ? Math.max(delay, hint * (1 + random() / 4)) : delay;

@@ -1,6 +1,7 @@
+import { backoffMs } from '../base/backoff.js';
+
 /** Bounds of the time for which an address is left alone after it failed; it doubles with every failure in a row. */
-const suspectMsMin = 500;
-const suspectMsMax = 10_000;
+const suspectLimits = { minMs: 500, maxMs: 10_000 };
 
 interface Suspect {
   readonly failures: number;
@@ -24,7 +25,7 @@ export class Suspects {
     // Calls that were under way together fail together: that is one failure.
     if (this.has(address)) return;
     const failures = (this.#suspects.get(address)?.failures ?? 0) + 1;
-    const forMs = Math.min(suspectMsMax, suspectMsMin * 2 ** (failures - 1));
+    const forMs = backoffMs(suspectLimits, failures);
     this.#suspects.set(address, { failures, untilMs: this.#nowMs() + forMs });
   }
 

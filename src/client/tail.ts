@@ -7,7 +7,7 @@ import { unpackBatches } from './records.js';
 import type { BatchRecords, LogRecord } from './records.js';
 import { checkStart } from './reader.js';
 import type { ReaderSetup, ReadStart } from './reader.js';
-import { abortError, backoffMs, expectListeners, pause } from './retry.js';
+import { abortError, retryDelayMs, expectListeners, pause } from './retry.js';
 import type { Route } from './routes.js';
 import { SilenceWatch } from './silence-watch.js';
 import type { CallFailure } from './status.js';
@@ -93,7 +93,7 @@ export async function* tailPages(setup: ReaderSetup, stream: string, options: Ta
     interruptedAtMs ??= connection.clock.wallMs();
     if (connection.clock.wallMs() - interruptedAtMs > (options.resumeForMs ?? Number.POSITIVE_INFINITY)) throw lost;
     connection.failed(route, lost);
-    const delayMs = backoffMs(retry, failures, lost, random);
+    const delayMs = retryDelayMs(retry, failures, lost, random);
     logger.debug('tail interrupted, resuming', { stream, failures, delayMs, error: lost });
     await pause(connection.clock, delayMs, signal);
   }

@@ -1,4 +1,5 @@
 /** Trying again, within a time: for stores behind a network. */
+import { backoffMs } from '../base/backoff.js';
 import { sleep, type Clock } from '../base/ports/clock.js';
 import { nextInteger, type Random } from '../base/ports/random.js';
 import { abortable } from './abortable.js';
@@ -70,7 +71,7 @@ export class Attempts {
       }
       const { attemptsMax, backoffMsMin, backoffMsMax } = this.#limits;
       if (!failure.passes || attempt >= attemptsMax) throw failure.error;
-      const longestMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (attempt - 1));
+      const longestMs = backoffMs({ minMs: backoffMsMin, maxMs: backoffMsMax }, attempt);
       const waitMs = nextInteger(this.#random, Math.max(1, Math.ceil(longestMs)));
       if (this.#clock.monotonicMs() + waitMs >= this.#deadlineMs) throw failure.error;
       await sleep(this.#clock, waitMs, this.#signal);

@@ -1,3 +1,4 @@
+import { backoffMs } from '../base/backoff.js';
 import { type Clock, sleep } from '../base/ports/clock.js';
 import type { Disk, DiskFile } from '../base/ports/disk.js';
 
@@ -40,10 +41,12 @@ export class TableSync {
     let table: DiskFile | undefined;
     let syncedBytes = 0;
     let pauseMs = lookMs;
+    let looks = 1;
     try {
       for (await sleep(clock, pauseMs, signal); !signal.aborted; await sleep(clock, pauseMs, signal)) {
         table ??= await openNewest(disk, directory, newestBefore);
-        pauseMs = table === undefined ? Math.min(2 * pauseMs, lookMsMax) : lookMs;
+        looks += 1;
+        pauseMs = table === undefined ? backoffMs({ minMs: lookMs, maxMs: lookMsMax }, looks) : lookMs;
         const bytes = (await table?.sizeBytes()) ?? 0;
         if (table === undefined || bytes - syncedBytes < portionBytes || signal.aborted) continue;
         this.#newestSync = table.datasync();

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { isClientError, isLogboomError, LogboomClient } from '../../src/client/index.js';
 import type { ClientOptions } from '../../src/client/index.js';
-import { backoffMs, defaultRetry } from '../../src/client/retry.js';
+import { retryDelayMs, defaultRetry } from '../../src/client/retry.js';
 import { LogboomError } from '../../src/base/errors.js';
 import { Drop, FakeServer, Refusal } from './fake-server.js';
 
@@ -155,10 +155,10 @@ describe('retries', () => {
 
   test('back off exponentially within their bounds, and honour hints', () => {
     const options = { ...defaultRetry, initialDelayMs: 100, delayMsMax: 1000 };
-    const delays = [1, 2, 3, 4, 5, 20].map((failures) => backoffMs(options, failures, undefined, () => 1));
+    const delays = [1, 2, 3, 4, 5, 20].map((failures) => retryDelayMs(options, failures, undefined, () => 1));
     expect(delays).toEqual([100, 200, 400, 800, 1000, 1000]);
-    expect(backoffMs(options, 1, undefined, () => 0)).toBe(50);
-    expect(backoffMs(options, 1, new LogboomError('QUEUE_FULL', '', { retryAfterMs: 5000 }), () => 0)).toBe(5000);
+    expect(retryDelayMs(options, 1, undefined, () => 0)).toBe(50);
+    expect(retryDelayMs(options, 1, new LogboomError('QUEUE_FULL', '', { retryAfterMs: 5000 }), () => 0)).toBe(5000);
   });
 });
 

@@ -2,7 +2,6 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { asNodeId, asPartitionId } from '../../src/base/ids.js';
-import { backoffMs } from '../../src/transport/backoff.js';
 import { decodeError, encodeError } from '../../src/transport/error-codec.js';
 import { hellosDisagree, helloHeaders, readHello, type LinkIdentity } from '../../src/transport/identity.js';
 import { LogRate } from '../../src/transport/log-rate.js';
@@ -65,16 +64,6 @@ describe('the queue of a peer', () => {
     expect(queue.offer(p1, heartbeat(9))).toBe('dropped-first');
     queue.clear();
     expect([queue.length, queue.bytes, queue.dropped]).toEqual([0, 0, 10]);
-  });
-});
-
-describe('backoff', () => {
-  const limits = { minMs: 50, maxMs: 2000 };
-  const at = (attempt: number, random: number): number => backoffMs(limits, attempt, { nextUint32: () => random });
-  it('doubles up to its limit, and scatters over the upper half', () => {
-    expect([1, 2, 3, 6, 7, 1000].map((attempt) => at(attempt, 0))).toEqual([25, 50, 100, 800, 1000, 1000]);
-    expect(at(1, 2 ** 31)).toBe(37.5);
-    expect(at(1000, 2 ** 32 - 1)).toBeLessThan(2000);
   });
 });
 

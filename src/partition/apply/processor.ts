@@ -1,5 +1,6 @@
 /** Applies committed entries, in order and in groups, to the state machine and the state store. */
 import { assert } from '../../base/assert.js';
+import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asLsn, type Lsn, type Term } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -368,7 +369,7 @@ export class Processor<Result> {
     this.#unreadable = { afterLsn, failures };
     if (failures > readFailuresMax) throw cause;
     this.#reopening = true;
-    const delayMs = Math.min(reopenDelayMsMin * 2 ** (failures - 1), reopenDelayMsMax);
+    const delayMs = backoffMs({ minMs: reopenDelayMsMin, maxMs: reopenDelayMsMax }, failures);
     if (failures > 1) this.#holdUp(cause);
     await sleep(this.#environment.clock, delayMs, this.#reopeningEnds.signal);
     await this.#reopen(cause);
@@ -395,13 +396,14 @@ export class Processor<Result> {
   /** Again and again, as long as it fails for what may pass; undefined when the store is not needed any more. */
   async #openWithRetries(read?: (store: StateStore) => void): Promise<StateStore | undefined> {
     const { logger, clock } = this.#environment;
-    let delayMs = this.#options.reopenDelayMsMin;
-    while (!this.#reopeningEnds.signal.aborted) {
+    const limits = { minMs: this.#options.reopenDelayMsMin, maxMs: this.#options.reopenDelayMsMax };
+    for (let attempt = 1; !this.#reopeningEnds.signal.aborted; attempt += 1) {
       try {
         return await this.#openAndLoad(read);
       } catch (error) {
         // A full disk passes. Damage does not, and a broken invariant is not to be carried on with.
         if (!isLogboomError(error, 'STATE_STORE_FAILED')) throw error;
+        const delayMs = backoffMs(limits, attempt);
         logger.error('the state store cannot be reopened yet', { error: error.message, retryInMs: delayMs });
         this.#holdUp(
           new LogboomError(error.reason, `the state store cannot be reopened yet: ${error.message}`, {
@@ -410,7 +412,6 @@ export class Processor<Result> {
           }),
         );
         await sleep(clock, delayMs, this.#reopeningEnds.signal);
-        delayMs = Math.min(delayMs * 2, this.#options.reopenDelayMsMax);
       }
     }
     return undefined;

@@ -6,6 +6,7 @@
  * stored beside it, without which nobody begins with it, and (5) the group has committed so much. Only then may the trim point
  * follow (trim-proposer.ts). Whatever fails on the way leaves a manifest that nobody relies on.
  */
+import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId, Term } from '../../base/ids.js';
 import type { LogicalView, StateScan } from '../../base/state-machine.js';
@@ -147,7 +148,7 @@ export class Archiver {
   #failed(error: unknown): void {
     const { environment, options, metrics, jitter } = this.#parts;
     const count = (this.#failure?.count ?? 0) + 1;
-    const delayMs = Math.min(options.retryMsMax, options.retryMsMin * 2 ** Math.min(count - 1, 20));
+    const delayMs = backoffMs({ minMs: options.retryMsMin, maxMs: options.retryMsMax }, count);
     const message = error instanceof Error ? error.message : String(error);
     this.#failure = { message, count, retryAtMs: environment.clock.monotonicMs() + delayMs * jitter };
     metrics.snapshotFailed();

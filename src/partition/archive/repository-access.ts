@@ -1,4 +1,5 @@
 /** The snapshot repository of a node, as its replicas use it: reached when it can be, and asked again whether it is still the same. */
+import { backoffMs } from '../../base/backoff.js';
 import { LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -108,11 +109,11 @@ export class RepositoryConnection implements RepositoryAccess {
     const { clock } = this.#environment;
     const { checkEveryMs, retryMsMin, retryMsMax } = this.#options;
     const { signal } = this.#stopping;
-    let retryMs = retryMsMin;
+    let failures = 0;
     while (!signal.aborted) {
       const isWell = await this.#check();
-      await sleep(clock, isWell ? checkEveryMs : retryMs, signal);
-      retryMs = isWell ? retryMsMin : Math.min(retryMs * 2, retryMsMax);
+      failures = isWell ? 0 : failures + 1;
+      await sleep(clock, isWell ? checkEveryMs : backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures), signal);
     }
   }
 

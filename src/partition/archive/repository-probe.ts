@@ -3,6 +3,7 @@
  * that the snapshot on which the trim relies is in it. The identity alone is not enough: a repository that was copied with it
  * to another place has the same.
  */
+import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
@@ -13,8 +14,7 @@ const seenMsMax = 120_000;
 /** Where no trim relies on it any more, its manifest stands for the rest of the snapshot for so long. */
 const wholeMsMax = 3_600_000;
 /** Before what is missing is looked for again; doubled each time. A leader that waits for it asks every second. */
-const retryMsMin = 1000;
-const retryMsMax = 30_000;
+const retryLimits = { minMs: 1000, maxMs: 30_000 };
 
 /**
  * What the group has made of a snapshot: nothing yet, so that it may still be on its way; it has committed that it is there; and it
@@ -37,7 +37,7 @@ export class RepositoryProbe {
   readonly #signal: AbortSignal;
   readonly #onBug: (error: unknown) => void;
   #seen: ProbeResult | undefined;
-  #missed: { readonly lsn: Lsn; readonly retryMs: number; readonly untilMs: number } | undefined;
+  #missed: { readonly lsn: Lsn; readonly count: number; readonly untilMs: number } | undefined;
   #probing: Promise<void> | undefined;
 
   /** @param onBug told of what no repository is to blame for */
@@ -89,10 +89,12 @@ export class RepositoryProbe {
 
   async #probe(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
     const isThere = await this.#find(repository, lsn, use);
-    const retryMs = this.#missed?.lsn === lsn ? Math.min(2 * this.#missed.retryMs, retryMsMax) : retryMsMin;
+    const count = this.#missed?.lsn === lsn ? this.#missed.count + 1 : 1;
     // What is only to be archived may come at any moment.
     const isMissed = !isThere && use !== 'none';
-    this.#missed = isMissed ? { lsn, retryMs, untilMs: this.#clock.monotonicMs() + retryMs } : undefined;
+    this.#missed = isMissed
+      ? { lsn, count, untilMs: this.#clock.monotonicMs() + backoffMs(retryLimits, count) }
+      : undefined;
     return isThere;
   }
 

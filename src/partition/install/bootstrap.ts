@@ -4,6 +4,7 @@
  * its own, and hands it to the replica to be put in place. Goes on trying for as long as the leader has nothing else for it; never
  * starts empty.
  */
+import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -151,7 +152,7 @@ export class Bootstrap {
     const { environment, retryMsMin, retryMsMax, isNeeded, metrics } = this.#parts;
     const { signal } = this.#stopping;
     const { logger, clock } = environment;
-    let delayMs = retryMsMin;
+    let failures = 0;
     this.#problem = '';
     this.#problemCode = undefined;
     this.#repositoryFailures = 0;
@@ -163,6 +164,7 @@ export class Bootstrap {
         });
       }
       isTold = true;
+      const delayMs = backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures + 1);
       const startedMs = clock.monotonicMs();
       this.#show(idle(start));
       const abort = new AbortController();
@@ -188,7 +190,7 @@ export class Bootstrap {
       }
       this.#show(idle(start));
       await sleep(clock, delayMs, signal);
-      delayMs = Math.min(delayMs * 2, retryMsMax);
+      failures += 1;
     }
     if (!signal.aborted) await this.#cleanUp();
   }

@@ -1,8 +1,8 @@
+import { jitteredBackoffMs } from '../../base/backoff.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Timer } from '../../base/ports/clock.js';
 import type { WireMessage } from '../../raft/index.js';
-import { backoffMs } from '../backoff.js';
 import { isRefusal, unreachable } from '../failures.js';
 import type { MemberHello } from '../identity.js';
 import { LogRate } from '../log-rate.js';
@@ -248,7 +248,7 @@ export class PeerLink {
     metrics.ended.add(1, { ...this.#labels, reason: error.reason });
     this.#log(error, wasConnected);
     const limits = { minMs: options.backoffMinMs, maxMs: options.backoffMaxMs };
-    this.#retryTimer = clock.setTimer(delayMs ?? backoffMs(limits, this.#failedAttempts, random), () =>
+    this.#retryTimer = clock.setTimer(delayMs ?? jitteredBackoffMs(limits, this.#failedAttempts, random), () =>
       this.#connect(),
     );
     const hadWork = wasConnected || this.#queue.length > 0;
