@@ -1,5 +1,5 @@
 /** {@link ObjectStore} in memory, without faults and without time: every operation is done when the call returns. */
-import { abortable } from '../src/object-store/abortable.js';
+import { abortable } from '../src/base/abort.js';
 import { checkListLimit, checkNameBeginning, checkObjectName } from '../src/object-store/names.js';
 import { joined, totalBytes } from '../src/object-store/parts.js';
 import { ObjectStoreError, type ObjectEntry, type ObjectOptions, type ObjectStore } from '../src/object-store/types.js';

@@ -1,7 +1,8 @@
 /** Helpers for abort signals. */
 
 /** Waits for `promise`, but not beyond the signal. What `promise` does goes on. */
-export function orAborted<Value>(promise: Promise<Value>, signal: AbortSignal): Promise<Value> {
+export function orAborted<Value>(promise: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
+  if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(signal.reason as Error);
     // Nobody else listens to `promise`: without a handler, its rejection would end the process, also when it comes late.
@@ -9,4 +10,24 @@ export function orAborted<Value>(promise: Promise<Value>, signal: AbortSignal): 
     else signal.addEventListener('abort', onAbort, { once: true });
     promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
   });
+}
+
+/** As {@link orAborted}, for work that must not begin when the signal has aborted already. */
+export async function abortable<Value>(signal: AbortSignal | undefined, work: () => Promise<Value>): Promise<Value> {
+  if (signal === undefined) return work();
+  signal.throwIfAborted();
+  return await orAborted(work(), signal);
+}
+
+/**
+ * Aborts `controller` when `signal` aborts, with its reason, and at once if it has. Answers the function that ends the link.
+ *
+ * Use this in place of `AbortSignal.any` when the source lives long: in Node 20, each signal that `any` makes leaves
+ * something behind in its sources.
+ */
+export function linkAbort(controller: AbortController, signal: AbortSignal | undefined): () => void {
+  const onAbort = (): void => controller.abort(signal?.reason);
+  if (signal?.aborted) onAbort();
+  else signal?.addEventListener('abort', onAbort, { once: true });
+  return () => signal?.removeEventListener('abort', onAbort);
 }

@@ -1,3 +1,4 @@
+import { linkAbort } from '../base/abort.js';
 import type { CallOptions, Connection } from './connection.js';
 import { ClientError } from './errors.js';
 import { boundMessage, leaderNeeded } from './read-bound.js';
@@ -155,10 +156,7 @@ export async function* readPages(setup: ReaderSetup, stream: string, options: Re
   const stopped = new AbortController();
   const { signal } = stopped;
   expectListeners(options.signal);
-  // Not AbortSignal.any: in Node 20 each of its signals leaves something behind in the sources, and the caller's may live long.
-  const onAbort = (): void => stopped.abort(options.signal?.reason);
-  options.signal?.addEventListener('abort', onAbort, { once: true });
-  if (options.signal?.aborted) onAbort();
+  const unlink = linkAbort(stopped, options.signal);
   const { deadlineMs, maxBytes, reverse, expectedEpoch, stale } = options;
   let upcoming: Promise<ReadResponse> | undefined = fetchPage(setup, stream, { ...options, limit: limit(), signal });
   try {
@@ -187,7 +185,7 @@ export async function* readPages(setup: ReaderSetup, stream: string, options: Re
       yield await pageOf(setup, page, options);
     }
   } finally {
-    options.signal?.removeEventListener('abort', onAbort);
+    unlink();
     stopped.abort();
   }
 }

@@ -1,8 +1,8 @@
 /** Trying again, within a time: for stores behind a network. */
+import { linkAbort, orAborted } from '../base/abort.js';
 import { backoffMs } from '../base/backoff.js';
 import { sleep, type Clock } from '../base/ports/clock.js';
 import { nextInteger, type Random } from '../base/ports/random.js';
-import { abortable } from './abortable.js';
 import { ObjectStoreError } from './types.js';
 
 export interface AttemptLimits {
@@ -100,10 +100,9 @@ export class Attempts {
       timer.cancel();
       timer = this.#clock.setTimer(startMs + timeoutMs - this.#clock.monotonicMs(), onTimeout);
     };
-    const onAbort = (): void => controller.abort(this.#signal?.reason);
-    this.#signal?.addEventListener('abort', onAbort, { once: true });
+    const unlink = linkAbort(controller, this.#signal);
     try {
-      return { result: await abortable(controller.signal, () => send(controller.signal, transfers, attempt)) };
+      return { result: await orAborted(send(controller.signal, transfers, attempt), controller.signal) };
     } catch (error) {
       this.#signal?.throwIfAborted();
       if (!timedOut) return judge(error);
@@ -111,7 +110,7 @@ export class Attempts {
       return judge(new ObjectStoreError('UNAVAILABLE', message));
     } finally {
       timer.cancel();
-      this.#signal?.removeEventListener('abort', onAbort);
+      unlink();
     }
   }
 }

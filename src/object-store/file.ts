@@ -8,11 +8,11 @@
  * race for a name the file system picks one. `exists` is answered only after the directory was synced here too: the one who
  * made the name may not have come that far.
  */
+import { orAborted } from '../base/abort.js';
 import type { Clock } from '../base/ports/clock.js';
 import { isDiskError, type Disk, type DiskFile } from '../base/ports/disk.js';
 import { nextIdentity, type Random } from '../base/ports/random.js';
 import { Slots } from '../base/slots.js';
-import { abortable } from './abortable.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { pieces } from './parts.js';
 import { ObjectStoreError, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
@@ -397,10 +397,7 @@ export class FileObjectStore implements ObjectStore {
 
   async #run<Result>({ signal }: ObjectOptions, work: () => Promise<Result>): Promise<Result> {
     const release = await this.#operations.take(signal);
-    const operation = this.#mapped(async () => work()).finally(release);
-    // Whoever has given up by now does not look at it.
-    operation.catch(() => {});
-    return abortable(signal, () => operation);
+    return orAborted(this.#mapped(async () => work()).finally(release), signal);
   }
 
   async #mapped<Result>(work: () => Promise<Result>): Promise<Result> {

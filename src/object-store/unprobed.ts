@@ -1,4 +1,4 @@
-import { abortable } from './abortable.js';
+import { abortable } from '../base/abort.js';
 import { isObjectStoreError, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
 
 /**

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { linkAbort } from '../base/abort.js';
 import { assert } from '../base/assert.js';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import { asLsn } from '../base/ids.js';
@@ -69,15 +70,14 @@ export async function restoreSnapshot(parts: RestoreSnapshotParts): Promise<void
   const { signal } = parts;
   signal?.throwIfAborted();
   const abort = new AbortController();
-  const onAbort = (): void => abort.abort(signal?.reason);
-  signal?.addEventListener('abort', onAbort, { once: true });
+  const unlink = linkAbort(abort, signal);
   try {
     await new Restore(parts, abort).run();
   } catch (error) {
     signal?.throwIfAborted();
     throw error;
   } finally {
-    signal?.removeEventListener('abort', onAbort);
+    unlink();
   }
 }
 

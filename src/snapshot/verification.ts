@@ -6,6 +6,7 @@
  * A cluster may write and collect meanwhile: what is gone by the time it is read is nobody's any more.
  */
 import { createHash } from 'node:crypto';
+import { linkAbort } from '../base/abort.js';
 import { isLogboomError, type LogboomError } from '../base/errors.js';
 import type { ObjectOptions } from '../object-store/types.js';
 import type { ArchivedObjects } from './archived-objects.js';
@@ -87,16 +88,15 @@ class Verification {
 
   async run(): Promise<ArchiveVerification> {
     const { signal } = this.#options;
-    const onAbort = (): void => this.#abort.abort(signal?.reason);
     signal?.throwIfAborted();
-    signal?.addEventListener('abort', onAbort, { once: true });
+    const unlink = linkAbort(this.#abort, signal);
     try {
       return await this.#run();
     } catch (error) {
       signal?.throwIfAborted();
       throw error;
     } finally {
-      signal?.removeEventListener('abort', onAbort);
+      unlink();
     }
   }
 

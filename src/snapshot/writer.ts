@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { linkAbort } from '../base/abort.js';
 import { assert } from '../base/assert.js';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import { asLsn, type Lsn } from '../base/ids.js';
@@ -100,9 +101,8 @@ export class SnapshotWriter {
 
   async write(): Promise<WrittenSnapshot> {
     const { signal } = this.#parts;
-    const onAbort = (): void => this.#abort.abort(signal?.reason);
     signal?.throwIfAborted();
-    signal?.addEventListener('abort', onAbort, { once: true });
+    const unlink = linkAbort(this.#abort, signal);
     try {
       return await this.#write();
     } catch (error) {
@@ -111,7 +111,7 @@ export class SnapshotWriter {
       signal?.throwIfAborted();
       throw error;
     } finally {
-      signal?.removeEventListener('abort', onAbort);
+      unlink();
     }
   }
 

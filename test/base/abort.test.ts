@@ -1,48 +1,40 @@
-import { afterEach, describe, expect, test } from 'vitest';
-import { orAborted } from '../../src/base/abort.js';
+import { getEventListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { abortable, linkAbort, orAborted } from '../../src/base/abort.js';
 
-const unhandled: unknown[] = [];
-const onUnhandled = (reason: unknown): void => void unhandled.push(reason);
-process.prependListener('unhandledRejection', onUnhandled);
-afterEach(() => {
-  unhandled.length = 0;
+const reason = new Error('given up');
+
+test('orAborted settles as its promise does, and leaves no listener', async () => {
+  const { signal } = new AbortController();
+  expect(await orAborted(Promise.resolve(1), signal)).toBe(1);
+  expect(await orAborted(Promise.resolve(2), undefined)).toBe(2);
+  await expect(orAborted(Promise.reject(new Error('failed')), signal)).rejects.toThrow('failed');
+  await setImmediate();
+  expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
-const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
-
-describe('waiting for work of a call that its caller gave up', () => {
-  const reason = new Error('the caller gave up');
-
-  test('a rejection that nobody waits for any more ended the process', async () => {
-    const failed = Promise.reject(new Error('the work failed as well'));
-    await expect(orAborted(failed, AbortSignal.abort(reason))).rejects.toBe(reason);
-    const { promise, reject } = withReject();
-    await expect(orAborted(promise, AbortSignal.abort(reason))).rejects.toBe(reason);
-    reject(new Error('later'));
-    await turn();
-    expect(unhandled).toEqual([]);
-  });
-
-  test('a signal that comes while the work is under way, and a rejection after it', async () => {
-    const controller = new AbortController();
-    const { promise, reject } = withReject();
-    const waiting = orAborted(promise, controller.signal);
-    controller.abort(reason);
-    await expect(waiting).rejects.toBe(reason);
-    reject(new Error('later'));
-    await turn();
-    expect(unhandled).toEqual([]);
-  });
-
-  test('without a signal, what the work answers', async () => {
-    const { signal } = new AbortController();
-    await expect(orAborted(Promise.resolve(7), signal)).resolves.toBe(7);
-    await expect(orAborted(Promise.reject(reason), signal)).rejects.toBe(reason);
-  });
+test('orAborted rejects with the reason of the signal, whatever becomes of the promise', async () => {
+  const controller = new AbortController();
+  const waiting = orAborted(new Promise(() => {}), controller.signal);
+  controller.abort(reason);
+  await expect(waiting).rejects.toBe(reason);
+  await expect(orAborted(Promise.reject(new Error('late')), controller.signal)).rejects.toBe(reason);
 });
 
-function withReject(): { readonly promise: Promise<never>; readonly reject: (error: Error) => void } {
-  let reject: (error: Error) => void = () => {};
-  const promise = new Promise<never>((_, rejectPromise) => (reject = rejectPromise));
-  return { promise, reject };
-}
+test('abortable begins no work under a signal that has aborted', async () => {
+  let runs = 0;
+  const work = async (): Promise<number> => (runs += 1);
+  await expect(abortable(AbortSignal.abort(reason), work)).rejects.toBe(reason);
+  expect(await abortable(new AbortController().signal, work)).toBe(1);
+});
+
+test('a linked controller aborts with its source, until the link is ended', () => {
+  const source = new AbortController();
+  const [linked, unlinked, late] = [new AbortController(), new AbortController(), new AbortController()];
+  linkAbort(linked, source.signal);
+  linkAbort(unlinked, source.signal)();
+  source.abort(reason);
+  linkAbort(late, source.signal);
+  expect([linked, unlinked, late].map(({ signal }): unknown => signal.reason)).toEqual([reason, undefined, reason]);
+});

@@ -1,4 +1,5 @@
 /** Linearizable reads of one replica (ReadIndex): all that arrive in one turn of the event loop share one confirmation. */
+import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
 import type { Lsn } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
@@ -63,7 +64,8 @@ export class LinearizableReads {
    */
   wait(signal?: AbortSignal): Promise<void> {
     const joined = this.#join();
-    return signal === undefined ? joined : orAborted(joined, signal);
+    // `then` delays readers by one microtask. Without it, the simulator's stored seeds take another course.
+    return signal === undefined ? joined : orAborted(joined, signal).then();
   }
 
   #join(): Promise<void> {
@@ -156,15 +158,6 @@ export class LinearizableReads {
 
 /** Contexts stay below 2^53, which is what a message can carry. */
 const contextsOfOneProcess = 2 ** 20;
-
-async function orAborted(read: Promise<void>, signal: AbortSignal): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error);
-    if (signal.aborted) onAbort();
-    signal.addEventListener('abort', onAbort, { once: true });
-    read.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
-  });
-}
 
 /**
  * What reads need not wait for any more. While committed entries cannot be applied, that is everything for the only
