@@ -20,7 +20,7 @@ const behindPorts = [
   'src/proto/**/*.ts',
   'src/cluster/**/*.ts',
   'src/api/**/*.ts',
-  'src/config/{validation,setting-kinds,settings,suggest,units}.ts',
+  'src/config/{validation,setting-kinds,settings,suggest}.ts',
   'src/platform/checksummed-json.ts',
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   'src/protocols/grpc/handlers.ts',

@@ -1,3 +1,5 @@
+import { parseDurationMs } from '../../src/base/units.js';
+
 /** `1..200`, `7`, `3,5,8..10`; each once, where it is named first. */
 export function parseSeeds(text: string): number[] {
   const seeds: number[] = [];
@@ -14,8 +16,7 @@ export function parseSeeds(text: string): number[] {
 
 /** `90s`, `10m`, `1h` or plain seconds, as milliseconds. */
 export function parseDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)?$/.exec(text.trim());
-  if (match === null) throw new Error(`${text} is no duration, as 90s, 10m or 1h`);
-  const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }[match[2] ?? 's'] ?? 1000;
-  return Number(match[1]) * unitMs;
+  const durationMs = parseDurationMs(text, 's');
+  if (durationMs === undefined) throw new Error(`${text} is no duration, as 90s, 10m or 1h`);
+  return durationMs;
 }

@@ -1,12 +1,13 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
+import { parseBytes, parseDurationMs } from '../base/units.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../client/index.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
 import { UsageError } from './failure.js';
 import { Output } from './io.js';
 import type { CommandIo } from './io.js';
-import { parseDuration, parseSize, parseTime } from './time.js';
+import { parseTime } from './time.js';
 
 export type OutputFormat = 'text' | 'json' | 'raw';
 
@@ -174,7 +175,7 @@ export function positiveArgument(text: string): number {
 }
 
 export function durationArgument(text: string): number {
-  const durationMs = parseDuration(text);
+  const durationMs = parseDurationMs(text);
   if (durationMs === undefined) throw new InvalidArgumentError('it is not a duration such as 500ms, 10s, 1h30m or 7d');
   return durationMs;
 }
@@ -189,7 +190,7 @@ export function timeArgument(text: string): number {
 }
 
 export function sizeArgument(text: string): number {
-  const bytes = parseSize(text);
+  const bytes = parseBytes(text);
   if (bytes === undefined) throw new InvalidArgumentError('it is not a size such as 1000000, 64MiB or 1.5GB');
   return bytes;
 }

@@ -23,7 +23,7 @@ wal:
 \`\`\`
 
 Sizes are bytes, or a number with \`KiB\`, \`MiB\`, \`GiB\`, \`TiB\` (powers of 1024) or \`KB\`, \`MB\`, \`GB\`, \`TB\` (powers of 1000).
-Durations are milliseconds, or numbers with \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`, as in \`1h30m\`. Unknown settings, flags and
+Durations are milliseconds, or numbers with \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`, \`w\`, as in \`1h30m\`. Unknown settings, flags and
 \`LOGBOOM_\` variables are refused by name, and so are settings that contradict each other.
 `;
 

@@ -1,6 +1,6 @@
 /** What one setting is made of, and the kinds of values there are. */
 import { z } from 'zod';
-import { formatBytes, formatDurationMs, parseBytes, parseDurationMs } from './units.js';
+import { formatBytes, formatDurationMs, parseBytes, parseDurationMs } from '../base/units.js';
 
 export interface Setting<Value> {
   /** Takes what a file, a flag or a variable gives; answers the value or issues that say what is wrong with it. */
@@ -96,7 +96,8 @@ export function bytes(options: Common<number> & { min: number; max: number; mult
 }
 
 export function durationMs(options: Common<number> & { min: number; max: number }): Setting<number> {
-  return quantity('duration', 'a duration such as 10s', parseDurationMs, formatDurationMs, options);
+  const parse = (raw: string | number): number | undefined => parseDurationMs(raw, 'ms');
+  return quantity('duration', 'a duration such as 10s', parse, formatDurationMs, options);
 }
 
 export function flag(options: Common<boolean>): Setting<boolean> {

@@ -1,6 +1,6 @@
 /** Settings that are right by themselves and wrong together. */
+import { formatBytes } from '../base/units.js';
 import { parseObjectStoreLocation } from '../object-store/index.js';
-import { formatBytes } from './units.js';
 import type { Configuration } from './settings.js';
 import { isLoopback } from '../base/loopback.js';
 

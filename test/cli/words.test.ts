@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
+import { parseBytes, parseDurationMs } from '../../src/base/units.js';
 import { ClientError } from '../../src/client/errors.js';
 import { asData, toJsonLine } from '../../src/cli/context.js';
 import { CommandError, failureJson, failureText, UsageError } from '../../src/cli/failure.js';
@@ -12,7 +13,7 @@ import {
   formatTime,
 } from '../../src/cli/format.js';
 import { progressLine } from '../../src/cli/progress.js';
-import { parseDuration, parseSize, parseTime } from '../../src/cli/time.js';
+import { parseTime } from '../../src/cli/time.js';
 
 const nowMs = Date.UTC(2026, 0, 31, 12, 0, 0);
 
@@ -51,12 +52,12 @@ describe('times', () => {
   });
 
   test('durations and sizes', () => {
-    expect(['500ms', '10s', '1h30m', '2w', '0s'].map(parseDuration)).toEqual([
+    expect(['500ms', '10s', '1h30m', '2w', '0s'].map((text) => parseDurationMs(text))).toEqual([
       500, 10_000, 5_400_000, 1_209_600_000, 0,
     ]);
-    expect(['', '10', 'm', '10 parsecs', '-1s'].map(parseDuration)).toEqual(Array(5).fill(undefined));
-    expect(['0', '100', '64MiB', '1.5 GB', '1kb'].map(parseSize)).toEqual([0, 100, 67_108_864, 1_500_000_000, 1000]);
-    expect(['', 'x', '10 MBit', '-1', '1e3'].map(parseSize)).toEqual(Array(5).fill(undefined));
+    expect(['', '10', 'm', '10 parsecs', '-1s'].map((text) => parseDurationMs(text))).toEqual(Array(5).fill(undefined));
+    expect(['0', '100', '64MiB', '1.5 GB', '1kb'].map(parseBytes)).toEqual([0, 100, 67_108_864, 1_500_000_000, 1000]);
+    expect(['', 'x', '10 MBit', '-1', '1e3'].map(parseBytes)).toEqual(Array(5).fill(undefined));
   });
 });
 

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isLogboomError } from '../../src/base/errors.js';
+import { formatBytes, formatDurationMs, parseBytes, parseDurationMs } from '../../src/base/units.js';
 import { entryOverheadBytes } from '../../src/config/validation.js';
 import { loadConfiguration, settingEntries } from '../../src/config/index.js';
 import type { ConfigurationSources } from '../../src/config/index.js';
 import { editDistance, nearestName } from '../../src/config/suggest.js';
-import { formatBytes, formatDurationMs, parseBytes, parseDurationMs } from '../../src/config/units.js';
 import { defaultLinkOptions } from '../../src/transport/options.js';
 
 const mib = 2 ** 20;
@@ -371,7 +371,7 @@ describe('units', () => {
     ['3gb', 3e9],
     ['17', 17],
     ['0B', 0],
-    ['1.5B', undefined],
+    ['1.5B', 2],
     ['MiB', undefined],
     ['-1', undefined],
     ['1e3', undefined],
@@ -386,8 +386,12 @@ describe('units', () => {
     ['7d', 604_800_000],
     ['s', undefined],
     ['10 parsecs', undefined],
-    ['1.0001s', undefined],
-  ])('%s', (text, durationMs) => expect(parseDurationMs(text)).toBe(durationMs));
+    ['1.0001s', 1000],
+    ['1.1s', 1100],
+    ['1w', 604_800_000],
+    ['10S', 10_000],
+    ['2.5', undefined],
+  ])('%s', (text, durationMs) => expect(parseDurationMs(text, 'ms')).toBe(durationMs));
 
   test('what is written is read', () => {
     fc.assert(

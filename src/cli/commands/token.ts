@@ -6,12 +6,12 @@ import type * as tokenTable from '../../auth/token-table.js';
 import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { StreamPermission } from '../../auth/permissions.js';
+import { parseDurationMs } from '../../base/units.js';
 import { makeContext, toJsonLine } from '../context.js';
 import type { CommandContext, OutputFormat } from '../context.js';
 import { CommandError, describeFileProblem, UsageError } from '../failure.js';
 import { formatTable, formatTime } from '../format.js';
 import type { CommandIo } from '../io.js';
-import { parseDuration } from '../time.js';
 
 // Loaded late: a help text needs no server.
 const loadServer = async (): Promise<{
@@ -117,7 +117,7 @@ function grantArgument(text: string, before: readonly Grant[]): readonly Grant[]
 const wordsOf = (text: string): string[] => text.split(',').map((word) => word.trim());
 
 function expiryArgument(text: string): number {
-  const durationMs = parseDuration(text);
+  const durationMs = parseDurationMs(text);
   if (durationMs !== undefined) return Date.now() + durationMs;
   const atMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
   if (Number.isNaN(atMs))

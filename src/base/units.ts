@@ -1,4 +1,4 @@
-/** Sizes and durations as people write them: `64MiB`, `10s`. */
+/** Sizes and durations as people write them: `64MiB`, `10s`. Units may be in any case; fractions of a byte or millisecond are rounded. */
 
 const byteUnits: Readonly<Record<string, number>> = {
   b: 1,
@@ -18,31 +18,36 @@ const durationUnits: Readonly<Record<string, number>> = {
   m: 60_000,
   h: 3_600_000,
   d: 86_400_000,
+  w: 604_800_000,
 };
 
-/** Bytes of `64MiB`, `1.5 GB` or a plain number; undefined when it is none of these or not a whole number of bytes. */
+/** Bytes of `64MiB`, `1.5 GB` or a plain number; undefined when it is none of these. */
 export function parseBytes(text: string | number): number | undefined {
   const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(text).trim());
   if (!match) return undefined;
   const unit = match[2] === '' ? 1 : byteUnits[match[2]?.toLowerCase() ?? ''];
-  const bytes = unit === undefined ? Number.NaN : Number(match[1]) * unit;
-  return Number.isSafeInteger(bytes) ? bytes : undefined;
+  return unit === undefined ? undefined : rounded(Number(match[1]) * unit);
 }
 
-/** Milliseconds of `10s`, `1h30m` or a plain number; undefined when it is none of these. */
-export function parseDurationMs(text: string | number): number | undefined {
-  const trimmed = String(text).trim();
-  if (/^\d+$/.test(trimmed)) return safeInteger(Number(trimmed));
-  if (!/^(\d+(\.\d+)?\s*(ms|s|m|h|d)\s*)+$/.test(trimmed)) return undefined;
+/**
+ * Milliseconds of `500ms`, `10s`, `1h30m` or `2w`; undefined when it is no duration.
+ *
+ * @param bareUnit the unit of a whole number that has none; without it, such a number is no duration
+ */
+export function parseDurationMs(text: string | number, bareUnit?: 'ms' | 's'): number | undefined {
+  const trimmed = String(text).trim().toLowerCase();
+  if (bareUnit !== undefined && /^\d+$/.test(trimmed)) return parseDurationMs(trimmed + bareUnit);
+  if (!/^(\d+(\.\d+)?\s*(ms|s|m|h|d|w)\s*)+$/.test(trimmed)) return undefined;
   let totalMs = 0;
-  for (const [, amount, unit] of trimmed.matchAll(/(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)/g)) {
+  for (const [, amount, unit] of trimmed.matchAll(/(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|w)/g)) {
     totalMs += Number(amount) * (durationUnits[unit ?? ''] ?? Number.NaN);
   }
-  return safeInteger(totalMs);
+  return rounded(totalMs);
 }
 
-function safeInteger(value: number): number | undefined {
-  return Number.isSafeInteger(value) ? value : undefined;
+function rounded(value: number): number | undefined {
+  const whole = Math.round(value);
+  return Number.isSafeInteger(whole) ? whole : undefined;
 }
 
 /** The shortest exact form: `64MiB`, `1000` bytes as `1000B`. */
