@@ -1,6 +1,6 @@
 /** Small files for people and machines: JSON with a checksum over its fields and the version of its format. */
 import { LogboomError } from '../base/errors.js';
-import { isDiskError, replaceFile } from '../base/ports/disk.js';
+import { readJsonFile, writeJsonFile } from '../base/json-file.js';
 import type { Environment } from '../base/ports/environment.js';
 
 type Parts = Pick<Environment, 'disk' | 'crc32'>;
@@ -25,14 +25,8 @@ export async function readChecksummedJson(
   file: string,
   { versionMax, advice }: SealedFormat,
 ): Promise<SealedFields | undefined> {
-  if (!(await disk.exists(file))) return undefined;
-  let content: Record<string, unknown>;
-  try {
-    content = parseObject(await disk.readFile(file));
-  } catch (error) {
-    if (isDiskError(error)) throw error;
-    throw damaged(file, 'it is not a JSON object', advice);
-  }
+  const content = await readJsonFile(disk, file, () => damaged(file, 'it is not a JSON object', advice));
+  if (content === undefined) return undefined;
   const { crc32: stored, ...fields } = content;
   const { formatVersion: version } = fields;
   // Before the checksum: a newer format may compute it in another way.
@@ -50,7 +44,7 @@ export async function readChecksummedJson(
 
 /** Replaces the file as a whole; durable when it resolves. */
 export async function writeChecksummedJson({ disk, crc32 }: Parts, file: string, fields: SealedFields): Promise<void> {
-  await replaceFile(disk, file, encodeJson({ ...fields, crc32: checksum(crc32, fields) }));
+  await writeJsonFile(disk, file, { ...fields, crc32: checksum(crc32, fields) });
 }
 
 export function damaged(file: string, problem: string, advice: string): LogboomError {
@@ -62,15 +56,4 @@ function checksum(crc32: Parts['crc32'], fields: SealedFields): string {
   const sorted = Object.keys(fields).toSorted();
   const text = JSON.stringify(sorted.map((name) => [name, fields[name]]));
   return crc32(new TextEncoder().encode(text)).toString(16).padStart(8, '0');
-}
-
-export function encodeJson(value: unknown): Uint8Array {
-  return new TextEncoder().encode(`${JSON.stringify(value, null, 2)}\n`);
-}
-
-/** @throws SyntaxError, TypeError */
-export function parseObject(bytes: Uint8Array): Record<string, unknown> {
-  const value: unknown = JSON.parse(new TextDecoder().decode(bytes));
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new TypeError('not an object');
-  return value as Record<string, unknown>;
 }

@@ -18,15 +18,10 @@
  */
 import { LogboomError } from '../../base/errors.js';
 import { asNodeId } from '../../base/ids.js';
+import { encodeJson, parseObject } from '../../base/json-file.js';
 import { isDiskError, replaceFile } from '../../base/ports/disk.js';
 import { nextIdentity } from '../../base/ports/random.js';
-import {
-  damaged,
-  encodeJson,
-  parseObject,
-  readChecksummedJson,
-  writeChecksummedJson,
-} from '../../platform/checksummed-json.js';
+import { damaged, readChecksummedJson, writeChecksummedJson } from '../../platform/checksummed-json.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Disk, DiskLock } from '../../base/ports/disk.js';
 import type { Environment } from '../../base/ports/environment.js';

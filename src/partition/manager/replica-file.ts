@@ -3,7 +3,8 @@
  * refused, and not taken for an empty one.
  */
 import { LogboomError } from '../../base/errors.js';
-import { replaceFile, type Disk } from '../../base/ports/disk.js';
+import { readJsonFile, writeJsonFile } from '../../base/json-file.js';
+import type { Disk } from '../../base/ports/disk.js';
 import type { Environment } from '../../base/ports/environment.js';
 
 export interface ReplicaFileParts {
@@ -19,18 +20,12 @@ const format = 1;
 
 /** @param field the name that the rows have in the file. @throws LogboomError DATA_CORRUPT */
 export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
-  if (!(await disk.exists(path))) return [];
   const corrupt = (problem: string): LogboomError =>
     new LogboomError('DATA_CORRUPT', `${path} ${problem}: replace this node by one with an empty data directory`, {
       facts: { file: path },
     });
-  let value: Readonly<Record<string, unknown>>;
-  try {
-    value = JSON.parse(new TextDecoder().decode(await disk.readFile(path))) as typeof value;
-  } catch (error) {
-    if (!(error instanceof SyntaxError)) throw error;
-    throw corrupt('is not JSON');
-  }
+  const value = await readJsonFile(disk, path, () => corrupt('is not JSON'));
+  if (value === undefined) return [];
   const rows = value[field];
   if (value['format'] !== format || !Array.isArray(rows)) throw corrupt('has a format that this build does not know');
   // Builds before wrote none.
@@ -45,7 +40,7 @@ export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: s
 /** Durable when it resolves. */
 export async function writeRows({ disk, crc32, path }: ReplicaFileParts, field: string, rows: Rows): Promise<void> {
   const value = { format, [field]: rows, crc32: checksum(crc32, rows) };
-  await replaceFile(disk, path, new TextEncoder().encode(`${JSON.stringify(value, undefined, 2)}\n`));
+  await writeJsonFile(disk, path, value);
 }
 
 const checksum = (crc32: Environment['crc32'], rows: Rows): number =>
