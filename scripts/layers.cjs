@@ -53,6 +53,7 @@ const layers = {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
+  streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'forwarding', 'streams', 'admin'],

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import type { Lsn } from '../../src/base/ids.js';
 import type { StateTransaction } from '../../src/base/state-machine.js';
 import { decodeCommand } from '../../src/streams/commands/codec.js';
-import { Keyspace } from '../../src/streams/keys.js';
+import { Keyspace } from '../../src/streams/format/keys.js';
 import { StreamsStateMachine, type StreamsResult } from '../../src/streams/index.js';
 import { valuesOf } from './records.js';
 

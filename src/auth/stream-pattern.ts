@@ -1,7 +1,7 @@
 /** Patterns of stream names, as grants have them: `*` stands for any characters, also none, also `/`; all else for itself. */
 
 const charactersMax = 255;
-/** What a name may consist of (streams/stream-name.ts), and `*`. */
+/** What a name may consist of (streams/common/stream-name.ts), and `*`. */
 const allowedPattern = /^[\p{L}\p{M}\p{Nd}._\-/:*]+$/u;
 
 /** What is wrong with a pattern; undefined when nothing is. */

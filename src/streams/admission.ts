@@ -11,12 +11,12 @@ import type {
   UpdateStreamCommand,
 } from './commands/commands.js';
 import { encodeUtf8 } from '../base/bytes.js';
-import type { StreamsLimits } from './limits.js';
-import { inRange } from './read-options.js';
-import type { VerifiedBatch } from './record-batch.js';
-import { validateStreamName } from './stream-name.js';
-import { requireEpoch } from './stream-table.js';
-import type { ProducerPosition, StreamConfig, StreamView } from './types.js';
+import type { StreamsLimits } from './common/limits.js';
+import { inRange } from './read/read-options.js';
+import type { VerifiedBatch } from './format/record-batch.js';
+import { validateStreamName } from './common/stream-name.js';
+import { requireEpoch } from './state/stream-table.js';
+import type { ProducerPosition, StreamConfig, StreamView } from './common/types.js';
 
 export interface CreateStreamRequest {
   readonly name: string;

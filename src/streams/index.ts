@@ -19,12 +19,12 @@
  * In the background: the leader proposes what `retentionCommand` and `expiredProducers` answer for each stream; every
  * replica runs the loop of `nextPhysicalDeletion`.
  */
-export { defaultStreamsLimits, readLimits } from './limits.js';
-export type { StreamsLimits } from './limits.js';
-export type * from './types.js';
+export { defaultStreamsLimits, readLimits } from './common/limits.js';
+export type { StreamsLimits } from './common/limits.js';
+export type * from './common/types.js';
 
-export { parseRecordBatch, verifyBatch } from './record-batch.js';
-export type { VerifiedBatch } from './record-batch.js';
+export { parseRecordBatch, verifyBatch } from './format/record-batch.js';
+export type { VerifiedBatch } from './format/record-batch.js';
 
 export { encodeCommand } from './commands/codec.js';
 export type { AppendCommand, StreamsCommand } from './commands/commands.js';
@@ -32,15 +32,15 @@ export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export { appendCommand, createStreamCommand, deleteStreamCommand, updateStreamCommand } from './admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
-export { requireEpoch, requireStream } from './stream-table.js';
+export { requireEpoch, requireStream } from './state/stream-table.js';
 export { slotOf } from '../base/hash-slot.js';
-export { validateStreamName } from './stream-name.js';
+export { validateStreamName } from './common/stream-name.js';
 
-export { PageReader } from './read-page.js';
-export type { PageReaderOptions, ReadPageRequest } from './read-page.js';
-export { listStreams } from './list.js';
-export { getProducer } from './producer-table.js';
+export { PageReader } from './read/read-page.js';
+export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
+export { listStreams } from './read/list.js';
+export { getProducer } from './state/producer-table.js';
 
-export { expiredProducers, retentionCommand } from './retention.js';
-export type { OldestBatches } from './retention.js';
-export { nextPhysicalDeletion } from './physical-deletion.js';
+export { expiredProducers, retentionCommand } from './retention/retention.js';
+export type { OldestBatches } from './retention/retention.js';
+export { nextPhysicalDeletion } from './retention/physical-deletion.js';

@@ -3,7 +3,7 @@ import { assert } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';
 import { asSeq, type Lsn } from '../base/ids.js';
 import type { LogicalView, StateMachine, StateReader, StateScan, StateTransaction } from '../base/state-machine.js';
-import { ClearingWork } from './clearing-work.js';
+import { ClearingWork } from './state/clearing-work.js';
 import { applyAppend } from './commands/append.js';
 import type { ApplyContext } from './commands/apply-context.js';
 import { decodeCommand } from './commands/codec.js';
@@ -13,14 +13,14 @@ import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyUpdateStream } from './commands/update-stream.js';
-import { forkedEpoch, forksKept } from './fork.js';
-import { encodeNumberValue } from './index-values.js';
-import { entryTimeKey } from './keys.js';
-import { loadStreams } from './load.js';
-import { logicalViewOf } from './logical-view.js';
-import { ProducerTable } from './producer-table.js';
-import { StreamTable } from './stream-table.js';
-import type { StreamsResult, StreamView } from './types.js';
+import { forkedEpoch, forksKept } from './common/fork.js';
+import { encodeNumberValue } from './format/index-values.js';
+import { entryTimeKey } from './format/keys.js';
+import { loadStreams } from './state/load.js';
+import { logicalViewOf } from './state/logical-view.js';
+import { ProducerTable } from './state/producer-table.js';
+import { StreamTable } from './state/stream-table.js';
+import type { StreamsResult, StreamView } from './common/types.js';
 
 export interface StreamsStateMachineOptions {
   /** Producer states kept in memory; others are read from the store. 10,000 (about 2 MB) when not set. */

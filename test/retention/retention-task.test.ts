@@ -10,7 +10,7 @@ import { RetentionSchedule } from '../../src/retention/retention-schedule.js';
 import { RetentionTask } from '../../src/retention/retention-task.js';
 import type { RetainedReplica } from '../../src/retention/retention-task.js';
 import { getProducer } from '../../src/streams/index.js';
-import { keyStreamId } from '../../src/streams/keys.js';
+import { keyStreamId } from '../../src/streams/format/keys.js';
 import { TestPartition } from '../streams/support/partition.js';
 import { ManualClock } from '../support/manual-clock.js';
 

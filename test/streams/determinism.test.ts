@@ -5,7 +5,7 @@ import { InvariantViolation } from '../../src/base/assert.js';
 import { asLsn } from '../../src/base/ids.js';
 import { encodeCommand, nextPhysicalDeletion, StreamsStateMachine } from '../../src/streams/index.js';
 import type { StreamsCommand, StreamsResult } from '../../src/streams/index.js';
-import { Keyspace } from '../../src/streams/keys.js';
+import { Keyspace } from '../../src/streams/format/keys.js';
 import { MemoryStore, MemoryTransaction } from './support/memory-store.js';
 
 /** Streams are addressed by id, which is an LSN: small numbers hit streams that exist. */

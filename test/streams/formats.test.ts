@@ -9,11 +9,11 @@ import type { Seq } from '../../src/base/ids.js';
 import { decodeCommand } from '../../src/streams/commands/codec.js';
 import { encodeCommand } from '../../src/streams/index.js';
 import type { StreamsCommand } from '../../src/streams/index.js';
-import * as values from '../../src/streams/index-values.js';
-import * as keys from '../../src/streams/keys.js';
-import { encodePageToken } from '../../src/streams/page-token.js';
-import { decodeStoredRecords, encodeStoredHead } from '../../src/streams/stored-records.js';
-import type { StoredRecords } from '../../src/streams/stored-records.js';
+import * as values from '../../src/streams/format/index-values.js';
+import * as keys from '../../src/streams/format/keys.js';
+import { encodePageToken } from '../../src/streams/read/page-token.js';
+import { decodeStoredRecords, encodeStoredHead } from '../../src/streams/format/stored-records.js';
+import type { StoredRecords } from '../../src/streams/format/stored-records.js';
 import type { ReadPosition } from '../../src/streams/index.js';
 import { crc, encodeRecordSet, textRecord } from './support/records.js';
 

@@ -7,11 +7,11 @@ import type { ProducerVerdict } from './judge-producer.js';
 import { InvariantViolation } from '../../base/assert.js';
 import { asSeq } from '../../base/ids.js';
 import { Codec } from '../../base/ports/compressor.js';
-import { encodeBatchValue, encodeProducerBatchValue } from '../index-values.js';
-import { batchKey, producerBatchKey } from '../keys.js';
-import type { StreamState } from '../stream-table.js';
-import { encodeStoredHead } from '../stored-records.js';
-import type { ProducerPosition, StreamsResult } from '../types.js';
+import { encodeBatchValue, encodeProducerBatchValue } from '../format/index-values.js';
+import { batchKey, producerBatchKey } from '../format/keys.js';
+import type { StreamState } from '../state/stream-table.js';
+import { encodeStoredHead } from '../format/stored-records.js';
+import type { ProducerPosition, StreamsResult } from '../common/types.js';
 
 export const appendType = 4;
 export const appendVersion = 1;

@@ -2,11 +2,11 @@
 import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { Lsn } from '../../base/ids.js';
 import type { StateTransaction } from '../../base/state-machine.js';
-import type { ClearingWork } from '../clearing-work.js';
-import type { ProducerTable } from '../producer-table.js';
-import { otherEpoch, viewOf } from '../stream-table.js';
-import type { StreamState, StreamTable } from '../stream-table.js';
-import type { RefusedResult } from '../types.js';
+import type { ClearingWork } from '../state/clearing-work.js';
+import type { ProducerTable } from '../state/producer-table.js';
+import { otherEpoch, viewOf } from '../state/stream-table.js';
+import type { StreamState, StreamTable } from '../state/stream-table.js';
+import type { RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;

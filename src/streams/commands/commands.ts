@@ -1,6 +1,6 @@
 /** What a partition of streams replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../base/ports/compressor.js';
-import type { ProducerPosition, StreamConfig } from '../types.js';
+import type { ProducerPosition, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
   readonly type: 'create-stream';

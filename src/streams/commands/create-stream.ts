@@ -2,9 +2,9 @@ import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
-import { viewOf } from '../stream-table.js';
-import type { StreamState } from '../stream-table.js';
-import type { StreamsResult } from '../types.js';
+import { viewOf } from '../state/stream-table.js';
+import type { StreamState } from '../state/stream-table.js';
+import type { StreamsResult } from '../common/types.js';
 
 export const createStreamType = 1;
 export const createStreamVersion = 1;

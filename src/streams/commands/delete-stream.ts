@@ -3,9 +3,9 @@ import { epochMismatch, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { asSeq } from '../../base/ids.js';
-import { encodeNumberValue } from '../index-values.js';
-import { deletedStreamKey, streamKey } from '../keys.js';
-import type { StreamsResult } from '../types.js';
+import { encodeNumberValue } from '../format/index-values.js';
+import { deletedStreamKey, streamKey } from '../format/keys.js';
+import type { StreamsResult } from '../common/types.js';
 
 export const deleteStreamType = 3;
 export const deleteStreamVersion = 1;

@@ -2,8 +2,8 @@ import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DropProducersCommand } from './commands.js';
-import type { ProducerValue } from '../index-values.js';
-import type { StreamsResult } from '../types.js';
+import type { ProducerValue } from '../format/index-values.js';
+import type { StreamsResult } from '../common/types.js';
 
 export const dropProducersType = 6;
 export const dropProducersVersion = 1;

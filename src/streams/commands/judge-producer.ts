@@ -1,11 +1,11 @@
 /** What an append's record numbers mean, given what the stream knows of its producer. */
 import { assert } from '../../base/assert.js';
 import { asLsn, asSeq } from '../../base/ids.js';
-import { decodeBatchValue, decodeProducerBatchValue } from '../index-values.js';
-import type { ProducerBatchValue, ProducerValue } from '../index-values.js';
-import { batchKey, producerBatchKey } from '../keys.js';
-import type { StreamState } from '../stream-table.js';
-import type { ProducerPosition, RefusedResult, StreamsResult } from '../types.js';
+import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
+import type { ProducerBatchValue, ProducerValue } from '../format/index-values.js';
+import { batchKey, producerBatchKey } from '../format/keys.js';
+import type { StreamState } from '../state/stream-table.js';
+import type { ProducerPosition, RefusedResult, StreamsResult } from '../common/types.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { AppendCommand } from './commands.js';

@@ -3,10 +3,10 @@ import { refused, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { SetFirstSeqCommand } from './commands.js';
 import { asSeq } from '../../base/ids.js';
-import { decodeBatchValue } from '../index-values.js';
-import { batchKey } from '../keys.js';
-import type { StreamState } from '../stream-table.js';
-import type { StreamsResult } from '../types.js';
+import { decodeBatchValue } from '../format/index-values.js';
+import { batchKey } from '../format/keys.js';
+import type { StreamState } from '../state/stream-table.js';
+import type { StreamsResult } from '../common/types.js';
 
 export const setFirstSeqType = 5;
 export const setFirstSeqVersion = 1;

@@ -2,8 +2,8 @@ import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { fencingMismatch, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
-import { viewOf } from '../stream-table.js';
-import type { StreamsResult } from '../types.js';
+import { viewOf } from '../state/stream-table.js';
+import type { StreamsResult } from '../common/types.js';
 
 export const updateStreamType = 2;
 export const updateStreamVersion = 1;

@@ -4,9 +4,9 @@ import { describe, expect, test } from 'vitest';
 import { asLsn, asSeq } from '../../../src/base/ids.js';
 import { isLogboomError } from '../../../src/base/errors.js';
 import { CompressionError } from '../../../src/base/ports/compressor.js';
-import { defaultStreamsLimits } from '../../../src/streams/limits.js';
-import { parseRecordBatch, verifyBatch } from '../../../src/streams/record-batch.js';
-import type { Page, PageSlice, StreamView } from '../../../src/streams/types.js';
+import { defaultStreamsLimits } from '../../../src/streams/common/limits.js';
+import { parseRecordBatch, verifyBatch } from '../../../src/streams/format/record-batch.js';
+import type { Page, PageSlice, StreamView } from '../../../src/streams/common/types.js';
 import {
   decodeAppendRequest,
   decodeAppendSessionRequest,
