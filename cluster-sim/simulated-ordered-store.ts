@@ -7,7 +7,7 @@ import { crc32 } from 'node:zlib';
 import { assert } from '../src/base/assert.js';
 import { type Clock, sleep } from '../src/base/ports/clock.js';
 import { nextInteger, type Random } from '../src/base/ports/random.js';
-import { keyString } from '../src/state-store/key-strings.js';
+import { keyString } from '../src/state-store/common/key-strings.js';
 import {
   memtableCharge,
   type OrderedStore,
@@ -18,9 +18,9 @@ import {
   type StoreOperation,
   type StoreRange,
   type StoreSnapshot,
-} from '../src/state-store/ordered-store.js';
-import { checksumBytes, seal } from '../src/state-store/sealed-values.js';
-import { SortedKeys } from '../src/state-store/sorted-keys.js';
+} from '../src/state-store/common/ordered-store.js';
+import { checksumBytes, seal } from '../src/state-store/common/sealed-values.js';
+import { SortedKeys } from '../src/state-store/common/sorted-keys.js';
 
 export interface SimulatedStoreFaults {
   /** Of 1,000 writes, how many fail. */

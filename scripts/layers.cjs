@@ -54,6 +54,7 @@ const layers = {
  */
 const rooms = {
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
+  'state-store': ['common', 'leveldb', 'records', 'flush'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'forwarding', 'streams', 'admin'],

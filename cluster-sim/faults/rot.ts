@@ -1,7 +1,7 @@
 /** Bits that change by themselves, where it can be told from a write that was torn. */
 import { crc32 } from 'node:zlib';
 import { asLsn } from '../../src/base/ids.js';
-import { lsnOfRecordsKey, recordsKey } from '../../src/state-store/sealed-values.js';
+import { lsnOfRecordsKey, recordsKey } from '../../src/state-store/common/sealed-values.js';
 import { scanGroup } from '../../src/wal/group-scan.js';
 import { decodeHeaderBlock, headerBlockBytes } from '../../src/wal/segment-format.js';
 import { databaseNameFile } from '../nodes/node-stores.js';

@@ -2,7 +2,7 @@
  * Every setting of a node, once. The configuration file, the flags, the environment variables, docs/configuration.md and
  * the type {@link Configuration} all come from this table.
  */
-import { defaultFlushSchedulerOptions } from '../state-store/flush-decision.js';
+import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decision.js';
 import {
   addresses,
   bytes,

@@ -11,7 +11,7 @@ import type { PartitionId } from '../base/ids.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Counter } from '../base/ports/metrics.js';
 import type { StateReader } from '../base/state-machine.js';
-import type { StateStore } from '../state-store/types.js';
+import type { StateStore } from '../state-store/common/types.js';
 import type {
   OldestBatches,
   StreamsCommand,

@@ -2,11 +2,19 @@ import { assert } from '../base/assert.js';
 import { asLsn, type Lsn } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
 import type { IndexEntry, StateScan } from '../base/state-machine.js';
-import { defaultStateStoreSizes, type StateStoreOptions } from './options.js';
-import type { OrderedStore, StoreOperation } from './ordered-store.js';
+import { defaultStateStoreSizes, type StateStoreOptions } from './common/options.js';
+import type { OrderedStore, StoreOperation } from './common/ordered-store.js';
 import { RecordsStore } from './records/records-store.js';
-import { corruptValue, encodeMark, indexKey, logicalIndexKey, markKey, seal, unsealed } from './sealed-values.js';
-import type { RecordsEntry, StateHash } from './types.js';
+import {
+  corruptValue,
+  encodeMark,
+  indexKey,
+  logicalIndexKey,
+  markKey,
+  seal,
+  unsealed,
+} from './common/sealed-values.js';
+import type { RecordsEntry, StateHash } from './common/types.js';
 
 /**
  * Builds a state store from a snapshot, in a directory where nothing is yet, or where an import of the same snapshot was

@@ -1,10 +1,10 @@
 export { StateImport } from './import.js';
-export { LevelDbProvider } from './leveldb-store.js';
-export * from './ordered-store.js';
+export { LevelDbProvider } from './leveldb/leveldb-store.js';
+export * from './common/ordered-store.js';
 export { equalStateHashes, formatStateHash, hashEffects, initialStateHash } from './state-hash.js';
 export { openStateStore } from './open.js';
-export { defaultStateStoreSizes, type StateStoreOptions, type StateStoreSizes } from './options.js';
+export { defaultStateStoreSizes, type StateStoreOptions, type StateStoreSizes } from './common/options.js';
 export { ApplyTransaction } from './transaction.js';
-export type * from './types.js';
-export type { FlushSchedulerOptions } from './flush-decision.js';
-export { FlushScheduler } from './flush-scheduler.js';
+export type * from './common/types.js';
+export type { FlushSchedulerOptions } from './flush/flush-decision.js';
+export { FlushScheduler } from './flush/flush-scheduler.js';

@@ -1,8 +1,8 @@
 import { assert, InvariantViolation } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';
 import type { Lsn } from '../base/ids.js';
-import { defaultStateStoreSizes, type StateStoreOptions } from './options.js';
-import { type OrderedStore, StoreCorruption } from './ordered-store.js';
+import { defaultStateStoreSizes, type StateStoreOptions } from './common/options.js';
+import { type OrderedStore, StoreCorruption } from './common/ordered-store.js';
 import { lostValue, RecordsStore } from './records/records-store.js';
 import {
   type AppliedMark,
@@ -16,9 +16,9 @@ import {
   replaceAdvice,
   startOfKeys,
   unsealed,
-} from './sealed-values.js';
+} from './common/sealed-values.js';
 import { PairedStateStore } from './state-store.js';
-import type { StateStore } from './types.js';
+import type { StateStore } from './common/types.js';
 
 /**
  * Opens the state of a replica as of its last flush, or an empty one.

@@ -7,8 +7,8 @@ import { assert } from '../base/assert.js';
 import type { Lsn } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
 import type { IndexWrite } from '../base/state-machine.js';
-import { bytesOfAll, crc32OfAll } from './pieces.js';
-import type { RecordsWrite, StateHash } from './types.js';
+import { bytesOfAll, crc32OfAll } from './common/pieces.js';
+import type { RecordsWrite, StateHash } from './common/types.js';
 
 export const initialStateHash: StateHash = { low: 0, high: 0 };
 

@@ -1,9 +1,15 @@
 import { asLsn, type Lsn } from '../base/ids.js';
 import type { IndexEntry } from '../base/state-machine.js';
-import type { StoreSnapshot } from './ordered-store.js';
+import type { StoreSnapshot } from './common/ordered-store.js';
 import type { RecordsSnapshot } from './records/records-store.js';
-import { type AppliedMark, type DatabaseName, indexKey, logicalIndexKey, lsnOfRecordsKey } from './sealed-values.js';
-import type { RecordsEntry, StateHash, StateSnapshot } from './types.js';
+import {
+  type AppliedMark,
+  type DatabaseName,
+  indexKey,
+  logicalIndexKey,
+  lsnOfRecordsKey,
+} from './common/sealed-values.js';
+import type { RecordsEntry, StateHash, StateSnapshot } from './common/types.js';
 
 interface Parts {
   readonly records: RecordsSnapshot;

@@ -6,11 +6,11 @@ import type { Crc32 } from '../base/ports/environment.js';
 import { type Logger, noLogger } from '../base/ports/logger.js';
 import { type MetricLabels, noMetrics } from '../base/ports/metrics.js';
 import type { IndexEntry, IndexWrite, LogicalView } from '../base/state-machine.js';
-import { type HeldBatch, limitBelow, mergeHeld } from './held-writes.js';
-import { type StateStoreMetrics, stateStoreMetrics } from './metrics.js';
-import type { StateStoreOptions, StateStoreSizes } from './options.js';
-import { type OrderedStore, StoreCorruption } from './ordered-store.js';
-import { bytesOfAll, joined } from './pieces.js';
+import { type HeldBatch, limitBelow, mergeHeld } from './flush/held-writes.js';
+import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
+import type { StateStoreOptions, StateStoreSizes } from './common/options.js';
+import { type OrderedStore, StoreCorruption } from './common/ordered-store.js';
+import { bytesOfAll, joined } from './common/pieces.js';
 import { PhysicalDeletions } from './records/physical-deletions.js';
 import type { RecordsStore } from './records/records-store.js';
 import {
@@ -27,8 +27,8 @@ import {
   replaceAdvice,
   startOfKeys,
   unsealed,
-} from './sealed-values.js';
-import { SerialGate } from './serial-gate.js';
+} from './common/sealed-values.js';
+import { SerialGate } from './common/serial-gate.js';
 import { PairSnapshot } from './state-snapshot.js';
 import type {
   AppliedBatch,
@@ -37,9 +37,9 @@ import type {
   StateStore,
   StateStoreStats,
   StateStoreVerification,
-} from './types.js';
+} from './common/types.js';
 import { verifySnapshot } from './verification.js';
-import { WriteBehind } from './write-behind.js';
+import { WriteBehind } from './flush/write-behind.js';
 
 /**
  * A {@link StateStore} of two ordered databases. {@link WriteBehind} brings the effects of applied entries to them and keeps what

@@ -2,11 +2,11 @@ import { assert } from '../base/assert.js';
 import type { Lsn } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
 import type { IndexWrite, StateReader, StateTransaction } from '../base/state-machine.js';
-import { keyString } from './key-strings.js';
-import { memtableEntryOverheadBytes } from './ordered-store.js';
-import { crc32OfAll } from './pieces.js';
+import { keyString } from './common/key-strings.js';
+import { memtableEntryOverheadBytes } from './common/ordered-store.js';
+import { crc32OfAll } from './common/pieces.js';
 import { hashEffects } from './state-hash.js';
-import type { AppliedBatch, RecordsWrite, StateHash } from './types.js';
+import type { AppliedBatch, RecordsWrite, StateHash } from './common/types.js';
 
 /** What a transaction starts from: the state store, between two writes. */
 type AppliedState = Pick<StateReader, 'getIndex' | 'appliedLsn'> & { readonly stateHash: StateHash };

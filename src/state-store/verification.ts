@@ -1,6 +1,6 @@
 import { asLsn, type Lsn } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
-import { StoreCorruption, type StoreEntry } from './ordered-store.js';
+import { StoreCorruption, type StoreEntry } from './common/ordered-store.js';
 import {
   type DatabaseName,
   endOfIndexKeys,
@@ -9,10 +9,10 @@ import {
   lsnOfRecordsKey,
   recordsKey,
   unsealed,
-} from './sealed-values.js';
+} from './common/sealed-values.js';
 import type { PairSnapshot } from './state-snapshot.js';
 import type { LogicalView } from '../base/state-machine.js';
-import type { DamagedValue, StateStoreVerification } from './types.js';
+import type { DamagedValue, StateStoreVerification } from './common/types.js';
 
 const damagedMax = 1000;
 const stepEntries = 512;

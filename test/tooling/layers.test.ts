@@ -12,7 +12,8 @@ const allowed: Readonly<Record<string, string>> = {
   'src/raft/types.ts': "import type { Lsn } from '../base/ids.js';\nexport type Entry = Lsn;\n",
   'src/raft/raft.ts': "import type { Entry } from './types.js';\nexport const raft: Entry = { lsn: 1 };\n",
   'src/wal/wal.ts': "import type { Entry } from '../raft/types.js';\nexport const wal: Entry = { lsn: 1 };\n",
-  'src/state-store/leveldb-store.ts': "import { ClassicLevel } from 'classic-level';\nexport { ClassicLevel };\n",
+  'src/state-store/leveldb/leveldb-store.ts':
+    "import { ClassicLevel } from 'classic-level';\nexport { ClassicLevel };\n",
   'src/node/node.ts': "import { raft } from '../raft/raft.js';\nexport const node = raft;\n",
   'src/partition/index.ts': "import './replica/replica.js';\n",
   'src/partition/replica/replica.ts': "import '../common/types.js';\n",

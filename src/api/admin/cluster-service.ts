@@ -3,7 +3,7 @@ import { isLogboomError } from '../../base/errors.js';
 import { asPartitionId, type PartitionId } from '../../base/ids.js';
 import { readLimits } from '../../streams/index.js';
 import { formatStateHash } from '../../state-store/index.js';
-import type { StateStoreVerification } from '../../state-store/types.js';
+import type { StateStoreVerification } from '../../state-store/common/types.js';
 import type { ReplicaStatus } from '../../partition/index.js';
 import type { WalStats } from '../../wal/types.js';
 import type { Configuration } from '../../config/index.js';

@@ -12,7 +12,7 @@ import type { Lsn, PartitionId, Term } from '../../base/ids.js';
 import type { LogicalView, StateScan } from '../../base/state-machine.js';
 import type { ConfState } from '../../raft/types.js';
 import type { SnapshotFacts } from '../../snapshot/index.js';
-import type { StateSnapshot } from '../../state-store/types.js';
+import type { StateSnapshot } from '../../state-store/common/types.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import { isFencing } from '../common/state-errors.js';

@@ -11,7 +11,7 @@
 import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../base/ids.js';
-import type { StateHash } from '../../state-store/types.js';
+import type { StateHash } from '../../state-store/common/types.js';
 
 const version = 1;
 const kinds = { request: 1, report: 2, disputed: 3, compare: 4 } as const;

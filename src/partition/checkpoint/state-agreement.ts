@@ -7,7 +7,7 @@ import type { StateReader } from '../../base/state-machine.js';
 import { membersOf, isQuorum } from '../../raft/index.js';
 import type { ConfState } from '../../raft/types.js';
 import { equalStateHashes, formatStateHash } from '../../state-store/index.js';
-import type { StateHash } from '../../state-store/types.js';
+import type { StateHash } from '../../state-store/common/types.js';
 import { checkpointsKey, decodeCheckpoints } from '../common/archive-state.js';
 import {
   encodeCheckpointMessage,

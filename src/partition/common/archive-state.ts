@@ -5,7 +5,7 @@
 import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../base/ids.js';
-import type { StateHash } from '../../state-store/types.js';
+import type { StateHash } from '../../state-store/common/types.js';
 
 /** The newest checkpoints. */
 export const checkpointsKey = Uint8Array.of(0x09);

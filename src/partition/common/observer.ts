@@ -4,7 +4,7 @@
  */
 import type { Lsn, PartitionId, ReplicaId, Term } from '../../base/ids.js';
 import type { ConfState, HardState, LogReader, LogStart, RaftOutput, StorageFault } from '../../raft/types.js';
-import type { StateHash } from '../../state-store/types.js';
+import type { StateHash } from '../../state-store/common/types.js';
 import type { ArchiveState } from './archive-state.js';
 
 /** What a replica starts from. */

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
 import { formatStateHash } from '../../state-store/index.js';
-import type { StateHash } from '../../state-store/types.js';
+import type { StateHash } from '../../state-store/common/types.js';
 
 export type FencingReason = 'STATE_DIVERGED' | 'STATE_DISPUTED';
 

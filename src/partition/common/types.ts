@@ -3,7 +3,7 @@ import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../base/ids.j
 import type { StateMachine, StateReader } from '../../base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
 import type { SnapshotProgress } from '../../snapshot/index.js';
-import type { StateHash, StateStoreVerification } from '../../state-store/types.js';
+import type { StateHash, StateStoreVerification } from '../../state-store/common/types.js';
 import type { ArchiveState } from './archive-state.js';
 import type { TrimHold } from './trim-holds.js';
 import type { WatermarkValues } from './watermarks.js';

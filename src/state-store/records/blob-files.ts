@@ -2,10 +2,10 @@ import { assert } from '../../base/assert.js';
 import { asLsn, type Lsn } from '../../base/ids.js';
 import { type Disk, DiskError, type DiskFile } from '../../base/ports/disk.js';
 import type { Crc32 } from '../../base/ports/environment.js';
-import type { BlobSizes } from '../options.js';
-import { bytesOfAll } from '../pieces.js';
-import { SerialGate } from '../serial-gate.js';
-import type { RecordsWrite } from '../types.js';
+import type { BlobSizes } from '../common/options.js';
+import { bytesOfAll } from '../common/pieces.js';
+import { SerialGate } from '../common/serial-gate.js';
+import type { RecordsWrite } from '../common/types.js';
 import {
   blobLsnsMax,
   blobName,

@@ -2,7 +2,7 @@ import type { Lsn } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import { RangeReclaimer } from './range-reclaimer.js';
 import type { RecordsStore } from './records-store.js';
-import type { SerialGate } from '../serial-gate.js';
+import type { SerialGate } from '../common/serial-gate.js';
 
 /** Few and small deletions wait for more of them, or for an idle moment, but no longer than this. */
 const sweepAgeMs = 60_000;

@@ -2,17 +2,17 @@ import { asLsn, type Lsn } from '../../base/ids.js';
 import { isDiskError } from '../../base/ports/disk.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import { type Logger, noLogger } from '../../base/ports/logger.js';
-import { defaultBlobSizes, defaultStateStoreSizes, type StateStoreOptions } from '../options.js';
+import { defaultBlobSizes, defaultStateStoreSizes, type StateStoreOptions } from '../common/options.js';
 import {
   type OrderedStore,
   StoreCorruption,
   type StoreEntry,
   StoreFailure,
   type StoreOperation,
-} from '../ordered-store.js';
-import { bytesOfAll, crc32OfAll } from '../pieces.js';
-import { lsnOfRecordsKey, recordsKey, sealAll, unsealed } from '../sealed-values.js';
-import type { RecordsWrite } from '../types.js';
+} from '../common/ordered-store.js';
+import { bytesOfAll, crc32OfAll } from '../common/pieces.js';
+import { lsnOfRecordsKey, recordsKey, sealAll, unsealed } from '../common/sealed-values.js';
+import type { RecordsWrite } from '../common/types.js';
 import { BlobCollector } from './blob-collector.js';
 import { type BlobFile, BlobFiles } from './blob-files.js';
 import { decodePointer, encodePointer, type Extent } from './blob-format.js';

@@ -1,0 +1,378 @@
+import { assert } from '../../base/assert.js';
+import type { Lsn } from '../../base/ids.js';
+import type { Clock, Timer } from '../../base/ports/clock.js';
+import type { Crc32 } from '../../base/ports/environment.js';
+import type { IndexWrite } from '../../base/state-machine.js';
+import { type Generation, type HeldBatch, HeldWrites } from './held-writes.js';
+import type { OrderedStore, StoreOperation } from '../common/ordered-store.js';
+import { bytesOfAll } from '../common/pieces.js';
+import type { RecordsStore } from '../records/records-store.js';
+import {
+  type DatabaseName,
+  deletionKey,
+  encodeMark,
+  indexKey,
+  markKey,
+  recordsEntryBytes,
+  seal,
+} from '../common/sealed-values.js';
+import type { SerialGate } from '../common/serial-gate.js';
+
+interface WriteBehindOptions {
+  /** Bytes that may wait in memory for the databases; who writes waits above it. */
+  readonly heldBytesMax: number;
+  /** How long they wait for more, to be written together; a second when not set. */
+  readonly heldMsMax?: number;
+  /** The index is flushed before its memtable holds more; below its write buffer, so that LevelDB never flushes it by itself. */
+  readonly indexMemtableBytesMax: number;
+}
+
+/**
+ * A write costs the JavaScript thread and a pool thread about as much as an append does: docs/decisions/0013-state-written-behind.md
+ * has the measurement. It is {@link groupBytes} that bounds what waits, for each database, and during a flush `heldBytesMax`.
+ */
+const heldMsDefault = 1000;
+/** Held bytes that wait no longer. */
+const groupBytes = 1 << 20;
+/** What one write to a database takes, so that it holds a pool thread, and the JavaScript thread, for a few milliseconds. */
+const portionBytes = 1 << 20;
+const portionOperations = 1024;
+
+/**
+ * Writes behind what is applied: effects are part of the state at once, in memory ({@link HeldWrites}), and reach the two
+ * databases of the replica in groups, a moment later, one write at a time. And it keeps the two databases one
+ * durable prefix: what is durable of the index never goes beyond what is durable of the records.
+ *
+ * A group is written in this order: the records up to its LSN, then its index writes (a {@link Generation}) with its
+ * applied LSN. So the index database points to nothing that the records database does not have. Between the writes of a
+ * generation the index database holds no state of the replica, and nobody sees that: readers have all of the generation in
+ * memory until its last write, views are taken and flushes start only between generations.
+ *
+ * A flush runs in this order, A being the applied LSN that the index database has:
+ *
+ *  1. From now on the index database is not written to; index writes go on being held, and records being written.
+ *  2. Flush the records. Every record up to A was written before, and is durable after this step.
+ *  3. Flush the index: it makes A durable, exactly. A is the new persisted LSN.
+ *  4. Writes to the index go on.
+ *
+ * Outside of steps 1 to 3 the index database gets writes, but nothing makes them durable: LevelDB flushes a memtable by
+ * itself only when it is full, and here a flush is started before it can be (`indexMemtableBytesMax` by the upper bound
+ * `memtableCharge`); compaction touches tables only; and the log is deleted before each open. So an index that survives a
+ * crash is one of step 3, whose records survived step 2. If a write or a step fails, no later one runs and the store is
+ * finished; what is held stays readable until the instance is closed.
+ */
+export class WriteBehind {
+  readonly #records: RecordsStore;
+  readonly #index: OrderedStore;
+  readonly #clock: Clock;
+  readonly #crc32: Crc32;
+  readonly #gate: SerialGate;
+  readonly #options: WriteBehindOptions;
+  readonly #events: WriteBehindEvents;
+  /** Readers look here first. */
+  readonly held: HeldWrites;
+  #timer: Timer | undefined;
+  #isWriting = false;
+  #writing: Promise<void> | undefined;
+  #flushing: Promise<Lsn> | undefined;
+  /** A flush that is to begin when the index has the generation of this number, or a later one. */
+  #next: { after: number; readonly promise: Promise<Lsn>; readonly follow: (flush: Promise<Lsn>) => void } | undefined;
+  /** Those who wait for the index to have exactly the state that ends with a generation. */
+  #viewers: { readonly after: number; readonly look: () => void; readonly reject: (error: Error) => void }[] = [];
+  #roomWaiters: (() => void)[] = [];
+  /** Upper bound of what the index memtable holds. */
+  #memtableBytes = 0;
+  /** What the index database has. */
+  #indexLsn: Lsn;
+  #failure: Error | undefined;
+
+  constructor(parts: {
+    records: RecordsStore;
+    index: OrderedStore;
+    clock: Clock;
+    crc32: Crc32;
+    /** Within it nobody else writes records. */
+    gate: SerialGate;
+    options: WriteBehindOptions;
+    appliedLsn: Lsn;
+    events: WriteBehindEvents;
+  }) {
+    this.#records = parts.records;
+    this.#index = parts.index;
+    this.#clock = parts.clock;
+    this.#crc32 = parts.crc32;
+    this.#gate = parts.gate;
+    this.#options = parts.options;
+    this.#indexLsn = parts.appliedLsn;
+    this.#events = parts.events;
+    this.held = new HeldWrites(parts.options.indexMemtableBytesMax);
+  }
+
+  /** Readers see it from here on. `dirtyBytes`: what it counts as unflushed. */
+  add(batch: HeldBatch, dirtyBytes: number): void {
+    this.#throwFailure();
+    this.held.add(batch, dirtyBytes, this.#clock.monotonicMs());
+    this.#schedule();
+  }
+
+  /** A promise only when too much is held: it resolves when that is no longer so, or the store has failed. */
+  room(): Promise<void> | undefined {
+    if (this.#hasRoom()) return undefined;
+    return new Promise((resolve) => {
+      this.#roomWaiters.push(resolve);
+      this.#schedule();
+    });
+  }
+
+  #hasRoom(): boolean {
+    return this.#failure !== undefined || this.held.bytes <= this.#options.heldBytesMax;
+  }
+
+  /**
+   * Makes durable what was added before the call, and answers up to which LSN. Calls made while one runs share the next,
+   * if it has anything to cover that the one under way does not.
+   */
+  flush(): Promise<Lsn> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    const after = this.held.cut();
+    // While one is under way the index is not written to, so what it does not cover is still held.
+    if (after === undefined) return this.#flushing ?? this.#flush();
+    if (this.#next === undefined) {
+      let follow: (flush: Promise<Lsn>) => void = () => {};
+      const promise = new Promise<Lsn>((resolve) => (follow = resolve));
+      this.#next = { after, promise, follow };
+    }
+    this.#next.after = after;
+    this.#schedule();
+    return this.#next.promise;
+  }
+
+  /** Calls `look` when the databases have exactly what was added before the call, of the index, and at least that of the records. */
+  view<View>(look: () => View): Promise<View> {
+    return new Promise((resolve, reject) => {
+      if (this.#failure !== undefined) return reject(this.#failure);
+      const after = this.held.cut();
+      if (after === undefined) return resolve(look());
+      const lookNow = (): void => {
+        try {
+          resolve(look());
+        } catch (error) {
+          reject(errorOf(error));
+        }
+      };
+      this.#viewers.push({ after, look: lookNow, reject });
+      this.#schedule();
+    });
+  }
+
+  #schedule(): void {
+    if (this.#isWriting || this.#failure !== undefined || !this.#hasWork()) return;
+    if (this.#isUrgent()) this.#write();
+    else this.#timer ??= this.#clock.setTimer(this.#options.heldMsMax ?? heldMsDefault, () => this.#write());
+  }
+
+  #hasWork(): boolean {
+    return this.#flushing === undefined ? !this.held.isEmpty : this.held.recordsBytes > 0;
+  }
+
+  #isUrgent(): boolean {
+    if (this.held.recordsBytes >= groupBytes || this.#roomWaiters.length > 0) return true;
+    if (this.#flushing !== undefined) return false;
+    return this.#next !== undefined || this.#viewers.length > 0 || this.held.indexCharge >= groupBytes;
+  }
+
+  #write(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    if (this.#isWriting || this.#failure !== undefined) return;
+    this.#isWriting = true;
+    this.#writing = this.#writeGroups();
+  }
+
+  async #writeGroups(): Promise<void> {
+    try {
+      do await this.#writeGroup();
+      while (this.#failure === undefined && this.#hasWork() && this.#isUrgent());
+    } catch (error) {
+      this.#fail(error);
+    }
+    this.#isWriting = false;
+    this.#schedule();
+  }
+
+  async #writeGroup(): Promise<void> {
+    const startedMs = this.#clock.monotonicMs();
+    this.#events.onGroup(this.held.bytes);
+    if (this.#flushing !== undefined) {
+      await this.#writeRecords(this.held.newestRecordsLsn);
+      return;
+    }
+    const generation = this.held.cutOldest();
+    if (generation === undefined) return;
+    await this.#writeRecords(generation.mark.appliedLsn);
+    // Its memtable has no room for it before a flush. Only what is written is covered by that.
+    if (this.#memtableBytes + generation.charge > this.#options.indexMemtableBytesMax) return void this.#flush();
+    await this.#writeIndex(generation);
+    this.#generationWritten(generation);
+    this.#events.onGroupWritten((this.#clock.monotonicMs() - startedMs) / 1000);
+  }
+
+  /** Those up to `lsn`; what is added meanwhile has its turn in the next group. */
+  async #writeRecords(lsn: Lsn): Promise<void> {
+    for (;;) {
+      const writes = this.held.peekRecords(lsn, portionBytes, portionOperations);
+      if (writes.length === 0) return;
+      const turn = this.#gate.enter();
+      if (turn !== undefined) await turn;
+      try {
+        this.#throwFailure();
+        await this.#records.put(writes);
+      } finally {
+        this.#gate.leave();
+      }
+      const bytes = writes.reduce((sum, { pieces }) => sum + recordsEntryBytes(bytesOfAll(pieces)), 0);
+      this.#events.onWritten('records', bytes);
+      this.held.releaseRecords(writes);
+      this.#wakeWaiters();
+    }
+  }
+
+  async #writeIndex(generation: Generation): Promise<void> {
+    this.#memtableBytes += generation.charge;
+    let operations: StoreOperation[] = [];
+    let bytes = 0;
+    for (const operation of operationsOf(this.#crc32, generation)) {
+      operations.push(operation);
+      bytes += bytesOf(operation);
+      if (bytes < portionBytes && operations.length < portionOperations) continue;
+      await this.#writePortion(operations);
+      operations = [];
+      bytes = 0;
+    }
+    if (operations.length > 0) await this.#writePortion(operations);
+    this.#indexLsn = generation.mark.appliedLsn;
+  }
+
+  async #writePortion(operations: readonly StoreOperation[]): Promise<void> {
+    this.#throwFailure();
+    await this.#index.write(operations);
+    let bytes = 0;
+    for (const operation of operations) bytes += bytesOf(operation);
+    this.#events.onWritten('index', bytes);
+  }
+
+  /** At one moment: the index database has a state of the replica, and nothing follows before those who wait for it had their turn. */
+  #generationWritten({ number }: Generation): void {
+    this.held.release();
+    this.#wakeWaiters();
+    const viewers = this.#viewers;
+    this.#viewers = viewers.filter(({ after }) => after > number);
+    for (const { after, look } of viewers) if (after <= number) look();
+    if (this.#next !== undefined && this.#next.after <= number) void this.#flush();
+  }
+
+  /** Begins a flush of what the index database has. */
+  #flush(): Promise<Lsn> {
+    const next = this.#next !== undefined && this.held.holds(this.#next.after) ? undefined : this.#next;
+    if (next !== undefined) this.#next = undefined;
+    const flushing = this.#persist();
+    this.#flushing = flushing;
+    next?.follow(flushing);
+    flushing.then(
+      () => {
+        this.#flushing = undefined;
+        this.#schedule();
+      },
+      () => {},
+    );
+    return flushing;
+  }
+
+  async #persist(): Promise<Lsn> {
+    try {
+      const lsn = this.#indexLsn;
+      this.#events.onFlushStart();
+      await this.#records.flush();
+      await this.#index.flush();
+      assert(this.#indexLsn === lsn, () => `the index moved from LSN ${lsn} to ${this.#indexLsn} while it was flushed`);
+      this.#throwFailure();
+      this.#memtableBytes = 0;
+      this.#events.onPersisted(lsn);
+      return lsn;
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  /** Writes nothing more; waits for the write under way, and with `settled` for the flush. */
+  async end(error: Error, { settled }: { readonly settled: boolean }): Promise<void> {
+    this.stop(error);
+    if (settled) await this.#flushing?.catch(() => {});
+    await this.#writing;
+  }
+
+  #wakeWaiters(): void {
+    if (this.#roomWaiters.length === 0 || !this.#hasRoom()) return;
+    const waiters = this.#roomWaiters;
+    this.#roomWaiters = [];
+    for (const resolve of waiters) resolve();
+  }
+
+  #throwFailure(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  #fail(error: unknown): Error {
+    if (this.#failure !== undefined) return this.#failure;
+    const failure = errorOf(error);
+    this.stop(failure);
+    this.#events.onFailure(failure);
+    return failure;
+  }
+
+  /** Nothing more is written; what waits is told why. */
+  stop(error: Error): void {
+    this.#failure ??= error;
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    this.#wakeWaiters();
+    this.#next?.follow(Promise.reject(this.#failure));
+    this.#next = undefined;
+    for (const { reject } of this.#viewers.splice(0)) reject(this.#failure);
+  }
+}
+
+interface WriteBehindEvents {
+  /** A group is about to be written; so many bytes are held. */
+  onGroup(heldBytes: number): void;
+  onGroupWritten(seconds: number): void;
+  onWritten(database: DatabaseName, bytes: number): void;
+  /** A flush begins: it covers what is not held. */
+  onFlushStart(): void;
+  /** The LSN is durable. */
+  onPersisted(lsn: Lsn): void;
+  /** Called once, with the first error. */
+  onFailure(error: Error): void;
+}
+
+const bytesOf = (operation: StoreOperation): number =>
+  operation.key.length + (operation.type === 'put' ? operation.value.length : 0);
+
+function indexOperation(crc32: Crc32, { key: logical, value }: IndexWrite): StoreOperation {
+  const key = indexKey(logical);
+  return value === undefined ? { type: 'del', key } : { type: 'put', key, value: seal(crc32, key, value) };
+}
+
+/** The applied mark is the last one. */
+function* operationsOf(crc32: Crc32, { index, requests, mark }: Generation): Generator<StoreOperation> {
+  for (const write of index.values()) yield indexOperation(crc32, write);
+  for (const [lsn, what] of requests) {
+    const key = deletionKey(lsn);
+    yield what === 'done' ? { type: 'del', key } : { type: 'put', key, value: seal(crc32, key, nothing) };
+  }
+  yield { type: 'put', key: markKey, value: seal(crc32, markKey, encodeMark(mark)) };
+}
+
+const errorOf = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));
+
+const nothing = new Uint8Array(0);

@@ -1,0 +1,71 @@
+import { backoffMs } from '../../base/backoff.js';
+import { type Clock, sleep } from '../../base/ports/clock.js';
+import type { Disk, DiskFile } from '../../base/ports/disk.js';
+
+/** How often it is looked at how much of the table there is. */
+const lookMs = 4;
+/** LevelDB writes one table at a time for all databases; while it is at another one, looks become rarer. */
+const lookMsMax = 64;
+/** About a millisecond of a disk, which is what others wait behind it. */
+const portionBytes = 1 << 20;
+
+/**
+ * Syncs a table while LevelDB writes it, a mebibyte at a time. LevelDB does so when it is whole, and the write-ahead log, on the same disk, would wait
+ * behind all of it. LevelDB's own sync then finds little left, and stays the one that counts.
+ */
+export class TableSync {
+  readonly #written = new AbortController();
+  #newestSync: Promise<void> = Promise.resolve();
+
+  /**
+   * @param directory of the database
+   * @param newestBefore number of the newest file of any kind before the table was begun
+   */
+  constructor(surroundings: { readonly disk: Disk; readonly clock: Clock }, directory: string, newestBefore: number) {
+    // Whatever fails besides a sync leaves all to LevelDB.
+    this.#run(surroundings, directory, newestBefore).catch(() => {});
+  }
+
+  /**
+   * LevelDB is done, well or not. Waits for a sync under way and for nothing else, as an open may wait for a descriptor.
+   *
+   * @throws DiskError of a sync: the system reports that the disk has lost something once, and this may have been that one time
+   */
+  async end(): Promise<void> {
+    this.#written.abort();
+    await this.#newestSync;
+  }
+
+  async #run({ disk, clock }: { disk: Disk; clock: Clock }, directory: string, newestBefore: number): Promise<void> {
+    const { signal } = this.#written;
+    let table: DiskFile | undefined;
+    let syncedBytes = 0;
+    let pauseMs = lookMs;
+    let looks = 1;
+    try {
+      for (await sleep(clock, pauseMs, signal); !signal.aborted; await sleep(clock, pauseMs, signal)) {
+        table ??= await openNewest(disk, directory, newestBefore);
+        looks += 1;
+        pauseMs = table === undefined ? backoffMs({ minMs: lookMs, maxMs: lookMsMax }, looks) : lookMs;
+        const bytes = (await table?.sizeBytes()) ?? 0;
+        if (table === undefined || bytes - syncedBytes < portionBytes || signal.aborted) continue;
+        this.#newestSync = table.datasync();
+        await this.#newestSync;
+        syncedBytes = bytes;
+      }
+    } finally {
+      await table?.close();
+    }
+  }
+}
+
+/** Undefined as long as there is none. */
+async function openNewest(disk: Disk, directory: string, newestBefore: number): Promise<DiskFile | undefined> {
+  const tables = (await disk.list(directory)).filter((name) => name.endsWith('.ldb'));
+  const newest = tables.reduce((highest, name) => Math.max(highest, fileNumber(name)), newestBefore);
+  if (newest === newestBefore) return undefined;
+  return disk.open(`${directory}/${String(newest).padStart(6, '0')}.ldb`, 'read-write');
+}
+
+/** Logs and tables of a database are numbered together; 0 of what is neither. */
+export const fileNumber = (name: string): number => Number(/^(\d+)\.(ldb|log)$/.exec(name)?.[1] ?? 0);

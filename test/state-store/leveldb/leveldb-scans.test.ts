@@ -1,0 +1,25 @@
+import { readdir, rm } from 'node:fs/promises';
+import { expect, onTestFinished, test } from 'vitest';
+
+import { StoreFailure } from '../../../src/state-store/index.js';
+import { onLevelDb } from '../opened-stores.js';
+import { smallSizes } from '../small-sizes.js';
+import { bytes } from '../support.js';
+
+test.each([{ limit: 2 }, { limit: 2, reverse: true }, { limit: 100, maxBytes: 3 }])(
+  'a scan that is full does not pass over a table that cannot be opened (%o)',
+  async (bounds) => {
+    const { provider, directory } = await onLevelDb();
+    const first = await provider.open(directory, smallSizes.index);
+    for (const key of ['a', 'b', 'c'].map(bytes)) {
+      await first.write([{ type: 'put', key, value: key }]);
+      await first.flush();
+    }
+    await first.close();
+    const store = await provider.open(directory, smallSizes.index);
+    onTestFinished(() => store.close());
+    const [, middle] = (await readdir(directory)).filter((name) => name.endsWith('.ldb')).sort();
+    await rm(`${directory}/${middle}`);
+    await expect(store.scan({ from: bytes('a'), to: bytes('z'), ...bounds })).rejects.toThrow(StoreFailure);
+  },
+);
