@@ -55,6 +55,7 @@ const layers = {
 const rooms = {
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],
+  snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'forwarding', 'streams', 'admin'],

@@ -2,8 +2,8 @@
 import type { Crc32 } from '../../src/base/ports/environment.js';
 import type { Disk } from '../../src/base/ports/disk.js';
 import { markReady, prepareInstallation, stagingDirectory } from '../../src/partition/install/installation.js';
-import { parseManifest } from '../../src/snapshot/manifest.js';
-import { readProgress, removeProgress } from '../../src/snapshot/restore-progress.js';
+import { parseManifest } from '../../src/snapshot/format/manifest.js';
+import { readProgress, removeProgress } from '../../src/snapshot/restore/restore-progress.js';
 import type { OrderedStoreProvider, StateStoreSizes } from '../../src/state-store/index.js';
 import { StateImport } from '../../src/state-store/index.js';
 import type { SharedObjects } from './shared-objects.js';

@@ -7,7 +7,7 @@ import {
   encodePeerRequest,
   manifestPartBytes,
 } from '../../src/partition/install/peer-messages.js';
-import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/manifest.js';
+import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/format/manifest.js';
 import type { SimulationMutant } from '../mutants.js';
 import type { Manager } from './surroundings.js';
 

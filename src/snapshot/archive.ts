@@ -1,13 +1,18 @@
 import type { Lsn, PartitionId } from '../base/ids.js';
 import type { ObjectOptions } from '../object-store/types.js';
-import { ArchivedObjects } from './archived-objects.js';
-import { collectGarbage, type CollectionMemory, type CollectionOptions, type CollectionReport } from './collector.js';
-import { confirmationOf, encodeConfirmation } from './confirmation.js';
-import { onObject } from './failures.js';
-import { FreshChunks } from './fresh-chunks.js';
-import type { SnapshotTools } from './options.js';
-import type { Manifest, ManifestEntry, WrittenSnapshot } from './types.js';
-import { SnapshotWriter, type WriteSnapshotParts } from './writer.js';
+import { ArchivedObjects } from './read/archived-objects.js';
+import {
+  collectGarbage,
+  type CollectionMemory,
+  type CollectionOptions,
+  type CollectionReport,
+} from './gc/collector.js';
+import { confirmationOf, encodeConfirmation } from './format/confirmation.js';
+import { onObject } from './common/failures.js';
+import { FreshChunks } from './write/fresh-chunks.js';
+import type { SnapshotTools } from './common/options.js';
+import type { Manifest, ManifestEntry, WrittenSnapshot } from './common/types.js';
+import { SnapshotWriter, type WriteSnapshotParts } from './write/writer.js';
 
 /**
  * The snapshots of one partition. One process writes one or deletes old ones, not both at a time, and may look at them

@@ -4,10 +4,10 @@ import { asPartitionId, type PartitionId } from '../base/ids.js';
 import { noLogger } from '../base/ports/logger.js';
 import type { ObjectOptions, ObjectStore } from '../object-store/types.js';
 import { PartitionArchive } from './archive.js';
-import { corrupt, onObject } from './failures.js';
-import { Fields } from './fields.js';
-import { isClusterId, randomHex, repositoryName } from './names.js';
-import { defaultGraceMs, defaultSnapshotSizes, type SnapshotOptions, type SnapshotTools } from './options.js';
+import { corrupt, onObject } from './common/failures.js';
+import { Fields } from './format/fields.js';
+import { isClusterId, randomHex, repositoryName } from './format/names.js';
+import { defaultGraceMs, defaultSnapshotSizes, type SnapshotOptions, type SnapshotTools } from './common/options.js';
 
 const formatVersion = 1;
 const repositoryBytesMax = 64 * 1024;

@@ -5,7 +5,7 @@ import * as bigEndian from '../../src/base/bytes.js';
 import { asLsn, asReplicaId, asTerm } from '../../src/base/ids.js';
 import { ProtobufReader, ProtobufWriter } from '../../src/base/protobuf.js';
 import { joinWords, whole } from '../../src/base/whole-numbers.js';
-import { manifestName, parseManifestName } from '../../src/snapshot/names.js';
+import { manifestName, parseManifestName } from '../../src/snapshot/format/names.js';
 import * as littleEndian from '../../src/wal/frame.js';
 
 setFlagsFromString('--allow-natives-syntax');

@@ -11,7 +11,7 @@ import { SimulatedDisk } from '../../cluster-sim/simulated-disk.js';
 import { FileObjectStore } from '../../src/object-store/file.js';
 import { isObjectStoreError, type ObjectStoreErrorCode } from '../../src/object-store/types.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
-import { listAll } from '../../src/snapshot/listing.js';
+import { listAll } from '../../src/snapshot/common/listing.js';
 
 const directory = '/data/snapshots';
 const bytesMax = 1024 * 1024;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { parseManifest } from '../../src/snapshot/manifest.js';
+import { parseManifest } from '../../src/snapshot/format/manifest.js';
 import { CollectionMemory, type PartitionArchive, restoreSnapshot } from '../../src/snapshot/index.js';
 import { type OrderedStoreProvider, StoreCorruption } from '../../src/state-store/index.js';
 import type { MemoryObjectStore, ObjectFault, ObjectOperation } from '../support/memory-object-store.js';

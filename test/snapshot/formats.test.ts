@@ -5,13 +5,13 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isLogboomError } from '../../src/base/errors.js';
 import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../../src/base/ids.js';
-import { ChunkBuilder, decodeIndexChunk, decodeRecordsChunk } from '../../src/snapshot/chunk.js';
+import { ChunkBuilder, decodeIndexChunk, decodeRecordsChunk } from '../../src/snapshot/format/chunk.js';
 import type { Manifest, ManifestChunk } from '../../src/snapshot/index.js';
-import { confirmationOf, encodeConfirmation, requireConfirmation } from '../../src/snapshot/confirmation.js';
-import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/manifest.js';
-import { chunkName, hashOfChunkName, manifestName, parseManifestName } from '../../src/snapshot/names.js';
+import { confirmationOf, encodeConfirmation, requireConfirmation } from '../../src/snapshot/format/confirmation.js';
+import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/format/manifest.js';
+import { chunkName, hashOfChunkName, manifestName, parseManifestName } from '../../src/snapshot/format/names.js';
 import { encodeRepository, parseRepository } from '../../src/snapshot/repository.js';
-import { encodeProgress, parseProgress } from '../../src/snapshot/restore-progress.js';
+import { encodeProgress, parseProgress } from '../../src/snapshot/restore/restore-progress.js';
 import { crc32, seededRandom } from '../state-store/support.js';
 import { clusterId, confState, partitionId } from './support.js';
 

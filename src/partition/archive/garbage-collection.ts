@@ -1,6 +1,6 @@
 /**
  * Lets go of what no snapshot of a partition needs. What is deleted its process must have seen to be without use for the whole
- * grace period (src/snapshot/collector.ts), and a leadership may be shorter. So every replica looks, and only the leader deletes.
+ * grace period (src/snapshot/gc/collector.ts), and a leadership may be shorter. So every replica looks, and only the leader deletes.
  * While it takes a snapshot, or waits for its turn to, it only looks: that may last so long that what it has seen would not count.
  */
 import { isLogboomError } from '../../base/errors.js';

@@ -13,7 +13,7 @@ import type { Environment } from '../../base/ports/environment.js';
 import type { LogicalView, StateScan } from '../../base/state-machine.js';
 import { Slots } from '../../base/slots.js';
 import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
-import type { SnapshotFacts } from '../../snapshot/types.js';
+import type { SnapshotFacts } from '../../snapshot/common/types.js';
 import type { Checkpoint } from '../archive/archiver.js';
 import { decodePeerRequest, encodeOpenAnswer, manifestPartBytes } from './peer-messages.js';
 

@@ -1,0 +1,33 @@
+import type { ManifestChunk } from '../common/types.js';
+
+/** The chunks that some manifests name, together: the manifests themselves would take gigabytes. */
+export class NamedChunks {
+  /** Names of the manifests. */
+  readonly manifests = new Set<string>();
+  /** Name to stored bytes. */
+  readonly chunks = new Map<string, number>();
+  /** When the first of the manifests was read. */
+  #sinceMs: number | undefined;
+
+  add(manifest: string, chunks: readonly ManifestChunk[], nowMs: number): void {
+    for (const { name, storedBytes } of chunks) this.chunks.set(name, storedBytes);
+    this.manifests.add(manifest);
+    this.#sinceMs ??= nowMs;
+  }
+
+  /** @param there name to bytes */
+  areAllIn(there: ReadonlyMap<string, number>): boolean {
+    for (const [name, bytes] of this.chunks) if (there.get(name) !== bytes) return false;
+    return true;
+  }
+
+  isOlderThan(ageMs: number, nowMs: number): boolean {
+    return this.#sinceMs !== undefined && nowMs - this.#sinceMs >= ageMs;
+  }
+
+  clear(): void {
+    this.manifests.clear();
+    this.chunks.clear();
+    this.#sinceMs = undefined;
+  }
+}
