@@ -25,7 +25,7 @@ const behindPorts = [
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   'src/protocols/grpc/handlers.ts',
   // And of the client, all but its own ports.
-  'src/client/!(credentials|ports|zstd).ts',
+  'src/client/**/!(credentials|ports|zstd).ts',
 ];
 
 /** The parts of the simulator that run while time is simulated: all but its command line and its engine room. */

@@ -13,7 +13,7 @@ const core = [
   'retention',
 ];
 /** Nodes forward requests to one another over the same connections as clients. */
-const nodeChannels = ['client/channels.ts', 'client/pings.ts'];
+const nodeChannels = ['client/common/channels.ts', 'client/common/pings.ts'];
 
 /**
  * The layers of src/, from the bottom up, and what each may import: imports go down only. The rules of
@@ -41,7 +41,7 @@ const layers = {
   auth: ['base', 'transport', 'config'],
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster'],
-  protocols: ['base', 'proto', 'client/pings.ts', 'platform', 'auth', 'api'],
+  protocols: ['base', 'proto', 'client/common/pings.ts', 'platform', 'auth', 'api'],
   restore: [...core, 'config', 'platform', 'cluster'],
   node: [...core, ...nodeChannels, 'transport', 'config', 'platform', 'auth', 'cluster', 'api', 'protocols', 'restore'],
   cli: ['base', 'client', 'config', 'auth', 'node'],
@@ -56,6 +56,7 @@ const rooms = {
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
+  client: ['common', 'wire', 'routing', 'read', 'admin', 'append'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'forwarding', 'streams', 'admin'],

@@ -3,7 +3,7 @@ import { LogboomClient } from '../../src/client/index.js';
 import type { Logger } from '../../src/base/ports/logger.js';
 import { methods } from '../../src/proto/methods.js';
 import { appendSessionRequest } from '../../src/proto/hot-messages.js';
-import type { ClientCompressor, ClientPorts } from '../../src/client/ports.js';
+import type { ClientCompressor, ClientPorts } from '../../src/client/common/ports.js';
 import type { RandomStream } from '../engine/random.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';

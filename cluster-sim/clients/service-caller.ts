@@ -4,12 +4,12 @@
  */
 import { credentials, type Client as GrpcClient, type ServiceError } from '@grpc/grpc-js';
 import { isLogboomError, LogboomError } from '../../src/base/errors.js';
-import { appendBatch } from '../../src/client/append.js';
-import type { Connection, UnaryOptions } from '../../src/client/connection.js';
-import { isCertainlyNotDone, isClientError } from '../../src/client/errors.js';
-import { readPage, type Page } from '../../src/client/reader.js';
-import { errorOfCall } from '../../src/client/status.js';
-import { Streams, type StreamInfo } from '../../src/client/streams.js';
+import { appendBatch } from '../../src/client/append/append.js';
+import type { Connection, UnaryOptions } from '../../src/client/routing/connection.js';
+import { isCertainlyNotDone, isClientError } from '../../src/client/common/errors.js';
+import { readPage, type Page } from '../../src/client/read/reader.js';
+import { errorOfCall } from '../../src/client/wire/status.js';
+import { Streams, type StreamInfo } from '../../src/client/admin/streams.js';
 import { Codec } from '../../src/base/ports/compressor.js';
 import type { AppendConditions } from '../../src/streams/index.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';

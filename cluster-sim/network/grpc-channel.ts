@@ -1,6 +1,6 @@
 /**
  * Channels of grpc-js over simulated connections. The clients of grpc-js run as they are; this takes the place of its HTTP/2, and
- * fails in the same words, which the product's client reads (src/client/errors.ts, src/client/channels.ts).
+ * fails in the same words, which the product's client reads (src/client/common/errors.ts, src/client/common/channels.ts).
  */
 import { connectivityState, Metadata, status as grpcStatus } from '@grpc/grpc-js';
 import type { ChannelInterface, ChannelOptions, InterceptingListener, StatusObject } from '@grpc/grpc-js';

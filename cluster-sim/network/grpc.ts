@@ -1,6 +1,6 @@
 /** gRPC of a simulated process, with which it calls others and is called. */
 import { Client } from '@grpc/grpc-js';
-import type { MakeGrpcClient } from '../../src/client/channels.js';
+import type { MakeGrpcClient } from '../../src/client/common/channels.js';
 import { SimulatedChannel } from './grpc-channel.js';
 import type { GrpcMachine } from './grpc-server.js';
 

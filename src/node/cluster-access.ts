@@ -4,7 +4,7 @@ import { RemoteCalls } from '../api/forwarding/remote-calls.js';
 import { ClusterNodes } from '../api/admin/cluster-nodes.js';
 import type { NodeId } from '../base/ids.js';
 import type { Clock } from '../base/ports/clock.js';
-import type { MakeGrpcClient } from '../client/channels.js';
+import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';
 import type { NodeSecurity } from '../auth/node-security.js';
 import type { ClusterAccess } from '../api/services.js';

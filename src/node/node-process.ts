@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
-import { makeGrpcClient } from '../client/channels.js';
+import { makeGrpcClient } from '../client/common/channels.js';
 import { LevelDbProvider } from '../state-store/index.js';
 import { Links } from '../transport/index.js';
 import { makeLogger } from '../platform/pino-logger.js';

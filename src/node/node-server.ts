@@ -16,7 +16,7 @@ import { LocalApi } from '../api/local-api.js';
 import { makeServices, type Services } from '../api/services.js';
 import { grpcHandlers } from '../protocols/grpc/handlers.js';
 import { StopSequence } from './stop-sequence.js';
-import type { MakeGrpcClient } from '../client/channels.js';
+import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { Api } from '../api/api.js';
 import type { AppendAdmission } from '../api/common/admission.js';
 import type { ClusterMember } from '../cluster/cluster-member.js';

@@ -1,7 +1,7 @@
 /**
  * The server's compressor port over @cloudpss/zstd, whose calls are synchronous: large ones run on threads of its own.
  *
- * The client has another (src/client/zstd.ts), because they bound different things. This one decompresses what anybody may
+ * The client has another (src/client/common/zstd.ts), because they bound different things. This one decompresses what anybody may
  * have sent, into a buffer that the decoder itself cannot leave, on several threads. The client compresses, in streaming
  * contexts whose output grows as it comes: they need no bound, are quicker than WebAssembly, and one thread of them keeps
  * up with one appender.

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { parseBytes, parseDurationMs } from '../../src/base/units.js';
-import { ClientError } from '../../src/client/errors.js';
+import { ClientError } from '../../src/client/common/errors.js';
 import { asData, toJsonLine } from '../../src/cli/context.js';
 import { CommandError, failureJson, failureText, UsageError } from '../../src/cli/failure.js';
 import {

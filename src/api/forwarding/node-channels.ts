@@ -1,7 +1,7 @@
 /** gRPC connections to other nodes of the cluster. */
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import { Channels } from '../../client/channels.js';
-import type { ChannelPorts } from '../../client/channels.js';
+import { Channels } from '../../client/common/channels.js';
+import type { ChannelPorts } from '../../client/common/channels.js';
 
 const channelOptions = {
   // A page may be asked up to 64 MiB, and its last batch may stick out of it.

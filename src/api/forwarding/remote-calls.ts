@@ -5,7 +5,7 @@
 import type { EventEmitter } from 'node:events';
 import { Metadata, status } from '@grpc/grpc-js';
 import { LogboomError } from '../../base/errors.js';
-import { neverSent } from '../../client/channels.js';
+import { neverSent } from '../../client/common/channels.js';
 import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateAnswerMs } from '../../cluster/leadership/leaders.js';
@@ -13,7 +13,7 @@ import type { CallOptions, Client, ClientReadableStream, ServiceError } from '@g
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
-import type { Channels } from '../../client/channels.js';
+import type { Channels } from '../../client/common/channels.js';
 import type { MessageSink } from '../common/context.js';
 
 /** Says that another node sent the call, and which one. */

@@ -2,7 +2,7 @@
 import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation, protoPath as healthProtoPath } from 'grpc-health-check';
-import { pingAfterGoaway } from '../../client/pings.js';
+import { pingAfterGoaway } from '../../client/common/pings.js';
 import { formatAddress, listenError } from '../../platform/listen.js';
 import { descriptors } from '../../api/wire/descriptors.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';

@@ -1,0 +1,239 @@
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { ClientError, decodeResponse } from '../common/errors.js';
+import { SilenceWatch } from '../routing/silence-watch.js';
+import { messages as messagesOf } from '../read/tail.js';
+import { methods } from '../../proto/methods.js';
+import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
+
+export type NodeInfo = messages.Node;
+export type Limits = messages.Limits;
+export type ReplicaInfo = messages.Replica;
+export type PartitionInfo = messages.Partition;
+
+export type SnapshotInfo = messages.Snapshot;
+export type CreatedSnapshot = messages.CreateSnapshotResponse;
+export type SnapshotList = messages.ListSnapshotsResponse;
+export type LeadershipTransfer = messages.TransferLeadershipResponse;
+export type TrimOutcome = messages.TrimResponse;
+
+export type Membership = messages.DescribeMembershipResponse;
+export type MemberInfo = messages.Member;
+export type PendingNode = messages.PendingNode;
+export type PartitionPlacement = messages.PartitionPlacement;
+export type ClusterSetting = messages.ClusterSetting;
+
+export interface ClusterInfo {
+  readonly clusterId: string;
+  readonly nodes: readonly NodeInfo[];
+  /** Partition of each hash slot. */
+  readonly slotPartitions: readonly number[];
+  /** Of the table that says so: of two answers of one cluster, the higher one is newer. 0: not known. */
+  readonly tableVersion: number;
+  /** Who leads which partition, as far as the node that answered knows. */
+  readonly leaders: readonly { readonly partition: number; readonly node: number; readonly term: number }[];
+  /** The node that answered. */
+  readonly answeredBy: number;
+  readonly limits: Limits;
+}
+
+export interface VerificationProgress {
+  readonly values: number;
+  readonly bytes: number;
+  /** Roughly, of all that is to be read; 0 when unknown. */
+  readonly totalBytes: number;
+}
+
+export interface Verification extends VerificationProgress {
+  /** Of the logical content, at `appliedLsn`. */
+  readonly digest: string;
+  readonly appliedLsn: number;
+  readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
+}
+
+/** The cluster, its nodes and partitions; `client.cluster`. */
+export class Cluster {
+  readonly #connection: Connection;
+  #limits: Limits | undefined;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** What one node knows with `ownView`; without it all nodes are asked how they are. */
+  async describe(options: CallOptions & { readonly ownView?: boolean | undefined } = {}): Promise<ClusterInfo> {
+    const { ownView, signal, deadlineMs } = options;
+    const request = { ownView };
+    const bounds = { signal, deadlineMs, idempotent: true };
+    const response = await this.#connection.unary(methods.DescribeCluster, request, bounds);
+    this.#connection.learned(response);
+    if (!response.limits) throw new ClientError('PROTOCOL', 'a description of the cluster without its limits');
+    this.#limits = response.limits;
+    return { ...response, limits: response.limits };
+  }
+
+  /** The limits of the server, asked once. */
+  async limits(options: CallOptions = {}): Promise<Limits> {
+    return this.#limits ?? (await this.describe({ ...options, ownView: true })).limits;
+  }
+
+  /** Those that hold streams; with `withMetadata`, before them partition 0, the cluster's metadata. */
+  async partitions(
+    options: CallOptions & { readonly withMetadata?: boolean | undefined } = {},
+  ): Promise<readonly PartitionInfo[]> {
+    const { withMetadata, ...bounds } = options;
+    const request = {};
+    const response = await this.#connection.unary(methods.ListPartitions, request, {
+      ...bounds,
+      idempotent: true,
+    });
+    const { partitions, metadata } = response;
+    return withMetadata === true && metadata !== undefined ? [metadata, ...partitions] : partitions;
+  }
+
+  /**
+   * Takes a snapshot of a partition, or joins the one that is under way, and resolves when it is complete in the repository,
+   * confirmed by a quorum and committed. Takes as long as there is new data, so it has no deadline unless one is given;
+   * `partitions` tells how far it is.
+   *
+   * @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, SNAPSHOT_NOT_CONFIRMED, ...
+   */
+  async createSnapshot(partition: number, options: CallOptions = {}): Promise<CreatedSnapshot> {
+    const { signal, deadlineMs = Infinity } = options;
+    const request = { partition };
+    // One more snapshot does no harm, so a lost answer is asked for again.
+    return this.#connection.unary(methods.CreateSnapshot, request, {
+      signal,
+      deadlineMs,
+      idempotent: true,
+    });
+  }
+
+  /** Of a partition, as the repository lists them, the newest first. */
+  async listSnapshots(partition: number, options: CallOptions = {}): Promise<SnapshotList> {
+    return this.#connection.unary(
+      methods.ListSnapshots,
+      { partition },
+      {
+        ...options,
+        idempotent: true,
+      },
+    );
+  }
+
+  /** Lets the log of a partition go as far as is safe now; with `dryRun` only says what would be done. */
+  async trim(
+    partition: number,
+    options: CallOptions & { readonly dryRun?: boolean | undefined } = {},
+  ): Promise<TrimOutcome> {
+    const { dryRun, ...bounds } = options;
+    return this.#connection.unary(methods.Trim, { partition, dryRun }, { ...bounds, idempotent: true });
+  }
+
+  /**
+   * Lets another node lead a partition, and resolves when it does; without `node`, whichever voter lacks least.
+   *
+   * @throws LogboomError NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING, REPLICA_BEHIND, TRANSFER_IN_PROGRESS,
+   * TRANSFER_FAILED, PARTITION_NOT_FOUND
+   */
+  async transferLeadership(
+    partition: number,
+    options: CallOptions & { readonly node?: number | undefined } = {},
+  ): Promise<LeadershipTransfer> {
+    const { node, ...bounds } = options;
+    const request = { partition, node };
+    // Without a node, a second one would hand over once more; and why it was refused is what the caller wants to know.
+    return this.#connection.unary(methods.TransferLeadership, request, { ...bounds, idempotent: false });
+  }
+
+  /**
+   * Who belongs to the cluster, and where replicas are to be.
+   *
+   * @throws LogboomError CLUSTER_NOT_FORMED of a node alone, as all that follow
+   */
+  async membership(options: CallOptions = {}): Promise<Membership> {
+    return this.#connection.unary(methods.DescribeMembership, {}, { ...options, idempotent: true });
+  }
+
+  /** Lets in a node that waits to be approved. @throws LogboomError NODE_NOT_FOUND, NODE_LIMIT_REACHED, ... */
+  async addNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
+    return this.#connection.unary(methods.AddNode, { node }, { ...options, idempotent: false });
+  }
+
+  /** Begins to move everything off a node, or with `cancel` lets it be used again. @throws LogboomError NODE_NOT_FOUND, REPLICATION_FACTOR_TOO_HIGH */
+  async drainNode(
+    node: number,
+    options: CallOptions & { readonly cancel?: boolean | undefined } = {},
+  ): Promise<MemberInfo> {
+    const { cancel, ...bounds } = options;
+    return this.#connection.unary(methods.DrainNode, { node, cancel }, { ...bounds, idempotent: true });
+  }
+
+  /** Takes an empty node out for good. @throws LogboomError NODE_NOT_FOUND, NODE_HAS_REPLICAS, QUORUM_WOULD_BE_LOST, ... */
+  async removeNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
+    return this.#connection.unary(methods.RemoveNode, { node }, { ...options, idempotent: true });
+  }
+
+  /** Gives up the data of a node for an empty one that waits under its id. @throws LogboomError NODE_NOT_FOUND, QUORUM_WOULD_BE_LOST */
+  async replaceNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
+    return this.#connection.unary(methods.ReplaceNode, { node }, { ...options, idempotent: false });
+  }
+
+  /** Decides that a replica is to move; `membership` tells when it has. @throws LogboomError PLACEMENT_INVALID, PLACEMENT_IN_PROGRESS */
+  async movePartition(
+    move: { readonly partition: number; readonly fromNode: number; readonly toNode: number },
+    options: CallOptions = {},
+  ): Promise<PartitionPlacement> {
+    return this.#connection.unary(methods.MovePartition, move, { ...options, idempotent: false });
+  }
+
+  /** @param value undefined: back to the default. @throws LogboomError CONFIGURATION_INVALID, REPLICATION_FACTOR_TOO_HIGH */
+  async setSetting(name: string, value: string | undefined, options: CallOptions = {}): Promise<ClusterSetting> {
+    return this.#connection.unary(methods.SetClusterSetting, { name, value }, { ...options, idempotent: true });
+  }
+
+  /**
+   * Reads every stored value of one replica of a partition and verifies its checksum: of the replica on `node`, or, without
+   * it, on whichever node answers. Takes as long as there is data, so it has no deadline of its own.
+   *
+   * @throws LogboomError NODE_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_NOT_ANSWERING, PARTITION_NOT_FOUND
+   */
+  async verifyPartition(
+    partition: number,
+    options: CallOptions & {
+      readonly node?: number | undefined;
+      readonly onProgress?: ((progress: VerificationProgress) => void) | undefined;
+    } = {},
+  ): Promise<Verification> {
+    const { node, signal, deadlineMs, onProgress } = options;
+    signal?.throwIfAborted();
+    const request = methods.VerifyPartition.request.encode({ partition, node });
+    const call = { what: 'VerifyPartition', idempotent: true };
+    return this.#connection.retrying(call, { signal }, async (route) => {
+      const { address } = route;
+      const call = this.#connection.serverStream(methods.VerifyPartition, request, route, deadlineMs);
+      const onAbort = (): void => call.cancel();
+      let abandoned: Error | undefined;
+      const watch = new SilenceWatch(this.#connection, route, (error) => {
+        abandoned = error;
+        call.cancel();
+      });
+      signal?.addEventListener('abort', onAbort, { once: true });
+      try {
+        for await (const bytes of messagesOf(this.#connection, call, address)) {
+          watch.heard();
+          const progress = decodeResponse(methods.VerifyPartition.response, bytes);
+          if (progress.done) return progress;
+          onProgress?.(progress);
+        }
+      } catch (error) {
+        signal?.throwIfAborted();
+        throw abandoned ?? error;
+      } finally {
+        watch.end();
+        signal?.removeEventListener('abort', onAbort);
+        call.cancel();
+      }
+      throw new ClientError('CONNECTION_LOST', 'the verification ended without an outcome');
+    });
+  }
+}

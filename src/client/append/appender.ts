@@ -1,0 +1,592 @@
+import { LogboomError } from '../../base/errors.js';
+import { Codec } from '../../base/ports/compressor.js';
+import { AppendSession } from './append-session.js';
+import { BatchBuffer } from './batch-buffer.js';
+import type { RecordInput } from './batch-buffer.js';
+import type { Limits } from '../admin/cluster.js';
+import { ClientError } from '../common/errors.js';
+import { HeaderWriter } from '../wire/request-header.js';
+import type { AppendTarget, BatchHeader } from '../wire/request-header.js';
+import { abortError } from '../common/retry.js';
+import type { AppendResponseMessage } from '../../proto/hot-messages.js';
+import type { ClientClock, ClientCompressor } from '../common/ports.js';
+import type { SessionCalls } from './session-calls.js';
+
+/** Where a record was stored. */
+export interface AppendResult {
+  readonly seq: number;
+  readonly streamEpoch: number;
+  readonly lsn: number;
+  /** The time the server gave to the record, in milliseconds since the Unix epoch. */
+  readonly appendTimeMs: number;
+  /** The record had been stored before, by an attempt whose answer was lost. */
+  readonly repeated: boolean;
+}
+
+/** Settings of an appender that have a default. */
+export interface AppenderLimits {
+  /** A batch is closed before it has more encoded bytes than this; a larger record goes alone. */
+  readonly batchBytesMax: number;
+  /**
+   * Up to this a batch grows that has to wait for others anyway, as far as it is expected to be within `batchBytesMax` when it is
+   * compressed. Who sets only that one has set both.
+   */
+  readonly backlogBatchBytesMax: number;
+  readonly batchRecordsMax: number;
+  /** Batches sent and not answered. Always 1 without a producer. */
+  readonly inFlightBatchesMax: number;
+  /** While servers are busy, a batch with fewer encoded bytes gathers more records until one in flight is answered; 1: never. */
+  readonly gatherBytes: number;
+  /** Encoded bytes accepted and not answered; beyond it `append` refuses. */
+  readonly pendingBytesMax: number;
+  readonly pendingRecordsMax: number;
+  /** All pending records fail when no batch was stored for so long. */
+  readonly giveUpAfterMs: number;
+}
+
+/** The server's: it would refuse the whole batch for one record beyond them. */
+type RecordLimits = Pick<Limits, 'recordBytes' | 'attributesPerRecord' | 'attributeBytesPerRecord'>;
+
+/** What an appender stands on; made by `LogboomClient.appender`. */
+export interface AppenderSetup {
+  readonly calls: SessionCalls;
+  readonly target: AppendTarget;
+  readonly limits: AppenderLimits;
+  readonly recordLimits: RecordLimits;
+  readonly codec: Codec;
+  readonly compressor: ClientCompressor;
+  readonly nextRecordNumber: number;
+  readonly expectedNextSeq: number | undefined;
+  /** Makes another producer, of an id as long; for who has no name of its own. */
+  readonly nextProducer: (() => AppendTarget['producer']) | undefined;
+  readonly signal: AbortSignal | undefined;
+  /** Nobody need close the appender any more: it is closed, or it failed and somebody knows. May be called again. */
+  readonly onRelease: () => void;
+  readonly onInterruption: ((error: Error) => void) | undefined;
+  readonly onResumption: (() => void) | undefined;
+}
+
+/** Smaller batches are not worth the codec's own bytes and time. */
+const compressBytesMin = 512;
+/** A codec must save a tenth. */
+const compressedShareMax = 0.9;
+/** After that many batches at most, incompressible data is given another try. */
+const skippedBatchesMax = 64;
+/**
+ * Servers forget a producer a week after its last record (`producers.expiryMs`), and would then miss all records before the next one. An
+ * appender that made its producer itself takes another one after so long without anything to do; not sooner, for a stream has
+ * room for so many producers.
+ */
+const producerAgeMsMax = 6 * 24 * 3_600_000;
+const initialCapacityBytes = 64 * 1024;
+const keptBuffersMax = 8;
+
+type Resolve = (result: AppendResult) => void;
+type Reject = (error: Error) => void;
+
+interface PendingBatch {
+  readonly requestId: number;
+  readonly recordCount: number;
+  readonly payloadBytes: number;
+  readonly valueBytes: number;
+  request: Buffer | undefined;
+  /** By index in the batch; holes for records appended without a promise. */
+  readonly resolves: Resolve[];
+  readonly rejects: Reject[];
+  buffer: BatchBuffer | undefined;
+}
+
+// A Promise's executor runs at once: this takes its functions without a closure a record.
+let capturedResolve: Resolve;
+let capturedReject: Reject;
+const capture = (resolve: Resolve, reject: Reject): void => {
+  capturedResolve = resolve;
+  capturedReject = reject;
+};
+
+/**
+ * Appends records to one stream, in order, in batches that it makes itself: with nothing in flight a record leaves at the
+ * end of the current turn of the event loop; what comes while batches are in flight goes along with them, or gathers until one of
+ * them is answered when servers are busy (see {@link Gathering}).
+ *
+ * Made by `LogboomClient.appender`. Unless that was switched off, records are numbered for a producer, and whatever
+ * happens to connections and servers each is stored exactly once, in order. A refusal that no retry can change (fenced,
+ * stream deleted, conditional append failed, ...) fails the appender: every pending record is rejected with it, and every
+ * later call, because nothing may overtake what was refused.
+ */
+export class Appender {
+  readonly #setup: AppenderSetup;
+  readonly #clock: ClientClock;
+  #target: AppendTarget;
+  #header: HeaderWriter;
+  readonly #session: AppendSession<PendingBatch>;
+  readonly #freeBuffers: BatchBuffer[] = [];
+  #open: BatchBuffer;
+  #resolves: Resolve[] = [];
+  #rejects: Reject[] = [];
+  #requestId = 0;
+  #nextRecordNumber: number;
+  #expectedNextSeq: number | undefined;
+  #pendingBytes = 0;
+  #flushScheduled = false;
+  #skipBatches = 0;
+  #skipStep = 0;
+  /** Of the last batch that was tried. */
+  #compressionRatio = 1;
+  #failure: Error | undefined;
+  /** Of records that were enqueued without a promise; told by the next flush. */
+  #unreported: Error | undefined;
+  #closing = false;
+  #closed = false;
+  #settledAtMs: number;
+  #readyWaiters: (() => void)[] = [];
+  #acceptedRecords = 0;
+  #settledRecords = 0;
+  readonly #flushWaiters: { readonly acceptedRecords: number; readonly resolve: () => void }[] = [];
+  #appendedRecords = 0;
+  #appendedBytes = 0;
+  #firstSeq: number | undefined;
+  #lastSeq: number | undefined;
+  readonly #onAbort: () => void;
+
+  constructor(setup: AppenderSetup) {
+    this.#setup = setup;
+    this.#clock = setup.calls.connection.clock;
+    this.#settledAtMs = this.#clock.wallMs();
+    this.#target = setup.target;
+    this.#header = new HeaderWriter(setup.target);
+    this.#nextRecordNumber = setup.nextRecordNumber;
+    this.#expectedNextSeq = setup.expectedNextSeq;
+    this.#open = this.#takeBuffer();
+    const inFlightBatchesMax = setup.target.producer === undefined ? 1 : setup.limits.inFlightBatchesMax;
+    this.#session = new AppendSession<PendingBatch>(
+      setup.calls,
+      {
+        stream: setup.target.stream,
+        idempotent: setup.target.producer !== undefined,
+        inFlightBatchesMax,
+        gatherBytes: setup.limits.gatherBytes,
+        giveUpAfterMs: setup.limits.giveUpAfterMs,
+        idleMsMax: 30_000,
+      },
+      {
+        stored: (batch, response) => this.#stored(batch, response),
+        failed: (batch, error, fatal) => this.#batchFailed(batch, error, fatal),
+        interrupted: (cause) => this.#tell(() => setup.onInterruption?.(cause)),
+        resumed: () => this.#tell(() => setup.onResumption?.()),
+        mayGo: () => this.#sendLater(),
+      },
+    );
+    this.#onAbort = () => this.abort(abortError(setup.signal as AbortSignal));
+    setup.signal?.addEventListener('abort', this.#onAbort, { once: true });
+  }
+
+  get stream(): string {
+    return this.#setup.target.stream;
+  }
+  /** Number that the next record gets in the producer's numbering. */
+  get nextRecordNumber(): number {
+    return this.#nextRecordNumber;
+  }
+  /** The producer that the records are numbered for; undefined when that was switched off. */
+  get producer(): { readonly id: string; readonly epoch: number } | undefined {
+    return this.#target.producer;
+  }
+  /** Records accepted and not answered. */
+  get pendingRecords(): number {
+    return this.#acceptedRecords - this.#settledRecords;
+  }
+  get pendingBytes(): number {
+    return this.#pendingBytes;
+  }
+  /** Records stored by this appender; with the positions of the first and the last of them. */
+  get appendedRecords(): number {
+    return this.#appendedRecords;
+  }
+  /** Bytes of their values. */
+  get appendedBytes(): number {
+    return this.#appendedBytes;
+  }
+  get firstSeq(): number | undefined {
+    return this.#firstSeq;
+  }
+  get lastSeq(): number | undefined {
+    return this.#lastSeq;
+  }
+  /** Whether `append` would refuse with APPENDER_FULL. */
+  get full(): boolean {
+    const { limits } = this.#setup;
+    return this.#pendingBytes >= limits.pendingBytesMax || this.pendingRecords >= limits.pendingRecordsMax;
+  }
+
+  /**
+   * Appends one record. Resolves when it is stored as durably as the server promises.
+   *
+   * @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE at once, without harm to the others; or why the appender failed
+   * @throws ClientError APPENDER_FULL: see {@link ready}; OUTCOME_UNKNOWN without a producer; CLOSED
+   */
+  append(record: RecordInput): Promise<AppendResult> {
+    const refusal = this.#refusal();
+    if (refusal) return Promise.reject(refusal);
+    try {
+      this.#makeRoom(this.#open.measure(record)).add(record);
+    } catch (error) {
+      return Promise.reject(asError(error));
+    }
+    const index = this.#open.recordCount - 1;
+    const promise = new Promise<AppendResult>(capture);
+    this.#resolves[index] = capturedResolve;
+    this.#rejects[index] = capturedReject;
+    this.#accepted();
+    return promise;
+  }
+
+  /**
+   * Appends one record without a promise of its own: for bulk, where {@link flush} tells whether all went well. Throws
+   * what `append` would reject with at once.
+   */
+  enqueue(record: RecordInput): void {
+    const refusal = this.#refusal();
+    if (refusal) throw refusal;
+    this.#makeRoom(this.#open.measure(record)).add(record);
+    this.#accepted();
+  }
+
+  /** The same for the bytes `[start, end)` of a buffer. */
+  enqueueBytes(source: Buffer, start: number, end: number): void {
+    const refusal = this.#refusal();
+    if (refusal) throw refusal;
+    this.#makeRoom(this.#open.measureBytes(end - start)).addBytes(source, start, end);
+    this.#accepted();
+  }
+
+  /**
+   * Resolves when there is room again, or the appender failed (the next call tells). Others who append may take the room
+   * first: `while (appender.full) await appender.ready()`.
+   */
+  async ready(): Promise<void> {
+    while (this.full && !this.#failure && !this.#closed)
+      await new Promise<void>((resolve) => this.#readyWaiters.push(resolve));
+  }
+
+  /**
+   * Sends what is pending and resolves when everything appended before is answered.
+   *
+   * @throws why the appender failed, or the first failure of an enqueued record since the last flush
+   */
+  async flush(): Promise<void> {
+    if (this.#open.recordCount > 0) this.#seal();
+    const acceptedRecords = this.#acceptedRecords;
+    if (this.#settledRecords < acceptedRecords)
+      await new Promise<void>((resolve) => this.#flushWaiters.push({ acceptedRecords, resolve }));
+    const error = this.#failure ?? this.#unreported;
+    this.#unreported = undefined;
+    this.#failureTold();
+    if (error) throw error;
+  }
+
+  /** Flushes and ends the session; from now on `append` refuses with CLOSED. Rejects as `flush` does, closed all the same. */
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    this.#closing = true;
+    try {
+      await this.flush();
+    } finally {
+      this.#end();
+    }
+  }
+
+  /** Ends at once: pending records are rejected, though some of them may still be stored. */
+  abort(reason: Error = new ClientError('CLOSED', 'the appender was aborted')): void {
+    this.#fail(reason);
+    this.#end();
+  }
+
+  #refusal(): Error | undefined {
+    if (this.#failure) {
+      this.#failureTold();
+      return this.#failure;
+    }
+    if (this.#closing || this.#closed) return new ClientError('CLOSED', 'the appender is closed');
+    if (!this.full) return undefined;
+    const message = `${this.pendingRecords} records with ${this.#pendingBytes} bytes are pending; await ready() while it is full`;
+    return new ClientError('APPENDER_FULL', message);
+  }
+
+  /** Closes the open batch when a record of that many bytes does not fit; answers the one to add it to. */
+  #makeRoom(encodedBytes: number): BatchBuffer {
+    const { limits, recordLimits } = this.#setup;
+    const open = this.#open;
+    checkRecord(open, recordLimits);
+    this.#pendingBytes += encodedBytes;
+    if (
+      open.recordCount > 0 &&
+      (open.recordCount >= limits.batchRecordsMax || open.payloadBytes + encodedBytes > this.#batchBytesMax())
+    ) {
+      this.#seal();
+      this.#open.copyMeasure(open);
+    }
+    return this.#open;
+  }
+
+  /** Not larger than the usual ones while there is room in flight: a single large one would have client and servers take turns. */
+  #batchBytesMax(): number {
+    const { batchBytesMax, backlogBatchBytesMax, inFlightBatchesMax } = this.#setup.limits;
+    if (this.#session.unsettledCount < inFlightBatchesMax) return batchBytesMax;
+    return Math.max(batchBytesMax, Math.min(backlogBatchBytesMax, batchBytesMax * this.#compressionRatio));
+  }
+
+  #accepted(): void {
+    this.#acceptedRecords += 1;
+    if (!this.#flushScheduled) this.#scheduleFlush();
+  }
+
+  /**
+   * At the end of this turn, behind all promise reactions: what the code that is running now appends, and what those
+   * append who wait for the answers that just came, goes out in one batch.
+   */
+  #scheduleFlush(): void {
+    this.#flushScheduled = true;
+    this.#setup.calls.connection.options.ports.endTurn(this.#flushTurn);
+  }
+
+  readonly #flushTurn = (): void => {
+    this.#flushScheduled = false;
+    if (this.#open.recordCount === 0 || this.#failure) return;
+    if (this.#session.hasRoom(this.#open.payloadBytes)) this.#seal();
+  };
+
+  /** Closes the open batch and hands it to the session. */
+  #seal(): void {
+    if (this.#session.unsettledCount === 0 && this.#clock.wallMs() - this.#settledAtMs > producerAgeMsMax)
+      this.#renewProducer();
+    const buffer = this.#open;
+    this.#requestId += 1;
+    const batch: PendingBatch = {
+      requestId: this.#requestId,
+      recordCount: buffer.recordCount,
+      payloadBytes: buffer.payloadBytes,
+      valueBytes: buffer.valueBytes,
+      request: undefined,
+      resolves: this.#resolves,
+      rejects: this.#rejects,
+      buffer,
+    };
+    const firstRecordNumber = this.#nextRecordNumber;
+    const expectedNextSeq = this.#expectedNextSeq;
+    this.#nextRecordNumber += buffer.recordCount;
+    if (expectedNextSeq !== undefined) this.#expectedNextSeq = expectedNextSeq + buffer.recordCount;
+    this.#resolves = [];
+    this.#rejects = [];
+    this.#open = this.#takeBuffer();
+    this.#encode(batch, buffer, firstRecordNumber, expectedNextSeq);
+    this.#session.offer(batch);
+  }
+
+  /** All records before are answered: nothing depends on who sent them. */
+  #renewProducer(): void {
+    const producer = this.#setup.nextProducer?.();
+    if (producer === undefined) return;
+    this.#target = { ...this.#target, producer };
+    this.#header = new HeaderWriter(this.#target);
+    this.#nextRecordNumber = 0;
+  }
+
+  #encode(
+    batch: PendingBatch,
+    buffer: BatchBuffer,
+    firstRecordNumber: number,
+    expectedNextSeq: number | undefined,
+  ): void {
+    const header = (codec: Codec, payloadBytes: number): BatchHeader => ({
+      requestId: batch.requestId,
+      firstRecordNumber,
+      expectedNextSeq,
+      codec,
+      recordCount: batch.recordCount,
+      uncompressedBytes: batch.payloadBytes,
+      payloadBytes,
+    });
+    const uncompressed = (): Buffer => {
+      const end = buffer.headroomBytes;
+      const start = this.#header.writeBefore(buffer.bytes, end, header(Codec.none, batch.payloadBytes));
+      return buffer.bytes.subarray(start, buffer.position);
+    };
+    const finish = (compressed: Uint8Array): void => {
+      if (!this.#worthCompressing(compressed.length, batch.payloadBytes)) batch.request = uncompressed();
+      else {
+        const request = Buffer.allocUnsafe(this.#header.bytesMax + compressed.length);
+        const start = this.#header.writeBefore(request, this.#header.bytesMax, header(Codec.zstd, compressed.length));
+        request.set(compressed, this.#header.bytesMax);
+        batch.request = request.subarray(start);
+        this.#recycle(batch);
+      }
+    };
+    if (!this.#compresses(batch.payloadBytes)) {
+      batch.request = uncompressed();
+      return;
+    }
+    const { compressor } = this.#setup;
+    const now = compressor.compressNow(buffer.payload);
+    if (now) return finish(now);
+    void compressor
+      .compress(Codec.zstd, buffer.payload)
+      .then(finish, (error: unknown) => {
+        // The server takes it as it is; only bytes are lost.
+        this.#setup.calls.connection.options.logger.warn('compression failed, sending uncompressed', { error });
+        batch.request = uncompressed();
+      })
+      .finally(() => this.#session.pump());
+  }
+
+  #compresses(payloadBytes: number): boolean {
+    if (this.#setup.codec === Codec.none || payloadBytes < compressBytesMin) return false;
+    if (this.#skipBatches === 0) return true;
+    this.#skipBatches -= 1;
+    return false;
+  }
+
+  /** Decides, and learns: data that does not shrink is tried ever more rarely. */
+  #worthCompressing(compressedBytes: number, payloadBytes: number): boolean {
+    const worth = compressedBytes <= payloadBytes * compressedShareMax;
+    this.#skipStep = worth ? 0 : Math.min(skippedBatchesMax, this.#skipStep * 2 || 4);
+    this.#skipBatches = this.#skipStep;
+    this.#compressionRatio = worth ? payloadBytes / compressedBytes : 1;
+    return worth;
+  }
+
+  #takeBuffer(): BatchBuffer {
+    const free = this.#freeBuffers.pop();
+    if (free) {
+      free.reset();
+      return free;
+    }
+    const capacityBytes = Math.min(initialCapacityBytes, this.#setup.limits.batchBytesMax);
+    return new BatchBuffer(this.#header.bytesMax, capacityBytes, this.#setup.codec !== Codec.none);
+  }
+
+  #recycle(batch: PendingBatch): void {
+    if (batch.buffer && !this.#failure && this.#freeBuffers.length < keptBuffersMax)
+      this.#freeBuffers.push(batch.buffer);
+    batch.buffer = undefined;
+  }
+
+  #stored(batch: PendingBatch, response: AppendResponseMessage): void {
+    const { firstSeq, streamEpoch, lsn, appendTimeUnixMs, repeated } = response;
+    this.#settledAtMs = this.#clock.wallMs();
+    this.#firstSeq ??= firstSeq;
+    this.#lastSeq = response.lastSeq;
+    this.#appendedRecords += batch.recordCount;
+    this.#appendedBytes += batch.valueBytes;
+    const { resolves } = batch;
+    for (let index = 0; index < resolves.length; index += 1) {
+      resolves[index]?.({ seq: firstSeq + index, streamEpoch, lsn, appendTimeMs: appendTimeUnixMs, repeated });
+    }
+    this.#settled(batch);
+    this.#sendLater();
+  }
+
+  #batchFailed(batch: PendingBatch, error: Error, fatal: boolean): void {
+    if (fatal) this.#fail(error);
+    // Without a producer numbers do not matter; positions of a conditional append are checked by the server.
+    let toldCount = 0;
+    // Passes over the holes.
+    batch.rejects.forEach((reject) => {
+      reject(error);
+      toldCount += 1;
+    });
+    if (toldCount < batch.recordCount) this.#unreported ??= error;
+    if (toldCount > 0) this.#failureTold();
+    this.#settled(batch);
+    this.#sendLater();
+  }
+
+  /** What has gathered goes at the end of this turn, if it may. */
+  #sendLater(): void {
+    if (this.#open.recordCount > 0 && !this.#failure && !this.#flushScheduled) this.#scheduleFlush();
+  }
+
+  #settled(batch: PendingBatch): void {
+    // A worker may still be reading the buffer of a batch that failed: only answered ones are used again.
+    if (batch.request) this.#recycle(batch);
+    this.#release(batch.recordCount, batch.payloadBytes);
+  }
+
+  #release(recordCount: number, payloadBytes: number): void {
+    this.#settledRecords += recordCount;
+    this.#pendingBytes -= payloadBytes;
+    if (this.#readyWaiters.length > 0 && !this.full) this.#wake(this.#readyWaiters.splice(0));
+    // Batches are settled in order, so that a count says which.
+    while (this.#flushWaiters[0] && this.#flushWaiters[0].acceptedRecords <= this.#settledRecords)
+      this.#flushWaiters.shift()?.resolve();
+  }
+
+  #fail(error: Error): void {
+    if (this.#failure || this.#closed) return;
+    this.#failure = error;
+    this.#setup.signal?.removeEventListener('abort', this.#onAbort);
+    this.#freeBuffers.length = 0;
+    const rejects = this.#rejects;
+    const open = this.#open;
+    const { recordCount, payloadBytes } = open;
+    open.reset();
+    this.#resolves = [];
+    this.#rejects = [];
+    for (const reject of rejects) reject?.(error);
+    if (rejects.length > 0) this.#failureTold();
+    this.#session.fail(error);
+    this.#release(recordCount, payloadBytes);
+    this.#wake(this.#readyWaiters.splice(0));
+  }
+
+  /** Whoever makes another appender after a failure need not close this one; until somebody knows, the client's end tells it. */
+  #failureTold(): void {
+    if (this.#failure) this.#setup.onRelease();
+  }
+
+  #end(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#setup.signal?.removeEventListener('abort', this.#onAbort);
+    this.#session.end();
+    this.#wake(this.#readyWaiters.splice(0));
+    this.#setup.onRelease();
+  }
+
+  /** Callbacks run amid the answers of a call that others share: one that throws must not cost them theirs. */
+  #tell(callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      this.#setup.calls.connection.options.logger.error('a callback of an appender threw', {
+        stream: this.stream,
+        error,
+      });
+    }
+  }
+
+  #wake(waiters: (() => void)[]): void {
+    for (const resolve of waiters) resolve();
+  }
+}
+
+/** @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE about the record measured last */
+function checkRecord(measured: BatchBuffer, limits: RecordLimits): void {
+  const { measuredRecordBytes: bytes, measuredAttributeCount, measuredAttributeBytes } = measured;
+  if (bytes > limits.recordBytes) {
+    const message = `the record has ${bytes} bytes encoded, the limit is ${limits.recordBytes}; split it or raise the server's limit`;
+    throw new LogboomError('RECORD_TOO_LARGE', message, { facts: { bytes, bytes_max: limits.recordBytes } });
+  }
+  if (measuredAttributeCount > limits.attributesPerRecord) {
+    const facts = { attributes: measuredAttributeCount, attributes_max: limits.attributesPerRecord };
+    const message = `the record has ${facts.attributes} attributes, the limit is ${facts.attributes_max}`;
+    throw new LogboomError('ATTRIBUTES_TOO_LARGE', message, { facts });
+  }
+  if (measuredAttributeBytes > limits.attributeBytesPerRecord) {
+    const facts = { bytes: measuredAttributeBytes, bytes_max: limits.attributeBytesPerRecord };
+    const message = `the record has ${facts.bytes} bytes of attributes, the limit is ${facts.bytes_max}`;
+    throw new LogboomError('ATTRIBUTES_TOO_LARGE', message, { facts });
+  }
+}
+
+const asError = (error: unknown): Error => (error instanceof Error ? error : new Error(String(error)));

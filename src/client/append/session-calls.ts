@@ -1,0 +1,358 @@
+/**
+ * Calls to AppendSession. Appenders whose streams belong to one partition share a call: an append costs client and server much the
+ * same with one record as with a hundred, and a good part of it is the message that it comes in. What they send in one turn of the
+ * event loop goes in one message, and while servers are busy all of them gather records until the last such lot is answered.
+ *
+ * They share no more than that. One whose requests are large has a call of its own, so that nobody waits behind them, and so has one that may
+ * not send a request twice, because a call may be given up for the sake of the others.
+ */
+import type { Timer } from '../../base/ports/clock.js';
+import { varintBytes, writeVarint } from '../../base/varint.js';
+import type { Connection, Duplex } from '../routing/connection.js';
+import { ClientError, decodeResponse } from '../common/errors.js';
+import { Gathering } from './gathering.js';
+import type { GatheringLimits } from './gathering.js';
+import { appendSessionResponse } from '../../proto/hot-messages.js';
+import type { SessionAnswer } from '../../proto/hot-messages.js';
+import type { Route } from '../routing/routes.js';
+import { SilenceWatch } from '../routing/silence-watch.js';
+import { methods } from '../../proto/methods.js';
+
+/** Who takes part in a call. */
+export interface SessionMember {
+  /** To the oldest of the member's requests that had no answer. */
+  answered(answer: SessionAnswer): void;
+  /** The call is over; what was not answered never will be. */
+  broken(error: Error): void;
+  /** What had no room, see {@link SessionSeat.hasRoom}, has it now, if it is sent in this turn. */
+  mayGo(): void;
+}
+
+export interface SessionRequest {
+  readonly requestId: number;
+  /** Whether its batch was too large to gather; see {@link Gathering}. */
+  readonly isLarge: boolean;
+  /** An encoded AppendSessionRequest; not changed before it is answered. */
+  readonly request: Buffer;
+}
+
+export interface Sharing {
+  /** Whether a request may be sent again when its outcome is not known: then the call is left when its node falls silent. */
+  readonly idempotent: boolean;
+  readonly alone: boolean;
+}
+
+/** Of one message with several appends: servers begin with the first while others are on their way. */
+const messageBytesMax = 64 * 1024;
+/** What has been without an answer for longer holds nobody back: it may wait for a leader, or for its own partition's quorum. */
+const gatherMsMax = 1000;
+/** A call that the peer does not end in return must not keep the process alive. */
+const endMsMax = 1000;
+
+/** The place of a member in a call. */
+export class SessionSeat {
+  readonly #call: SessionCall;
+  readonly member: SessionMember;
+  /** Whether the call is one for several members, however many it has now. */
+  readonly isShared: boolean;
+  isTaken = true;
+  /** It has waited and was told `mayGo`, which holds even if another member sends before it asks again. */
+  hasPass = false;
+
+  constructor(call: SessionCall, member: SessionMember, isShared: boolean) {
+    this.#call = call;
+    this.member = member;
+    this.isShared = isShared;
+  }
+
+  get route(): Route {
+    return this.#call.route;
+  }
+
+  send(request: SessionRequest): void {
+    this.#call.send(this, request);
+  }
+
+  /**
+   * Whether a batch had better be sent now, or gather more records until `mayGo`.
+   *
+   * @param unsettled batches of the member without an answer, sent or not
+   */
+  hasRoom(batchBytes: number, unsettled: number, limits: GatheringLimits): boolean {
+    return this.#call.hasRoom(this, batchBytes, unsettled, limits);
+  }
+
+  /** The member hears nothing more. What it has sent may still be carried out. */
+  leave(): void {
+    this.#call.leave(this);
+  }
+
+  /** A refusal as callers see it. */
+  errorOf(refusal: Error): Error {
+    return this.#call.errorOf(refusal);
+  }
+
+  /** Ends the call, for all of its members. */
+  fail(error: Error): void {
+    this.#call.fail(error);
+  }
+}
+
+export class SessionCalls {
+  readonly connection: Connection;
+  /** By address and partition. */
+  readonly #shared = new Map<string, SessionCall>();
+
+  constructor(connection: Connection) {
+    this.connection = connection;
+  }
+
+  /** Opens a call, unless there is one to share. @throws ClientError CLOSED */
+  join(route: Route, member: SessionMember, { idempotent, alone }: Sharing): SessionSeat {
+    // Streams of several partitions would wait for one that has no leader.
+    if (alone || !idempotent || route.partition === undefined)
+      return new SessionCall(this.connection, route, idempotent, () => {}).join(member, false);
+    const key = `${route.partition} ${route.address}`;
+    let call = this.#shared.get(key);
+    // A call has the rights of the token that it was opened with, which may not cover the newcomer's stream.
+    if (call === undefined || call.hasOldToken()) {
+      call = new SessionCall(this.connection, route, idempotent, () => {
+        if (this.#shared.get(key) === call) this.#shared.delete(key);
+      });
+      this.#shared.set(key, call);
+    }
+    return call.join(member, true);
+  }
+}
+
+/** What left in one turn. */
+interface Flight {
+  unanswered: number;
+  readonly hasLarge: boolean;
+  readonly leftAtMs: number;
+}
+
+class SessionCall {
+  readonly route: Route;
+  readonly #connection: Connection;
+  readonly #isWatched: boolean;
+  readonly #onOver: () => void;
+  readonly #call: Duplex;
+  readonly #seats = new Set<SessionSeat>();
+  /** Sent in this order, and answered in it. */
+  readonly #unanswered: { readonly seat: SessionSeat; readonly requestId: number }[] = [];
+  /** Leave at the end of this turn. */
+  #outgoing: SessionRequest[] = [];
+  readonly #flights: Flight[] = [];
+  readonly #gathering = new Gathering();
+  /** Have something that gathers. */
+  #waiting = new Set<SessionSeat>();
+  #waitingTimer: Timer | undefined;
+  #silenceWatch: SilenceWatch | undefined;
+  #isOver = false;
+  /** Undefined before the first answer, which tells it. */
+  #appendsMax: number | undefined;
+
+  /** @param onOver the call takes no further members */
+  constructor(connection: Connection, route: Route, isWatched: boolean, onOver: () => void) {
+    this.#connection = connection;
+    this.route = route;
+    this.#isWatched = isWatched;
+    this.#onOver = onOver;
+    const call = connection.duplex(methods.AppendSession, route);
+    this.#call = call;
+    call.on('data', (bytes: Buffer) => this.#received(bytes));
+    call.on('error', (error: Error & { code: number; details: string }) =>
+      this.fail(connection.errorOfStream(call, error, route.address)),
+    );
+    // An error would have come before: the server has ended a call that we did not.
+    call.on('end', () =>
+      this.fail(new ClientError('CONNECTION_LOST', `the server ended the session (${route.address})`)),
+    );
+  }
+
+  join(member: SessionMember, isShared: boolean): SessionSeat {
+    const seat = new SessionSeat(this, member, isShared);
+    this.#seats.add(seat);
+    return seat;
+  }
+
+  hasOldToken(): boolean {
+    return this.#connection.hasOldToken(this.#call);
+  }
+
+  send(seat: SessionSeat, request: SessionRequest): void {
+    this.#unanswered.push({ seat, requestId: request.requestId });
+    if (this.#isWatched)
+      this.#silenceWatch ??= new SilenceWatch(this.#connection, this.route, (error) => this.fail(error));
+    this.#outgoing.push(request);
+    if (this.#seats.size === 1) this.#sendOutgoing();
+    else if (this.#outgoing.length === 1) this.#connection.options.ports.endTurn(this.#sendOutgoing);
+  }
+
+  hasRoom(seat: SessionSeat, batchBytes: number, unsettled: number, limits: GatheringLimits): boolean {
+    const { hasPass } = seat;
+    seat.hasPass = false;
+    if (hasPass && unsettled === 0) return true;
+    // One more in what leaves anyway.
+    const inFlight = this.#outgoing.length > 0 ? unsettled : Math.max(unsettled, this.#recentFlights());
+    if (this.#gathering.mayGo(batchBytes, inFlight, limits)) return true;
+    // Otherwise an answer of its own tells it.
+    if (unsettled === 0) {
+      this.#waiting.add(seat);
+      this.#waitingTimer ??= this.#connection.clock.setAwaitedTimer(gatherMsMax, () => this.#endWaiting());
+    }
+    return false;
+  }
+
+  #recentFlights(): number {
+    if (this.#flights.length === 0) return 0;
+    const sinceMs = this.#connection.clock.monotonicMs() - gatherMsMax;
+    return this.#flights.filter(({ leftAtMs }) => leftAtMs > sinceMs).length;
+  }
+
+  #endWaiting(): void {
+    this.#waitingTimer?.cancel();
+    this.#waitingTimer = undefined;
+    const waiting = this.#waiting;
+    this.#waiting = new Set();
+    for (const seat of waiting) {
+      seat.hasPass = true;
+      seat.member.mayGo();
+    }
+  }
+
+  leave(seat: SessionSeat): void {
+    seat.isTaken = false;
+    this.#seats.delete(seat);
+    this.#waiting.delete(seat);
+    if (this.#seats.size > 0 || this.#isOver) return;
+    const isAwaited = this.#unanswered.length > 0;
+    this.#close();
+    if (isAwaited) return this.#call.cancel();
+    this.#call.end();
+    this.#connection.clock.setTimer(endMsMax, () => this.#call.cancel());
+  }
+
+  errorOf(refusal: Error): Error {
+    return this.#connection.refusalInStream(this.#call, refusal, this.route.address);
+  }
+
+  fail(error: Error): void {
+    if (this.#isOver) return;
+    this.#close();
+    this.#call.cancel();
+    this.#connection.failed(this.route, error);
+    const seats = [...this.#seats];
+    this.#seats.clear();
+    for (const seat of seats) {
+      // One that was told may have made another leave.
+      if (!seat.isTaken) continue;
+      seat.isTaken = false;
+      seat.member.broken(error);
+    }
+  }
+
+  #close(): void {
+    this.#isOver = true;
+    this.#outgoing = [];
+    this.#waiting.clear();
+    this.#waitingTimer?.cancel();
+    this.#restSilenceWatch();
+    this.#onOver();
+  }
+
+  readonly #sendOutgoing = (): void => {
+    const outgoing = this.#outgoing;
+    // A single one has left already, or the call is over.
+    if (outgoing.length === 0) return;
+    this.#outgoing = [];
+    this.#flights.push({
+      unanswered: outgoing.length,
+      hasLarge: outgoing.some(({ isLarge }) => isLarge),
+      leftAtMs: this.#connection.clock.monotonicMs(),
+    });
+    const requests = outgoing.map(({ request }) => request);
+    for (const message of messagesOf(requests, this.#appendsMax ?? 1)) this.#call.write(message);
+  };
+
+  #received(bytes: Buffer): void {
+    if (this.#isOver) return;
+    try {
+      const answer = decodeResponse(appendSessionResponse, bytes);
+      this.#silenceWatch?.heard();
+      this.#appendsMax ??= answer.appendsMax;
+      if (answer.answers.length === 0) this.#answered(answer);
+      else for (const one of answer.answers) this.#answered(one);
+    } catch (error) {
+      if (!(error instanceof ClientError)) throw error;
+      return this.fail(error);
+    }
+    if (this.#unanswered.length === 0) this.#restSilenceWatch();
+  }
+
+  /** @throws ClientError PROTOCOL */
+  #answered(answer: SessionAnswer): void {
+    // A member has given the call up meanwhile.
+    if (this.#isOver) return;
+    const sent = this.#unanswered.shift();
+    if (sent?.requestId !== answer.requestId) {
+      const expected = sent ? String(sent.requestId) : 'none';
+      throw new ClientError('PROTOCOL', `answer to request ${answer.requestId} of the session, expected ${expected}`);
+    }
+    if (sent.seat.isTaken) sent.seat.member.answered(answer);
+    const flight = this.#flights[0] as Flight;
+    flight.unanswered -= 1;
+    if (flight.unanswered === 0) this.#landed(flight);
+  }
+
+  #landed({ hasLarge, leftAtMs }: Flight): void {
+    this.#flights.shift();
+    const nowMs = this.#connection.clock.monotonicMs();
+    if (!hasLarge) this.#gathering.answered(nowMs - leftAtMs, nowMs);
+    this.#endWaiting();
+  }
+
+  #restSilenceWatch(): void {
+    this.#silenceWatch?.end();
+    this.#silenceWatch = undefined;
+  }
+}
+
+const appendsTag = 0x1a;
+
+/**
+ * Puts encoded requests together, in order, as AppendSessionRequests with `appends`, which are encoded as the requests are.
+ *
+ * @param appendsMax of one message; below 2 every request is one
+ */
+export function messagesOf(requests: readonly Buffer[], appendsMax: number): readonly Buffer[] {
+  if (appendsMax < 2 || requests.length < 2) return requests;
+  const messages: Buffer[] = [];
+  for (let from = 0; from < requests.length;) {
+    let to = from;
+    let bytes = 0;
+    while (to < requests.length && to - from < appendsMax) {
+      const { length } = requests[to] as Buffer;
+      const fieldBytes = 1 + varintBytes(length) + length;
+      if (to > from && bytes + fieldBytes > messageBytesMax) break;
+      bytes += fieldBytes;
+      to += 1;
+    }
+    messages.push(to - from === 1 ? (requests[from] as Buffer) : messageOf(requests.slice(from, to), bytes));
+    from = to;
+  }
+  return messages;
+}
+
+function messageOf(requests: readonly Buffer[], bytes: number): Buffer {
+  const message = Buffer.allocUnsafe(bytes);
+  let at = 0;
+  for (const request of requests) {
+    message[at] = appendsTag;
+    at = writeVarint(message, at + 1, request.length);
+    message.set(request, at);
+    at += request.length;
+  }
+  return message;
+}

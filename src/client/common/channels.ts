@@ -1,0 +1,138 @@
+/** gRPC connections by address: made at the first use, and made anew when one has failed for good. */
+import type { EventEmitter } from 'node:events';
+import { Client, connectivityState } from '@grpc/grpc-js';
+import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
+import type { Clock } from '../../base/ports/clock.js';
+import { pingAfterGoaway, watchSessions } from './pings.js';
+
+/**
+ * A connection attempt of grpc-js has no time limit: when a peer vanishes between accepting it and its first HTTP/2 frame,
+ * the channel refuses every call from then on. A channel that calls have found without a connection for this long is
+ * therefore given up for a new one; to a node that is really gone, that costs one more attempt.
+ */
+const unconnectedMsMax = 2000;
+/** The same where no further call comes to find it so, and the one that waits has no deadline. */
+const connectingMsMax = 10_000;
+
+/**
+ * grpc-js's words for a call that never got a connection, lost its channel or connection before it began, or was refused before the other
+ * side looked at it (REFUSED_STREAM; RFC 9113, 8.7), as a node does with calls that cross its farewell.
+ */
+export const neverSent = new RegExp(
+  [
+    'no connection established',
+    'name resolution failed',
+    'ECONNREFUSED',
+    'channel closed before call started',
+    'failed to start HTTP/2 stream',
+    'stream refused by server',
+    // The last two under Node 24. Calls that had begun never end with these errors of their session.
+    'internal client error: (the session has been destroyed|new streams cannot be created)',
+    'REFUSED_STREAM',
+  ].join('|'),
+  'i',
+);
+
+/**
+ * A server takes so many calls at a time on one connection, by default 4,096, and HTTP/2 has the rest wait without a word. Calls that
+ * last, such as sessions and tails, get another connection before that, and the first one keeps room for all others.
+ */
+const lastingCallsMax = 1000;
+
+interface Channel {
+  readonly client: Client;
+  /** Of the first call that found no connection, since one did; undefined when the last call found one. */
+  unconnectedSinceMs: number | undefined;
+  lastingCalls: number;
+}
+
+const stateOf = ({ client }: Channel): connectivityState => client.getChannel().getConnectivityState(false);
+
+/** Makes what calls to one address go through; it connects with the first of them. */
+export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
+
+export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) => {
+  // Connections belong to this client and are gone when it is closed.
+  const client = new Client(address, credentials, { ...options, 'grpc.use_local_subchannel_pool': 1 });
+  watchSessions(client, pingAfterGoaway);
+  return client;
+};
+
+export interface ChannelPorts {
+  readonly clock: Pick<Clock, 'monotonicMs' | 'setTimer'>;
+  readonly makeGrpcClient: MakeGrpcClient;
+}
+
+export class Channels {
+  /** Of each address one for everything, and others for calls that last. */
+  readonly #channels = new Map<string, Channel[]>();
+  readonly #options: ChannelOptions;
+  readonly #credentials: () => ChannelCredentials;
+  readonly #ports: ChannelPorts;
+
+  /** @param credentials asked for every connection that is made */
+  constructor(options: ChannelOptions, credentials: () => ChannelCredentials, ports: ChannelPorts) {
+    this.#options = options;
+    this.#credentials = credentials;
+    this.#ports = ports;
+  }
+
+  to(address: string): Client {
+    return this.#channel(address, 0).client;
+  }
+
+  /** Makes a call that lasts until somebody ends it. */
+  lasting<Call extends EventEmitter>(address: string, make: (client: Client) => Call): Call {
+    const channels = this.#channels.get(address) ?? [];
+    const free = channels.findIndex(({ lastingCalls }) => lastingCalls < lastingCallsMax);
+    const index = free < 0 ? channels.length : free;
+    const channel = this.#channel(address, index);
+    const call = make(channel.client);
+    channel.lastingCalls += 1;
+    const timer = this.#ports.clock.setTimer(connectingMsMax, () => {
+      if (stateOf(channel) === connectivityState.CONNECTING) this.#replace(address, index);
+    });
+    // Comes once, however the call ends.
+    call.once('status', () => {
+      timer.cancel();
+      channel.lastingCalls -= 1;
+    });
+    return call;
+  }
+
+  #channel(address: string, index: number): Channel {
+    const known = this.#channels.get(address)?.[index];
+    return known !== undefined && !this.#isGivenUp(known) ? known : this.#replace(address, index);
+  }
+
+  /** Calls that wait for the old one to connect end as never sent; those that have begun go on. */
+  #replace(address: string, index: number): Channel {
+    const channels = this.#channels.get(address) ?? [];
+    this.#channels.set(address, channels);
+    channels[index]?.client.close();
+    const client = this.#ports.makeGrpcClient(address, this.#credentials(), this.#options);
+    const channel = { client, unconnectedSinceMs: undefined, lastingCalls: 0 };
+    channels[index] = channel;
+    return channel;
+  }
+
+  /** The credentials have changed: further calls connect anew, those under way end where they are. */
+  renew(): void {
+    this.close();
+  }
+
+  close(): void {
+    for (const { client } of [...this.#channels.values()].flat()) client.close();
+    this.#channels.clear();
+  }
+
+  #isGivenUp(channel: Channel): boolean {
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (stateOf(channel) === connectivityState.READY) {
+      channel.unconnectedSinceMs = undefined;
+      return false;
+    }
+    channel.unconnectedSinceMs ??= nowMs;
+    return nowMs - channel.unconnectedSinceMs >= unconnectedMsMax;
+  }
+}
