@@ -21,7 +21,7 @@ import { describeReplicas } from './report/describe-replicas.js';
 import { Counts } from './report/counts.js';
 import { Sampler } from './report/sampler.js';
 import { TimeLine } from './report/time-line.js';
-import type { SimulationMutant } from './mutants.js';
+import type { SimulationMutant } from './mutants/adapter-mutants.js';
 
 // Node cuts small buffers from pools of 8 KiB, and makes a new one every few appends.
 Buffer.poolSize = 256 * 1024;

@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import type { ArchiveState } from '../../src/partition/index.js';
 import { Sha256 } from '../engine/sha256.js';
-import { expandRuns } from '../nodes/simulated-compressor.js';
+import { expandRuns } from '../simulated-compressor.js';
 import type { SharedObjects } from '../nodes/shared-objects.js';
 import type { PartitionTruth } from './partition-truth.js';
 import type { Verdict } from './verdict.js';

@@ -1,6 +1,6 @@
 /** One run, and how it is told. */
 import { makePlan } from '../faults/make-plan.js';
-import { isSimulationMutant } from '../mutants.js';
+import { isSimulationMutant } from '../mutants/adapter-mutants.js';
 import { patchedMutant } from '../mutants/patched-mutant.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
 import type { Plan, Profile } from '../plan.js';

@@ -8,7 +8,7 @@ import type { RandomStream } from '../engine/random.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
-import { compressRuns, SimulatedCompressor } from '../nodes/simulated-compressor.js';
+import { compressRuns, SimulatedCompressor } from '../simulated-compressor.js';
 
 /** Machines below are nodes. */
 export const firstMachine = 100;

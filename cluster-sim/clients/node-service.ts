@@ -19,7 +19,7 @@ import {
   type StreamsCommand,
   type StreamsResult,
 } from '../../src/streams/index.js';
-import { SimulatedCompressor } from '../nodes/simulated-compressor.js';
+import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Manager } from '../nodes/surroundings.js';
 import type { StreamPlan } from '../plan.js';

@@ -3,7 +3,7 @@ import { encodeUtf8 } from '../../src/base/bytes.js';
 import { Codec } from '../../src/base/ports/compressor.js';
 import { ProtobufReader, ProtobufWriter } from '../../src/base/protobuf.js';
 import type { PageSlice } from '../../src/streams/index.js';
-import { compressRuns, expandRuns } from '../nodes/simulated-compressor.js';
+import { compressRuns, expandRuns } from '../simulated-compressor.js';
 
 const text = new TextDecoder();
 const recordSetBytesMax = 1 << 24;

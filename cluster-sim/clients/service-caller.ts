@@ -15,7 +15,7 @@ import type { AppendConditions } from '../../src/streams/index.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
-import { SimulatedCompressor } from '../nodes/simulated-compressor.js';
+import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { StreamPlan } from '../plan.js';
 import { callTimeoutMs, OutcomeUnknown, type Caller } from './calls.js';
 import type { StreamOperation } from './history.js';

@@ -1,4 +1,4 @@
-import { simulationMutants } from '../mutants.js';
+import { simulationMutants } from './adapter-mutants.js';
 import { sourceMutants } from './source-mutants.js';
 
 /** What each mutant of either kind does, by name. */

@@ -4,7 +4,7 @@ import type { PartitionId } from '../../src/base/ids.js';
 import type { ObjectStore } from '../../src/object-store/index.js';
 import type { RepositoryAccess } from '../../src/partition/index.js';
 import { CollectionMemory, type PartitionArchive } from '../../src/snapshot/index.js';
-import type { SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 
 export function mutatedObjects(store: ObjectStore, mutant: SimulationMutant | undefined, clock: Clock): ObjectStore {
   return mutant === 'manifest-before-chunks' ? withChunksLater(store, clock) : store;

@@ -15,7 +15,7 @@ import { Network } from '../network/network.js';
 import { LinkFabric } from '../network/simulated-links.js';
 import { Sockets } from '../network/sockets.js';
 import { StaleMessages } from '../network/stale-messages.js';
-import type { SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { OperationCrash, Plan } from '../plan.js';
 import { watchedObserver } from '../report/replica-watch.js';
 import type { TimeLine } from '../report/time-line.js';

@@ -11,7 +11,7 @@ import type { PartitionLog } from '../../src/wal/types.js';
 import { findLaterGroup, scanGroup } from '../../src/wal/group-scan.js';
 import { frameHeaderBytes, FrameType, groupEndBytes, readFrame, type SegmentId } from '../../src/wal/frame.js';
 import { decodeHeaderBlock, headerBlockBytes } from '../../src/wal/segment-format.js';
-import type { SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { SimulatedDisk } from '../simulated-disk.js';
 import { withOverrides } from './observer-overrides.js';
 

@@ -5,7 +5,7 @@
  */
 import { replaceFile, type Disk } from '../../src/base/ports/disk.js';
 import type { OrderedStore, OrderedStoreOptions, OrderedStoreProvider } from '../../src/state-store/index.js';
-import type { SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import { mutatedStore } from './mutant-adapters.js';
 

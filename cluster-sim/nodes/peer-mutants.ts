@@ -8,7 +8,7 @@ import {
   manifestPartBytes,
 } from '../../src/partition/install/peer-messages.js';
 import { encodeManifest, manifestChecksum, parseManifest } from '../../src/snapshot/format/manifest.js';
-import type { SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { Manager } from './surroundings.js';
 
 type Answer = (partitionId: number, from: number, request: Uint8Array) => Promise<Uint8Array>;

@@ -9,7 +9,7 @@ import type { Verdict } from '../checkers/verdict.js';
 import type { ObservedMachine } from '../clients/observed-machine.js';
 import type { RandomStream } from '../engine/random.js';
 import type { World } from '../engine/world.js';
-import type { SimulationMutant } from '../mutants.js';
+import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { Network } from '../network/network.js';
 import type { LinkFabric } from '../network/simulated-links.js';
 import type { Sockets } from '../network/sockets.js';

@@ -8,7 +8,7 @@ import { ArchiveChecker } from '../../cluster-sim/checkers/archive-checker.js';
 import { PartitionTruth } from '../../cluster-sim/checkers/partition-truth.js';
 import { Verdict } from '../../cluster-sim/checkers/verdict.js';
 import { SharedObjects } from '../../cluster-sim/nodes/shared-objects.js';
-import { compressRuns } from '../../cluster-sim/nodes/simulated-compressor.js';
+import { compressRuns } from '../../cluster-sim/simulated-compressor.js';
 
 const applied = new Map([
   [3, Uint8Array.of(1, 2, 3)],

@@ -1,7 +1,7 @@
 /** Replicas that have nothing but another replica to begin from: what it streams, and everything that goes wrong with it. */
 import { describe, expect, it } from 'vitest';
 import { databaseNameFile } from '../../../cluster-sim/nodes/node-stores.js';
-import { expandRuns } from '../../../cluster-sim/nodes/simulated-compressor.js';
+import { expandRuns } from '../../../cluster-sim/simulated-compressor.js';
 import { asLsn, asReplicaId } from '../../../src/base/ids.js';
 import { DiskError, type Disk } from '../../../src/base/ports/disk.js';
 import {

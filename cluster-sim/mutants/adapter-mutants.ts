@@ -1,4 +1,4 @@
-/** Deliberate bugs of storage and of the node, made in the simulated adapters. Those that patch src/ are in mutants/source-mutants.ts. */
+/** Deliberate bugs of storage and of the node, made in the simulated adapters. Those that patch src/ are in source-mutants.ts. */
 export const simulationMutants = {
   'deleted-replica-is-forgotten': 'a node that starts does not read which replicas it has deleted',
   'leaving-replica-is-gone': 'a node deletes its replica when it is to leave its group, before the group has let it go',
