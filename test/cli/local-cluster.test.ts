@@ -35,9 +35,11 @@ const listOf = (...nodes: NodeEntry[]): NodeList => ({ version: 1, port: 23_900,
 
 /** A process that looks like a node: it has the flag by which nodes are known. */
 async function standIn(flag: string): Promise<{ child: ChildProcess; entry: NodeEntry }> {
-  const child = spawn(process.execPath, ['-e', 'setInterval(() => {}, 1000)', '--', flag], { stdio: 'ignore' });
+  const program = 'console.log(); setInterval(() => {}, 1000)';
+  const child = spawn(process.execPath, ['-e', program, '--', flag], { stdio: ['ignore', 'pipe', 'ignore'] });
   onTestFinished(() => void child.kill('SIGKILL'));
-  await once(child, 'spawn');
+  // At the event `spawn` the kernel may not show its command line yet.
+  await once(child.stdout, 'data');
   const pid = child.pid as number;
   return { child, entry: entryOf({ pid, process_start: findProcess(pid)!.start }) };
 }
