@@ -60,7 +60,7 @@ const parts = {
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',
-    commands: [`${fullRounds} --project integration --maxWorkers 2`],
+    commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
   },
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',

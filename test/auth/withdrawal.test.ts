@@ -1,12 +1,16 @@
 /** A token that is withdrawn, expires or loses a right while calls with it are under way. */
 import { writeFile } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { authorizationOf, RawClient, reasonOfError, startSecuredNode } from '../support/secured-node.js';
 import type { OpenCall, SecuredNode, TestTokens } from '../support/secured-node.js';
+import { patienceMs } from '../support/patience.js';
 import { batchOf } from '../support/test-node.js';
+import { rounds } from '../support/rounds.js';
 
 /** Files are looked at every second; two are documented, and a busy machine may be late. */
 const boundMs = 4000;
+/** How soon a call must end. Only the soak asks for the bound. */
+const endsMs = rounds(patienceMs, boundMs);
 
 const everything = { streams: '*', rights: ['append', 'read', 'admin'] } as const;
 const owner = { token: 'owner', grants: [everything] };
@@ -47,7 +51,7 @@ test('a withdrawn token ends its tails and sessions, and leaves those of others'
   const others = client.open('Tail', { stream: 'web', fromSeq: 0 }, authorizationOf('owner'));
   await others.until(1);
   await node.setTokens({ owner });
-  expect(await Promise.all([tail, session].map((call) => endedWithin(call, boundMs)))).toEqual([
+  expect(await Promise.all([tail, session].map((call) => endedWithin(call, endsMs)))).toEqual([
     'TOKEN_INVALID',
     'TOKEN_INVALID',
   ]);
@@ -61,20 +65,23 @@ test('a withdrawn token ends its tails and sessions, and leaves those of others'
 });
 
 test('a token that expires ends its tails and sessions', async () => {
-  const expires = new Date(Date.now() + 2500).toISOString();
+  const expires = new Date(Date.now() + 3_600_000).toISOString();
   const { client, tail, session } = await start({ owner, guest: { ...guest, expires } });
-  expect(await Promise.all([tail, session].map((call) => endedWithin(call, 2500 + boundMs)))).toEqual([
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.parse(expires) - 1 });
+  onTestFinished(() => void vi.useRealTimers());
+  expect(await endedWithin(tail, 1500)).toBe('open');
+  vi.setSystemTime(Date.parse(expires) + 1);
+  expect(await Promise.all([tail, session].map((call) => endedWithin(call, endsMs)))).toEqual([
     'TOKEN_EXPIRED',
     'TOKEN_EXPIRED',
   ]);
-  expect(Date.now()).toBeGreaterThanOrEqual(Date.parse(expires));
   expect(await client.reasonOf('Read', { stream: 'web' }, 'guest')).toBe('TOKEN_EXPIRED');
 });
 
 test('a right that is taken away ends what needs it, and a session learns of it with its next append', async () => {
   const { node, client, tail, session } = await start({ owner, guest });
   await node.setTokens({ owner, guest: { ...guest, grants: [{ streams: 'web', rights: ['append'] }] } });
-  expect(await endedWithin(tail, boundMs)).toBe('PERMISSION_DENIED');
+  expect(await endedWithin(tail, endsMs)).toBe('PERMISSION_DENIED');
   session.write(append(2));
   await session.until(2);
   expect(session.messages[1]).toMatchObject({ requestId: '2', result: 'ok' });
@@ -93,13 +100,14 @@ test('a right that is taken away ends what needs it, and a session learns of it 
 test('a damaged tokens file is refused, told and counted; the tokens before it stay in force until it is repaired', async () => {
   const { node, client, tail } = await start({ owner, guest });
   await writeFile(node.tokensFile, 'version: 1\ntokens: [{name: guest, sha265: x}]');
-  expect(await endedWithin(tail, 2 * boundMs)).toBe('open');
+  await expect.poll(async () => counter(await node.metrics(), 'refused')).toBeGreaterThan(0);
+  expect(await endedWithin(tail, rounds(2500, 2 * boundMs))).toBe('open');
   expect(await client.reasonOf('Read', { stream: 'web' }, 'guest')).toBe('OK');
   const metrics = await node.metrics();
   // Once, however often it is looked at.
   expect(counter(metrics, 'refused')).toBe(1);
   expect(counter(metrics, 'in-force')).toBe(0);
   await node.setTokens({ owner });
-  expect(await endedWithin(tail, boundMs)).toBe('TOKEN_INVALID');
+  expect(await endedWithin(tail, endsMs)).toBe('TOKEN_INVALID');
   expect(counter(await node.metrics(), 'in-force')).toBe(1);
 });

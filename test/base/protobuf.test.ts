@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isUtf8, ProtobufError, ProtobufReader, ProtobufWriter } from '../../src/base/protobuf.js';
 import { varintBytes } from '../../src/base/varint.js';
+import { rounds } from '../support/rounds.js';
 
 const proto = loadSync('proto/logboom/v1/streams.proto', { longs: Number, enums: Number });
 interface Tested {
@@ -139,7 +140,7 @@ describe('ProtobufWriter and ProtobufReader', () => {
           }
         },
       ),
-      { numRuns: 20_000 },
+      { numRuns: rounds(2000, 20_000) },
     );
   });
 });
@@ -161,7 +162,7 @@ test('isUtf8 agrees with the strict decoder of the platform', () => {
   ];
   fc.assert(
     fc.property(fc.array(fc.constantFrom(...edges), { maxLength: 6 }), (bytes) => agrees(Uint8Array.from(bytes))),
-    { numRuns: 20_000 },
+    { numRuns: rounds(2000, 20_000) },
   );
   fc.assert(fc.property(fc.string({ unit: 'binary' }), (text) => agrees(new TextEncoder().encode(text))));
 });

@@ -49,13 +49,13 @@ export async function runHere(args: readonly string[], options: CommandOptions =
 
 const root = path.resolve(import.meta.dirname, '../..');
 
-/** The command from its sources; `stdout` may be a file descriptor. */
+/** The command as it is built; `stdout` may be a file descriptor. */
 export function startProcess(
   args: readonly string[],
   env: Record<string, string> = {},
   stdout: 'pipe' | number = 'pipe',
 ): ChildProcess {
-  return spawn(process.execPath, ['--import', 'tsx', path.join(root, 'src/cli/main.ts'), ...args], {
+  return spawn(process.execPath, ['bin/logboom.cjs', ...args], {
     cwd: root,
     env: { ...process.env, ...env },
     stdio: ['pipe', stdout, 'pipe'],

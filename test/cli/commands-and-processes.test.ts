@@ -5,6 +5,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { exitOf, startProcess } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
+import { isSoak } from '../support/rounds.js';
 
 const server = new ServedCommands();
 const { run, file, raw } = server;
@@ -210,72 +211,63 @@ describe('processes', () => {
     expect(await exited).toEqual({ code: 0, signal: null, errors: '' });
   });
 
-  test(
-    'an append with a producer that is killed again and again ends with every line once',
-    { timeout: 120_000 },
-    async () => {
-      const content = lines(400_000);
-      const log = await file('killed.log', content);
-      const env = server.env;
-      const nextSeq = async (): Promise<number> => (await server.client.streams.get('killed')).nextSeq;
-      await server.client.streams.create('killed');
-      let kills = 0;
-      for (;;) {
-        const child = startProcess(['append', 'killed', log, '--producer', 'p', '--output', 'json'], env);
-        onTestFinished(() => void child.kill('SIGKILL'));
-        const exited = exitOf(child);
-        const before = await nextSeq();
-        let done = false;
-        void exited.then(() => (done = true));
-        while (!done && kills < 5 && (await nextSeq()) === before)
-          await new Promise((resolve) => setTimeout(resolve, 2));
-        if (!done && kills < 5) {
-          child.kill('SIGKILL');
-          kills += 1;
-          await exited;
-          continue;
-        }
-        const { code, errors } = await exited;
-        expect([code, errors]).toEqual([0, '']);
-        break;
+  test('an append with a producer that is killed again and again ends with every line once', async () => {
+    const content = lines(400_000);
+    const log = await file('killed.log', content);
+    const env = server.env;
+    const nextSeq = async (): Promise<number> => (await server.client.streams.get('killed')).nextSeq;
+    await server.client.streams.create('killed');
+    let kills = 0;
+    for (;;) {
+      const child = startProcess(['append', 'killed', log, '--producer', 'p', '--output', 'json'], env);
+      onTestFinished(() => void child.kill('SIGKILL'));
+      const exited = exitOf(child);
+      const before = await nextSeq();
+      let done = false;
+      void exited.then(() => (done = true));
+      while (!done && kills < 5 && (await nextSeq()) === before) await new Promise((resolve) => setTimeout(resolve, 2));
+      if (!done && kills < 5) {
+        child.kill('SIGKILL');
+        kills += 1;
+        await exited;
+        continue;
       }
-      expect((await raw('killed')).equals(Buffer.from(content))).toBe(true);
-    },
-  );
+      const { code, errors } = await exited;
+      expect([code, errors]).toEqual([0, '']);
+      break;
+    }
+    expect((await raw('killed')).equals(Buffer.from(content))).toBe(true);
+  });
 
   // Memory as the kernel counts it, where it tells.
-  test.runIf(existsSync('/proc/self/status'))(
-    'a large file is appended in bounded memory',
-    { timeout: 120_000 },
-    async () => {
-      const part = Buffer.from(lines(300_000, 'a line of a file that is larger than what a process may hold: '));
-      const log = await file('large.log', part);
-      for (let copy = 1; copy < 16; copy += 1) await appendFile(log, part);
-      const child = startProcess(['append', 'large', log, '--output', 'json'], server.env);
-      onTestFinished(() => void child.kill('SIGKILL'));
-      const output: Buffer[] = [];
-      child.stdout!.on('data', (chunk: Buffer) => output.push(chunk));
-      let peakKib = 0;
-      const poll = setInterval(() => {
-        readFile(`/proc/${child.pid}/status`, 'utf8').then(
-          (status) => (peakKib = Math.max(peakKib, Number(/VmHWM:\s+(\d+)/.exec(status)?.[1] ?? 0))),
-          () => {},
-        );
-      }, 20);
-      const { code, errors } = await exitOf(child);
-      clearInterval(poll);
-      expect([code, errors]).toEqual([0, '']);
-      expect(JSON.parse(Buffer.concat(output).toString())).toMatchObject({
-        records: 4_800_000,
-        first_seq: 0,
-        last_seq: 4_799_999,
-      });
-      // Less than the file has; tsx and the sources take about 150 MiB of it.
-      expect(part.length * 16).toBeGreaterThan(300 * 2 ** 20);
-      expect(peakKib).toBeGreaterThan(0);
-      expect(peakKib).toBeLessThan(300 * 1024);
-    },
-  );
+  test.runIf(isSoak && existsSync('/proc/self/status'))('a large file is appended in bounded memory', async () => {
+    const part = Buffer.from(lines(300_000, 'a line of a file that is larger than what a process may hold: '));
+    const log = await file('large.log', part);
+    for (let copy = 1; copy < 16; copy += 1) await appendFile(log, part);
+    const child = startProcess(['append', 'large', log, '--output', 'json'], server.env);
+    onTestFinished(() => void child.kill('SIGKILL'));
+    const output: Buffer[] = [];
+    child.stdout!.on('data', (chunk: Buffer) => output.push(chunk));
+    let peakKib = 0;
+    const poll = setInterval(() => {
+      readFile(`/proc/${child.pid}/status`, 'utf8').then(
+        (status) => (peakKib = Math.max(peakKib, Number(/VmHWM:\s+(\d+)/.exec(status)?.[1] ?? 0))),
+        () => {},
+      );
+    }, 20);
+    const { code, errors } = await exitOf(child);
+    clearInterval(poll);
+    expect([code, errors]).toEqual([0, '']);
+    expect(JSON.parse(Buffer.concat(output).toString())).toMatchObject({
+      records: 4_800_000,
+      first_seq: 0,
+      last_seq: 4_799_999,
+    });
+    // Less than the file has.
+    expect(part.length * 16).toBeGreaterThan(300 * 2 ** 20);
+    expect(peakKib).toBeGreaterThan(0);
+    expect(peakKib).toBeLessThan(300 * 1024);
+  });
 
   test('read: an interrupt is a failure, so that nobody takes a part for the whole', async () => {
     await run(['append', 'interrupted', await file('interrupted.log', lines(20_000))]);

@@ -7,6 +7,7 @@ import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import type { Plan, Profile } from '../../cluster-sim/plan.js';
 import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
 import { mutatedRunPlan } from '../support/mutated.js';
+import { rounds } from '../support/rounds.js';
 
 const run = (plan: Plan, mutant?: string): Promise<SeedReport> =>
   inMacrotask(() => runPlan(plan, mutantOptions(mutant)).report);
@@ -36,10 +37,13 @@ test('seeds differ', async () => {
   expect(new Set(hashes).size).toBe(3);
 });
 
-test.each([11, 12, 13, 14, 15, 16])('all faults, on replicas and on the whole server: %i', async (seed) => {
-  for (const profile of ['wired', 'swarm'] as const)
-    expect(describeOutcome((await run(makePlan(seed, profile, 30_000))).outcome)).toBe('passed');
-});
+test.each(rounds([14, 15], [11, 12, 13, 14, 15, 16]))(
+  'all faults, on replicas and on the whole server: %i',
+  async (seed) => {
+    for (const profile of ['wired', 'swarm'] as const)
+      expect(describeOutcome((await run(makePlan(seed, profile, 30_000))).outcome)).toBe('passed');
+  },
+);
 
 test.each([
   ['vote-before-durable', 'promises-are-durable'],

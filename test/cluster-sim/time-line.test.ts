@@ -17,6 +17,7 @@ import { partitionNamed, TimeLine, type TimeLineEvent } from '../../cluster-sim/
 import type { RunResult } from '../../cluster-sim/simulation.js';
 import { openPage } from './support/page.js';
 import { mutatedRunPlan } from '../support/mutated.js';
+import { isSoak } from '../support/rounds.js';
 
 const spacing = { gap: 10, slideMax: 40 };
 const message = (wanted: number): Label => ({ wanted, isAlwaysShown: false });
@@ -186,7 +187,8 @@ function lossOfPower({ timeLine }: RunResult): TimeLineEvent | undefined {
   });
 }
 
-describe('the page of a stale read', () => {
+// The search for a seed takes a minute or more.
+describe.runIf(isSoak)('the page of a stale read', () => {
   let result: RunResult;
   let html: string;
   let conflict: Conflict;

@@ -88,10 +88,11 @@ describe('power loss', () => {
     });
     for (const bytes of list) {
       expect(bytes).toHaveLength(8 * 512);
-      for (const [at, byte] of bytes.entries()) {
-        if (at >= 1500 && at < 2500) expect(byte === 3 || (byte === 4 && at >= 2000 && at < 2010)).toBe(true);
-        else expect(byte === 1 || (byte === 2 && at >= 512 && at < 7 * 512)).toBe(true);
-      }
+      const isPossible = (byte: number, at: number): boolean =>
+        at >= 1500 && at < 2500
+          ? byte === 3 || (byte === 4 && at >= 2000 && at < 2010)
+          : byte === 1 || (byte === 2 && at >= 512 && at < 7 * 512);
+      expect(bytes.findIndex((byte, at) => !isPossible(byte, at))).toBe(-1);
     }
     expect(list.some((bytes) => !bytes.includes(2))).toBe(true);
     expect(list.some((bytes) => !bytes.includes(4))).toBe(true);

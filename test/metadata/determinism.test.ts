@@ -7,6 +7,7 @@ import { encodeCommand, encodePartitionTable, MetadataMachine } from '../../src/
 import type { ClusterState, MetadataCommand } from '../../src/metadata/index.js';
 import { MemoryStore, MemoryTransaction } from '../streams/support/memory-store.js';
 import { clusterId, describeNode, initialize } from './support/cluster.js';
+import { rounds } from '../support/rounds.js';
 
 const nodeId = fc.integer({ min: 1, max: 6 });
 const partitionId = fc.constantFrom(0, 1, 1, 2, 2, 3);
@@ -178,7 +179,7 @@ test('the state machine is deterministic', async () => {
         );
       }
     }),
-    { numRuns: 100 },
+    { numRuns: rounds(20, 100) },
   );
   expect([...seen].sort()).toEqual(
     expect.arrayContaining([

@@ -13,6 +13,7 @@ import type {
   ReplicaState,
   ReplicaView,
 } from '../../src/metadata/index.js';
+import { rounds } from '../support/rounds.js';
 
 const replica = (id: number, state: ReplicaState = 'settled', role: ReplicaRole = 'voter'): ReplicaView => ({
   replicaId: asReplicaId(id),
@@ -357,9 +358,9 @@ describe('from any configuration', () => {
         expect(conf.learners.toSorted((a, b) => a - b)).toEqual(ids('learner').toSorted((a, b) => a - b));
         if (conf.voters.join() !== given.actual.voters.join()) changed += 1;
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(200, 2_000) },
     );
-    expect(changed).toBeGreaterThan(400);
+    expect(changed).toBeGreaterThan(rounds(40, 400));
   });
 
   test('no step takes the majority of healthy voters, and those that wait say why', () => {
@@ -369,7 +370,7 @@ describe('from any configuration', () => {
         const { step, couldServe } = walk(given);
         if (couldServe && step?.type === 'wait') reasons.add(step.reason);
       }),
-      { numRuns: 2_000 },
+      { numRuns: rounds(200, 2_000) },
     );
     expect([...reasons].sort()).toEqual(['no-successor', 'quorum-at-risk']);
   });

@@ -214,7 +214,7 @@ describe('as a process', () => {
   const root = path.resolve(import.meta.dirname, '../..');
   /** Exits by itself, without process.exit: a handle, timer or socket that a stopped node left behind would keep it alive. */
   const script = `
-    const { loadConfiguration, runNode } = await import('./src/node/index.ts');
+    const { loadConfiguration, runNode } = await import('./dist/node/index.js');
     const { configuration } = loadConfiguration({ flags: process.argv.slice(1) });
     const onStarted = ({ addresses }) => console.log(JSON.stringify(addresses));
     process.exitCode = await runNode(configuration, { onStarted });`;
@@ -226,7 +226,7 @@ describe('as a process', () => {
     log: () => string;
   }> {
     const flags = ['--port=0', '--partitions=2', '--wal-segment-bytes=32MiB', `--data-dir=${directory}`];
-    const child = spawn(process.execPath, ['--import', 'tsx', '--input-type=module', '-e', script, '--', ...flags], {
+    const child = spawn(process.execPath, ['--input-type=module', '-e', script, '--', ...flags], {
       cwd: root,
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { ...process.env, UV_THREADPOOL_SIZE: '16' },

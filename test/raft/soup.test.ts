@@ -2,9 +2,10 @@ import { describe, expect, it } from 'vitest';
 import { sourceMutants, type SourceMutant } from '../../cluster-sim/mutants/source-mutants.js';
 import { importMutated } from '../support/mutated.js';
 import { runSoup } from './soup.js';
+import { rounds } from '../support/rounds.js';
 
-/** Enough schedules for every kind of event to have happened often; the simulator and nightly runs do many more. */
-const seeds = 1000;
+/** Enough schedules for every kind of event to have happened often; the simulator does many more. */
+const seeds = rounds(200, 1000);
 const steps = 4000;
 
 /** Nodes are no part of the soup, so its groups never fall quiet, and it has no metadata: the cluster simulator catches these. */
@@ -40,12 +41,12 @@ describe('consensus under random schedules', () => {
       for (const key of Object.keys(total) as (keyof typeof total)[]) total[key] += counts[key];
     }
     // A run in which something never happened proves nothing about it.
-    expect(total.commits).toBeGreaterThan(50_000);
-    expect(total.elections).toBeGreaterThan(2_000);
-    expect(total.reads).toBeGreaterThan(5_000);
-    expect(total.restarts).toBeGreaterThan(10_000);
-    expect(total.installs).toBeGreaterThan(50);
-    expect(total.confChanges).toBeGreaterThan(1_000);
+    expect(total.commits).toBeGreaterThan(50 * seeds);
+    expect(total.elections).toBeGreaterThan(2 * seeds);
+    expect(total.reads).toBeGreaterThan(5 * seeds);
+    expect(total.restarts).toBeGreaterThan(10 * seeds);
+    expect(total.installs).toBeGreaterThan(seeds / 20);
+    expect(total.confChanges).toBeGreaterThan(seeds);
   });
 
   it('is the same for the same seed', () => {

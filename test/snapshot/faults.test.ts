@@ -14,6 +14,7 @@ import {
   TestHost,
   TestRepository,
 } from './support.js';
+import { rounds } from '../support/rounds.js';
 
 const faults = ['fail', 'lose', 'abort'] as const;
 type Fault = (typeof faults)[number];
@@ -35,6 +36,11 @@ function strike(
     return undefined;
   };
   return { signal: abort.signal, struck: () => struck };
+}
+
+/** The numbers of the operations to strike, without end. Outside the soak the kinds of fault take turns. */
+function* struckOperations(fault: Fault): Generator<number> {
+  for (let number = rounds(1 + faults.indexOf(fault), 1); ; number += rounds(faults.length, 1)) yield number;
 }
 
 const expectedReason = (fault: Fault): string => (fault === 'abort' ? 'Error: given up' : 'REPOSITORY_UNAVAILABLE');
@@ -60,7 +66,7 @@ async function scenario(): Promise<{ repository: TestRepository; archive: Partit
 
 describe.each(faults)('when any one operation of the object store meets: %s', (fault) => {
   test('writing and confirming can be repeated, and nothing half-done counts', async () => {
-    for (let number = 1; ; number++) {
+    for (const number of struckOperations(fault)) {
       const { repository, archive, stored } = await scenario();
       const { store } = repository;
       const { signal, struck } = strike(store, number, fault);
@@ -106,7 +112,7 @@ describe.each(faults)('when any one operation of the object store meets: %s', (f
   });
 
   test('collecting can be repeated, and takes nothing that is needed', async () => {
-    for (let number = 1; ; number++) {
+    for (const number of struckOperations(fault)) {
       const { repository, archive, stored } = await scenario();
       const { store } = repository;
       const { manifest } = await stored.write(archive);
@@ -236,7 +242,7 @@ describe('a restore', () => {
     const archive = await repository.archive();
     const { manifest } = await stored.write(archive);
     let resumed = 0;
-    for (let number = 1; ; number++) {
+    for (let number = 1; ; number += rounds(3, 1)) {
       const host = new TestHost(number);
       let crash: () => void = () => {};
       const crashed = new Promise<'crashed'>((resolve) => (crash = () => resolve('crashed')));
@@ -286,7 +292,7 @@ describe('a restore', () => {
     const { manifest } = await stored.write(archive);
     const last = `c1/3/chunks/${manifest.chunks.at(-1)!.name}`;
     const reasons = new Set<unknown>();
-    for (let seed = 1; seed <= 20; seed++) {
+    for (let seed = 1; seed <= rounds(5, 20); seed++) {
       const host = new TestHost(seed);
       repository.store.intercept = ({ name }) => (name === last ? 'fail' : undefined);
       expect(await reasonOf(restoreSnapshot(restoreParts(host, archive, manifest)))).toBe('REPOSITORY_UNAVAILABLE');

@@ -20,6 +20,7 @@ import {
   TestRepository,
   withSnapshot,
 } from './support.js';
+import { rounds } from '../support/rounds.js';
 
 describe('a snapshot', () => {
   test('restores to the state it was taken of, which goes on as the original does', async () => {
@@ -55,9 +56,9 @@ describe('a snapshot', () => {
           expect(await copy.digest()).toBe(await stored.digest());
         },
       ),
-      { numRuns: 60 },
+      { numRuns: rounds(12, 60) },
     );
-  }, 120_000);
+  });
 
   test('has the facts, and equal content gives an equal digest, whatever was deleted physically', async () => {
     const { log, stored } = await filled(20);

@@ -16,6 +16,7 @@ import { decodeStoredRecords, encodeStoredHead } from '../../src/streams/format/
 import type { StoredRecords } from '../../src/streams/format/stored-records.js';
 import type { ReadPosition } from '../../src/streams/index.js';
 import { crc, encodeRecordSet, textRecord } from './support/records.js';
+import { rounds } from '../support/rounds.js';
 
 const encodeStoredRecords = (records: StoredRecords): Uint8Array =>
   Uint8Array.from(Buffer.concat([encodeStoredHead(records, records.firstSeq, records.appendTimeMs), records.payload]));
@@ -227,11 +228,11 @@ describe('damage', () => {
           altered[at] = value;
           corruptOrNot(() => decode(altered));
         }),
-        { numRuns: 2000 },
+        { numRuns: rounds(200, 2000) },
       );
       fc.assert(
         fc.property(fc.uint8Array({ maxLength: 120 }), (random) => corruptOrNot(() => decode(random))),
-        { numRuns: 2000 },
+        { numRuns: rounds(200, 2000) },
       );
     },
   );
@@ -253,14 +254,14 @@ describe('damage', () => {
           altered[at] = value;
           violationOrNot(altered);
         }),
-        { numRuns: 3000 },
+        { numRuns: rounds(300, 3000) },
       );
     }
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), violationOrNot), { numRuns: 5000 });
+    fc.assert(fc.property(fc.uint8Array({ maxLength: 80 }), violationOrNot), { numRuns: rounds(500, 5000) });
     const behindHeader = fc
       .uint8Array({ maxLength: 60 })
       .map((bytes) => Uint8Array.from([1, 4, 0, 0, 0, bytes.length, ...bytes]));
-    fc.assert(fc.property(behindHeader, violationOrNot), { numRuns: 20_000 });
+    fc.assert(fc.property(behindHeader, violationOrNot), { numRuns: rounds(2000, 20_000) });
   });
 
   test('an entry of a newer version says so', () => {

@@ -6,6 +6,7 @@ import { Codec } from '../../src/base/ports/compressor.js';
 import { OracleStream, pageBytes, pageRecords, walk } from './support/oracle.js';
 import { TestPartition } from './support/partition.js';
 import { sliceValues } from './support/records.js';
+import { rounds } from '../support/rounds.js';
 
 interface World {
   readonly partition: TestPartition;
@@ -201,6 +202,6 @@ test('everything that is read is what the naive model has', async () => {
           });
       },
     ),
-    { numRuns: 300 },
+    { numRuns: rounds(60, 300) },
   );
 });

@@ -7,3 +7,8 @@ export const isSoak: boolean = process.env['LOGBOOM_TEST_SOAK'] === '1';
 export function rounds<Amount>(gate: Amount, soak: Amount): Amount {
   return isSoak ? soak : gate;
 }
+
+/** The numbers from 0 to `count - 1`: all in the soak, and every `step`th otherwise. */
+export function sampled(count: number, step: number): number[] {
+  return Array.from({ length: count }, (_, index) => index).filter((index) => isSoak || index % step === 0);
+}

@@ -20,6 +20,7 @@ import {
   type Frame,
 } from '../../src/transport/frame.js';
 import { LogboomError } from '../../src/base/errors.js';
+import { rounds } from '../support/rounds.js';
 
 const crc32 = (bytes: Uint8Array, seed?: number): number => nodeCrc32(bytes, seed);
 const bytesMax = 1 << 20;
@@ -96,7 +97,7 @@ describe('frames of messages', () => {
         const plain = frames.map((frame) => decodeMessages(frame));
         expect(plain).toEqual(lists);
       }),
-      { numRuns: 300 },
+      { numRuns: rounds(60, 300) },
     );
   });
 
@@ -127,14 +128,14 @@ describe('frames of messages', () => {
         });
         expect(fault).not.toBe('none');
       }),
-      { numRuns: 1000 },
+      { numRuns: rounds(200, 1000) },
     );
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 80 }), fc.nat(20), (body, count) => {
         faultOf(() => decodeMessages({ kind: FrameKind.messages, count, body }));
         faultOf(() => assemble(body));
       }),
-      { numRuns: 3000 },
+      { numRuns: rounds(300, 3000) },
     );
   });
 

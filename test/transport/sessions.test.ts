@@ -5,13 +5,14 @@ import { expect, test } from 'vitest';
 import { openSession } from '../../src/transport/http2/sessions.js';
 import { defaultLinkOptions } from '../../src/transport/options.js';
 import type { LinkParts } from '../../src/transport/types.js';
+import { patienceMs } from '../support/patience.js';
 
 const program = fileURLToPath(new URL('support/destroy-in-event.ts', import.meta.url));
 
 test('a session that ends while a frame is handled does not spin', async () => {
   // In a process of its own: one that spins can only be killed.
   const run = promisify(execFile)(process.execPath, ['--import', 'tsx', program], {
-    timeout: 20_000,
+    timeout: patienceMs,
     killSignal: 'SIGKILL',
   });
   await expect(run).resolves.toMatchObject({ stderr: '' });

@@ -16,6 +16,7 @@ import {
   simulation,
   smallOptions,
 } from './support/simulated.js';
+import { rounds } from '../support/rounds.js';
 
 const options = { ...smallOptions, segmentBytes: 16 * 1024, maxPendingBytes: 8 * 1024, lazySyncDelayMs: 1 };
 const one = partitionId(1);
@@ -93,10 +94,10 @@ for (const kind of ['powerLoss', 'processCrash'] as const) {
   test(`${kind} at every disk operation, then power loss`, async () => {
     const operations = await cutOff(1, 0, kind);
     expect(operations).toBeGreaterThan(120);
-    for (let at = 1; at <= operations; at++) {
+    for (let at = 1; at <= operations; at += rounds(5, 1)) {
       // Other luck each time in what the crash leaves; the operations up to it are the same.
       await cutOff(at, at, kind);
       await cutOff(at + 1_000_000, at, kind);
     }
-  }, 120_000);
+  });
 }

@@ -34,9 +34,13 @@ import {
   smallOptions,
   type Simulation,
 } from './support/simulated.js';
+import { rounds } from '../support/rounds.js';
 
 /** WAL_SEEDS=FROM..TO runs others; a failure names its seed. */
-const [seedFrom, seedTo] = (process.env['WAL_SEEDS'] ?? '1..300').split('..').map(Number) as [number, number];
+const [seedFrom, seedTo] = (process.env['WAL_SEEDS'] ?? rounds('1..100', '1..300')).split('..').map(Number) as [
+  number,
+  number,
+];
 const livesPerSeed = 6;
 
 interface Totals {
@@ -344,7 +348,7 @@ test(`what was reported durable survives crashes at any disk operation, seeds ${
   expect(totals.renames.dropped).toBeGreaterThan(seeds);
   expect(totals.renames.recycled).toBeGreaterThan(seeds / 2);
   expect(totals.fullDisks).toBeGreaterThan(seeds / 50);
-}, 600_000);
+});
 
 test('starts and clean stops that write nothing take no room: an overfull segment was refused as damaged', () => {
   const sim = simulation(5);

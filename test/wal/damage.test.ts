@@ -16,6 +16,7 @@ import {
   readAll,
   replicaId,
 } from './support/simulated.js';
+import { rounds } from '../support/rounds.js';
 
 async function writeSome(wal: Wal): Promise<void> {
   const a = await wal.createPartition(partitionId(1), replicaId(1), confState(1, 2, 3));
@@ -62,7 +63,7 @@ describe('damage before the tail is refused', async () => {
       ...group.frames,
       { offset: group.frames.at(-1)?.endOffset ?? group.offset },
     ]);
-    for (let offset = 0; offset < tailOffset; offset++) {
+    for (let offset = 0; offset < tailOffset; offset += rounds(7, 1)) {
       const error = await refusal(() => openCopy(image, flip(tail.path, offset), describeLog));
       expect(error.reason, `bit flipped at ${offset}`).toBe('WAL_CORRUPT');
       const expected = offset < 4096 ? 0 : frames.findLast((frame) => frame.offset <= offset)?.offset;
@@ -178,7 +179,7 @@ describe('sealed segments', async () => {
       for (const frame of group.frames) {
         if (frame.type !== 3) continue;
         entriesSeen++;
-        for (let offset = frame.offset; offset < frame.endOffset; offset += 3) {
+        for (let offset = frame.offset; offset < frame.endOffset; offset += rounds(17, 3)) {
           const outcome = await openCopy(image, flip(first.path, offset), async (wal) => {
             for (const id of wal.partitionIds) {
               const log = wal.partition(id);

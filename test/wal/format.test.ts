@@ -30,6 +30,7 @@ import {
 } from '../../src/wal/segment-format.js';
 import { sectionOf, type SegmentIndex } from '../../src/wal/segment-index.js';
 import { entry } from './support/simulated.js';
+import { rounds } from '../support/rounds.js';
 
 const safeInteger = fc.maxSafeNat();
 const replicaIds = fc.array(safeInteger.map(asReplicaId), { maxLength: 5 });
@@ -215,7 +216,7 @@ describe('the frame decoder takes nothing that was not written', () => {
         expect(scanGroup(source, 0, 1, id, crc32)).toHaveProperty('damagedAt');
         expect(findLaterGroup(source, 0, 0, id, crc32)).toBeUndefined();
       }),
-      { numRuns: 2000 },
+      { numRuns: rounds(200, 2000) },
     );
   });
 
@@ -241,7 +242,7 @@ describe('the frame decoder takes nothing that was not written', () => {
         expect(frame).toBeDefined();
         for (const decode of decoders) expect(() => decode(frame as RawFrame)).not.toThrow();
       }),
-      { numRuns: 2000 },
+      { numRuns: rounds(200, 2000) },
     );
   });
 

@@ -13,6 +13,7 @@ import {
   persist,
   replicaId,
 } from './support/simulated.js';
+import { rounds } from '../support/rounds.js';
 
 /** Two partitions, four groups; the last one with small and large entries and a hard state. */
 async function writeTail(wal: Wal): Promise<void> {
@@ -51,7 +52,7 @@ describe('a torn tail is cut', () => {
   };
   for (const [name, byteAt] of Object.entries(remains)) {
     test(`at every byte of the last group, with ${name} behind it`, async () => {
-      for (let cut = lastGroup.offset; cut < lastGroup.endOffset; cut++) {
+      for (let cut = lastGroup.offset; cut < lastGroup.endOffset; cut += rounds(7, 1)) {
         const same = segment.bytes
           .subarray(cut, lastGroup.endOffset)
           .every((byte, index) => byte === (byteAt(cut + index) & 0xff));

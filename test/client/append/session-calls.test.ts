@@ -10,6 +10,7 @@ import { messagesOf } from '../../../src/client/append/session-calls.js';
 import { Drop, FakeServer, Refusal } from '../fake-server.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { eventually } from '../../support/patience.js';
+import { rounds } from '../../support/rounds.js';
 
 let server: FakeServer;
 let client: LogboomClient;
@@ -242,7 +243,7 @@ describe('messages', () => {
           expect(bytes.length).toBeLessThanOrEqual(64 * 1024);
         }
       }),
-      { numRuns: 50 },
+      { numRuns: rounds(10, 50) },
     );
   });
 });

@@ -5,6 +5,8 @@ import { afterEach, expect, test } from 'vitest';
 import { credentials, Metadata, Server, ServerCredentials, type Client } from '@grpc/grpc-js';
 import { Channels, neverSent } from '../../../src/client/common/channels.js';
 import { nodePorts } from '../../../src/client/common/ports.js';
+import { patienceMs } from '../../support/patience.js';
+import { rounds } from '../../support/rounds.js';
 
 const passThrough = (bytes: Buffer): Buffer => bytes;
 const method = {
@@ -129,7 +131,7 @@ test('a peer that vanished while it was being connected to is reached again when
       expect((await echo(channels.to(address))).toString()).toBe('x');
       return;
     } catch (error) {
-      if (performance.now() - startedMs > 10_000) throw error;
+      if (performance.now() - startedMs > rounds(patienceMs, 10_000)) throw error;
       await pause(50);
     }
   }

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { Codec } from '../../../src/base/ports/compressor.js';
 import { ZstdCompressor } from '../../../src/client/common/zstd.js';
 import { declareContentBytes, zstdContentBytes } from '../../../src/base/zstd-frame.js';
+import { rounds } from '../../support/rounds.js';
 
 const compressor = new ZstdCompressor();
 const log = (count: number): Buffer =>
@@ -81,7 +82,7 @@ describe('damage', () => {
         const outcome = await compressor.decompress(Codec.zstd, damaged, 1 << 20).catch((error: unknown) => error);
         expect(outcome instanceof Uint8Array || (outcome as Error).name === 'CompressionError').toBe(true);
       }),
-      { numRuns: 500 },
+      { numRuns: rounds(100, 500) },
     );
   });
 

@@ -11,6 +11,7 @@ import { Routes } from '../../../src/client/routing/routes.js';
 import { Suspects } from '../../../src/client/routing/suspects.js';
 import { FakeCluster } from '../fake-cluster.js';
 import { Refusal } from '../fake-server.js';
+import { isSoak } from '../../support/rounds.js';
 
 const retry = { attemptsMax: 6, initialDelayMs: 5, delayMsMax: 20 };
 let cluster: FakeCluster;
@@ -180,7 +181,7 @@ describe('requests', () => {
     await client.cluster.describe();
     const startedMs = performance.now();
     for (let count = 0; count < 20; count++) await client.append('s', ['not to be sent twice']);
-    expect(performance.now() - startedMs).toBeLessThan(15_000);
+    if (isSoak) expect(performance.now() - startedMs).toBeLessThan(15_000);
     expect(cluster.counts('Append')).toEqual([20, 0, 0]);
     expect(accepted.length).toBeLessThan(3);
     for (const socket of accepted) socket.destroy();

@@ -3,9 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { asNodeId } from '../../../src/base/ids.js';
 import { hasGivenWay, judgePromise } from '../../../src/cluster/formation/formation-promise.js';
 import { choiceProblem, judgeFormation } from '../../../src/cluster/formation/formation-verdict.js';
-import { SeededRandom } from '../../integration/support/random.js';
+import { SeededRandom, testSeed } from '../../integration/support/random.js';
 import { Formation, listOf, stateOf } from '../support/formation.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { rounds } from '../../support/rounds.js';
 
 const listed = listOf(3);
 const node = (id: number): (typeof listed)[number] => listed[id - 1] as (typeof listed)[number];
@@ -74,64 +75,60 @@ describe('a promise', () => {
   });
 });
 
-test(
-  'whatever is cut, killed and asked for, one list gives one cluster, and none is left out',
-  { timeout: 240_000 },
-  async () => {
-    const seed = Number(process.env['LOGBOOM_TEST_SEED'] ?? 7);
-    const rounds = Number(process.env['LOGBOOM_TEST_FORMATION_ROUNDS'] ?? 25);
-    const random = new SeededRandom(seed);
-    let formedByInit = 0;
-    for (let round = 0; round < rounds; round++) {
-      const count = 3 + random.below(3);
-      const ids = listOf(count).map(({ id }) => id);
-      const formation = new Formation(await temporaryDirectory(), count);
-      const ends = new Map<number, Promise<unknown>>();
-      const start = async (id: number): Promise<void> => {
-        // Two processes in one directory are what its lock prevents.
-        await ends.get(id);
-        ends.set(
-          id,
-          formation.start(id).catch(() => {}),
-        );
-      };
-      const seen = new Set<string>();
-      const look = async (): Promise<void> => {
-        for (const id of ids) {
-          const record = await formation.recordOf(id);
-          if (record !== undefined) seen.add(record.clusterId);
-        }
-      };
-      // One of them never comes before the end, so that only an init can form anything.
-      const absent = random.pick(ids);
-      const groups = new Map(ids.map((id) => [id, 0]));
-      formation.passes = (from, to) => groups.get(from) === groups.get(to);
-      formation.onChange = (id) => void (random.below(60) === 0 && formation.kill(id));
-      const inits: Promise<unknown>[] = [];
-      for (let step = 0; step < 30; step++) {
-        const id = random.pick(ids);
-        const what = random.below(10);
-        if (what < 5 && id !== absent && !formation.isUp(id)) await start(id);
-        else if (what === 5 && random.below(2) === 0) formation.kill(id);
-        else if (what === 6) groups.set(id, Math.floor(random.below(4) / 3));
-        else if (what > 6) {
-          const chosen = ids.filter((each) => each !== absent && random.below(6) > 0);
-          if (choiceProblem(listOf(count), chosen) === undefined) inits.push(formation.init(chosen));
-        }
-        await new Promise((resolve) => setTimeout(resolve, random.below(6)));
+test('whatever is cut, killed and asked for, one list gives one cluster, and none is left out', async () => {
+  const seed = testSeed();
+  const formations = rounds(10, 25);
+  const random = new SeededRandom(seed);
+  let formedByInit = 0;
+  for (let round = 0; round < formations; round++) {
+    const count = 3 + random.below(3);
+    const ids = listOf(count).map(({ id }) => id);
+    const formation = new Formation(await temporaryDirectory(), count);
+    const ends = new Map<number, Promise<unknown>>();
+    const start = async (id: number): Promise<void> => {
+      // Two processes in one directory are what its lock prevents.
+      await ends.get(id);
+      ends.set(
+        id,
+        formation.start(id).catch(() => {}),
+      );
+    };
+    const seen = new Set<string>();
+    const look = async (): Promise<void> => {
+      for (const id of ids) {
+        const record = await formation.recordOf(id);
+        if (record !== undefined) seen.add(record.clusterId);
       }
-      await look();
-      formedByInit += seen.size;
-      formation.onChange = () => {};
-      for (const id of ids) groups.set(id, 0);
-      for (const id of ids) if (!formation.isUp(id)) await start(id);
-      await Promise.all(ends.values());
-      await Promise.all(inits);
-      await look();
-      expect(seen.size, `clusters of round ${round}, seed ${seed}`).toBe(1);
-      formation.killAll();
+    };
+    // One of them never comes before the end, so that only an init can form anything.
+    const absent = random.pick(ids);
+    const groups = new Map(ids.map((id) => [id, 0]));
+    formation.passes = (from, to) => groups.get(from) === groups.get(to);
+    formation.onChange = (id) => void (random.below(60) === 0 && formation.kill(id));
+    const inits: Promise<unknown>[] = [];
+    for (let step = 0; step < 30; step++) {
+      const id = random.pick(ids);
+      const what = random.below(10);
+      if (what < 5 && id !== absent && !formation.isUp(id)) await start(id);
+      else if (what === 5 && random.below(2) === 0) formation.kill(id);
+      else if (what === 6) groups.set(id, Math.floor(random.below(4) / 3));
+      else if (what > 6) {
+        const chosen = ids.filter((each) => each !== absent && random.below(6) > 0);
+        if (choiceProblem(listOf(count), chosen) === undefined) inits.push(formation.init(chosen));
+      }
+      await new Promise((resolve) => setTimeout(resolve, random.below(6)));
     }
-    expect(formedByInit).toBeGreaterThan(0);
-    console.log(`${rounds} rounds, ${formedByInit} clusters formed without all nodes, seed ${seed}`);
-  },
-);
+    await look();
+    formedByInit += seen.size;
+    formation.onChange = () => {};
+    for (const id of ids) groups.set(id, 0);
+    for (const id of ids) if (!formation.isUp(id)) await start(id);
+    await Promise.all(ends.values());
+    await Promise.all(inits);
+    await look();
+    expect(seen.size, `clusters of round ${round}, seed ${seed}`).toBe(1);
+    formation.killAll();
+  }
+  expect(formedByInit).toBeGreaterThan(0);
+  console.log(`${formations} rounds, ${formedByInit} clusters formed without all nodes, seed ${seed}`);
+});

@@ -11,30 +11,32 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import type { Settings } from '../support/server-process.js';
 import type { WriterOptions } from '../support/writers.js';
 import { patienceMs } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 const leaderKills = rounds(2, 10);
 
 const settings: Settings = { ...smallSettings, partitions: 3 };
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };
+/** Between the appends of a writer. Only the soak keeps the nodes as busy as they can be. */
+const pauseMs = rounds(50, 5);
 
 const kib = 1024;
 const writerOptions: readonly Omit<WriterOptions, 'index'>[] = [
-  { stream: 'a', kind: 'producer', codec: 'zstd', valueBytesMax: 2 * kib, pauseMs: 5 },
-  { stream: 'b', kind: 'producer', codec: 'none', valueBytesMax: kib, pauseMs: 5 },
-  { stream: 'c', kind: 'producer', codec: 'none', valueBytesMax: kib, pauseMs: 5 },
-  { stream: 'a', kind: 'restarting producer', codec: 'none', valueBytesMax: kib, pauseMs: 10 },
+  { stream: 'a', kind: 'producer', codec: 'zstd', valueBytesMax: 2 * kib, pauseMs },
+  { stream: 'b', kind: 'producer', codec: 'none', valueBytesMax: kib, pauseMs },
+  { stream: 'c', kind: 'producer', codec: 'none', valueBytesMax: kib, pauseMs },
+  { stream: 'a', kind: 'restarting producer', codec: 'none', valueBytesMax: kib, pauseMs: 2 * pauseMs },
   {
     stream: 'b',
     kind: 'session without producer',
     codec: 'none',
     valueBytesMax: kib,
     pendingRecordsMax: 20,
-    pauseMs: 10,
+    pauseMs: 2 * pauseMs,
   },
-  { stream: 'c', kind: 'unary', codec: 'zstd', valueBytesMax: 4 * kib, pauseMs: 10 },
-  { stream: 'd', kind: 'conditional', codec: 'none', valueBytesMax: kib, pauseMs: 10 },
-  { stream: 'd', kind: 'conditional', codec: 'none', valueBytesMax: kib, pauseMs: 10 },
+  { stream: 'c', kind: 'unary', codec: 'zstd', valueBytesMax: 4 * kib, pauseMs: 2 * pauseMs },
+  { stream: 'd', kind: 'conditional', codec: 'none', valueBytesMax: kib, pauseMs: 2 * pauseMs },
+  { stream: 'd', kind: 'conditional', codec: 'none', valueBytesMax: kib, pauseMs: 2 * pauseMs },
 ];
 const streams = [...new Set(writerOptions.map(({ stream }) => stream))];
 
@@ -150,49 +152,45 @@ async function recoveryMs(client: LogboomClient, stream: string, value: string):
   throw new Error(`no append to ${stream} succeeds any more`);
 }
 
-test(
-  `${leaderKills} leaders killed under load: nothing acknowledged is lost, nothing is there twice, appends go on`,
-  { timeout: 60_000 + leaderKills * 30_000 },
-  async () => {
-    const random = new SeededRandom(testSeed());
-    const loaded = await LoadedCluster.start(random.seed);
-    const { cluster, client, partitionOf } = loaded;
-    // A stream of its own in the same partition: the checkers know every record of the others.
-    const probes = new Map<number, string>();
-    for (let number = 0; probes.size < new Set(partitionOf.values()).size; number++) {
-      const { name, partition } = await client.streams.create(`probe-${number}`);
-      if ([...partitionOf.values()].includes(partition)) probes.set(partition, name);
-    }
-    const times: number[] = [];
-    for (let kill = 0; kill < leaderKills; kill++) {
-      await loaded.progress(random.between(50, 300));
-      const partition = random.pick([...probes.keys()]);
-      const leader = await cluster.leaderOf(partition, client);
-      const others = cluster.hosts.filter((_, index) => index + 1 !== leader);
-      const probe = random.pick(others).client({ retry: { attemptsMax: 1 } });
-      await probe.append(probes.get(partition) as string, [Buffer.from('warm')], { deadlineMs: 10_000 });
-      void cluster.node(leader).process.kill();
-      times.push(await recoveryMs(probe, probes.get(partition) as string, `after kill ${kill}`));
-      await loaded.progress(100);
-      await cluster.node(leader).process.exited;
-      await cluster.node(leader).start();
-      await cluster.ready();
-    }
-    await loaded.stopWriters();
-    await loaded.agree();
-    await loaded.checkAll();
-    const sorted = times.toSorted((left, right) => left - right);
-    const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
-    const most = sorted.at(-1) ?? 0;
-    console.log(
-      `${leaderKills} leaders killed, seed ${random.seed}: appends succeed after ${times.map((ms) => ms.toFixed(0)).join(', ')} ms ` +
-        `(p50 ${median.toFixed(0)}, max ${most.toFixed(0)}); ${loaded.acknowledged} records acknowledged`,
-    );
-    for (const writer of loaded.writers) {
-      expect(writer.acknowledged.size, `of writer ${writer.options.index}`).toBeGreaterThan(leaderKills);
-    }
-  },
-);
+test(`${leaderKills} leaders killed under load: nothing acknowledged is lost, nothing is there twice, appends go on`, async () => {
+  const random = new SeededRandom(testSeed());
+  const loaded = await LoadedCluster.start(random.seed);
+  const { cluster, client, partitionOf } = loaded;
+  // A stream of its own in the same partition: the checkers know every record of the others.
+  const probes = new Map<number, string>();
+  for (let number = 0; probes.size < new Set(partitionOf.values()).size; number++) {
+    const { name, partition } = await client.streams.create(`probe-${number}`);
+    if ([...partitionOf.values()].includes(partition)) probes.set(partition, name);
+  }
+  const times: number[] = [];
+  for (let kill = 0; kill < leaderKills; kill++) {
+    await loaded.progress(random.between(50, 300));
+    const partition = random.pick([...probes.keys()]);
+    const leader = await cluster.leaderOf(partition, client);
+    const others = cluster.hosts.filter((_, index) => index + 1 !== leader);
+    const probe = random.pick(others).client({ retry: { attemptsMax: 1 } });
+    await probe.append(probes.get(partition) as string, [Buffer.from('warm')], { deadlineMs: 10_000 });
+    void cluster.node(leader).process.kill();
+    times.push(await recoveryMs(probe, probes.get(partition) as string, `after kill ${kill}`));
+    await loaded.progress(100);
+    await cluster.node(leader).process.exited;
+    await cluster.node(leader).start();
+    await cluster.ready();
+  }
+  await loaded.stopWriters();
+  await loaded.agree();
+  await loaded.checkAll();
+  const sorted = times.toSorted((left, right) => left - right);
+  const median = sorted[Math.floor(sorted.length / 2)] ?? 0;
+  const most = sorted.at(-1) ?? 0;
+  console.log(
+    `${leaderKills} leaders killed, seed ${random.seed}: appends succeed after ${times.map((ms) => ms.toFixed(0)).join(', ')} ms ` +
+      `(p50 ${median.toFixed(0)}, max ${most.toFixed(0)}); ${loaded.acknowledged} records acknowledged`,
+  );
+  for (const writer of loaded.writers) {
+    expect(writer.acknowledged.size, `of writer ${writer.options.index}`).toBeGreaterThan(leaderKills);
+  }
+});
 
 test('a follower that stands still catches up; all killed at once come back with everything', async () => {
   const loaded = await LoadedCluster.start(testSeed());
@@ -215,7 +213,7 @@ test('a follower that stands still catches up; all killed at once come back with
   await loaded.checkAll();
 });
 
-test('one node restarted after another: producers see nothing of it', async () => {
+test.runIf(isSoak)('one node restarted after another: producers see nothing of it', async () => {
   const loaded = await LoadedCluster.start(testSeed());
   const { cluster, client } = loaded;
   const gaps: number[] = [];
@@ -234,7 +232,7 @@ test('one node restarted after another: producers see nothing of it', async () =
   const tail = cluster
     .node(1)
     .client(patient)
-    .tail('a', { fromSeq: 0, signal: AbortSignal.timeout(20_000) });
+    .tail('a', { fromSeq: 0, signal: AbortSignal.timeout(patienceMs) });
   const { nextSeq } = await client.streams.get('a');
   for await (const { seq } of tail) if (seq > nextSeq) break;
   await loaded.stopWriters();

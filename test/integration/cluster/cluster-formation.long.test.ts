@@ -34,6 +34,10 @@ async function until(isSo: () => boolean): Promise<void> {
   }
 }
 
+async function readinessOf({ port }: ServerHost): Promise<string> {
+  return (await fetch(`http://127.0.0.1:${port + 1}/readyz`)).text();
+}
+
 interface Record {
   readonly clusterId: string;
   readonly members: readonly { readonly id: number; readonly incarnation: string }[];
@@ -249,8 +253,7 @@ test('who is not let in: a wiped disk, and another cluster is not formed', async
   // Without the list it is still a member of its cluster, and does not serve alone.
   const alone = two.spawn({ cluster: {} });
   await alone.started();
-  const readiness = await fetch(`http://127.0.0.1:${two.port + 1}/readyz`, { signal: AbortSignal.timeout(2000) });
-  const reasons = await readiness.text();
+  const reasons = await readinessOf(two);
   expect(reasons).toContain('partition 0 has no leader');
   expect(reasons).toContain('nodes that do not answer this one: 1, 3');
   expect(recordOf(two)).toEqual(known);
@@ -292,8 +295,8 @@ test('links to a node of another cluster are refused, and carry nothing', async 
   const refused = await process.logged('a link is refused');
   expect(refused['reason']).toBe('CLUSTER_MISMATCH');
   await pause(1500);
-  const readiness = await fetch(`http://127.0.0.1:${stray.port + 1}/readyz`, { signal: AbortSignal.timeout(2000) });
-  expect(await readiness.text()).toContain('partition 0 has no leader');
+  await expect.poll(() => readinessOf(stray)).not.toContain('the node is starting');
+  expect(await readinessOf(stray)).toContain('partition 0 has no leader');
   await first.client().streams.create('of-the-first');
   expect(await namesOf(first.client())).toEqual(['of-the-first']);
 });

@@ -9,9 +9,12 @@ import { smallSettings } from '../support/small-settings.js';
 import type { LogboomClient, ReplicaInfo } from '../../../src/client/index.js';
 import type { Settings } from '../support/server-process.js';
 import { patienceMs } from '../../support/patience.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 const settings: Settings = { ...smallSettings, partitions: 2 };
 const patient = { retry: { attemptsMax: 400, delayMsMax: 100 } };
+/** Between the appends of a writer. Only the soak keeps the nodes as busy as they can be. */
+const pauseMs = rounds(50, 5);
 const streams = ['a', 'b'];
 
 async function until(what: string, isThere: () => Promise<boolean>, timeoutMs = patienceMs): Promise<void> {
@@ -28,7 +31,7 @@ function writersOf(clientOf: () => LogboomClient): readonly Writer[] {
     (stream, index) =>
       new Writer(
         clientOf(),
-        { stream, index, kind: 'producer', codec: 'zstd', valueBytesMax: 1024, pauseMs: 5 },
+        { stream, index, kind: 'producer', codec: 'zstd', valueBytesMax: 1024, pauseMs },
         testSeed(),
       ),
   );
@@ -104,40 +107,45 @@ test('one node becomes three, without a stop or a repository, and with all it ha
   }
 });
 
-test('with a repository, a node that has trimmed its log takes snapshots first, and others begin with them', async () => {
-  const cluster = await ClusterHosts.alone({
-    ...settings,
-    wal: { segmentBytes: '1MiB', cacheBytes: '1MiB', spareSegments: 1 },
-    // None comes by itself.
-    snapshots: { repository: temporaryDirectory(), logBytes: '1GiB', maxAgeMs: '24h' },
-    trim: { mode: 'persisted' },
-  });
-  const { client, writers } = await begin(cluster);
-  const replicas = async (): Promise<ReplicaInfo[]> =>
-    (await client.cluster.partitions()).flatMap((partition) => partition.replicas.filter(({ nodeId }) => nodeId === 1));
-  await until('the logs do not begin at their beginning', async () =>
-    (await replicas()).every(({ firstLsn }) => firstLsn > 1),
-  );
-  expect((await replicas()).map(({ archivedLsn }) => archivedLsn ?? 0)).toEqual([0, 0]);
+test.runIf(isSoak)(
+  'with a repository, a node that has trimmed its log takes snapshots first, and others begin with them',
+  async () => {
+    const cluster = await ClusterHosts.alone({
+      ...settings,
+      wal: { segmentBytes: '1MiB', cacheBytes: '1MiB', spareSegments: 1 },
+      // None comes by itself.
+      snapshots: { repository: temporaryDirectory(), logBytes: '1GiB', maxAgeMs: '24h' },
+      trim: { mode: 'persisted' },
+    });
+    const { client, writers } = await begin(cluster);
+    const replicas = async (): Promise<ReplicaInfo[]> =>
+      (await client.cluster.partitions()).flatMap((partition) =>
+        partition.replicas.filter(({ nodeId }) => nodeId === 1),
+      );
+    await until('the logs do not begin at their beginning', async () =>
+      (await replicas()).every(({ firstLsn }) => firstLsn > 1),
+    );
+    expect((await replicas()).map(({ archivedLsn }) => archivedLsn ?? 0)).toEqual([0, 0]);
 
-  // The mode is for a node that is alone.
-  const second = await cluster.place({ trim: {} });
-  await second.spawn().started();
-  expect(second.process.log).toContain('it takes snapshots first');
-  for (const { firstLsn, archivedLsn } of await replicas()) expect(archivedLsn).toBeGreaterThanOrEqual(firstLsn - 1);
-  const third = await cluster.place({ trim: {} });
-  await third.spawn().started();
-  await untilThreeReplicas(client);
-  await Promise.all(writers.map((writer) => writer.stop()));
-  await until('all replicas are equal', () => areEqual(client, [1, 2, 3]));
-  for (const { process } of [second, third]) {
-    expect(process.log).toContain('snapshot imported');
-    expect(process.log).not.toContain('the state of another replica was imported');
-  }
-  for (const stream of streams) await new StreamChecker(stream, writers).check(second.client(patient));
-});
+    // The mode is for a node that is alone.
+    const second = await cluster.place({ trim: {} });
+    await second.spawn().started();
+    expect(second.process.log).toContain('it takes snapshots first');
+    for (const { firstLsn, archivedLsn } of await replicas()) expect(archivedLsn).toBeGreaterThanOrEqual(firstLsn - 1);
+    const third = await cluster.place({ trim: {} });
+    await third.spawn().started();
+    await untilThreeReplicas(client);
+    await Promise.all(writers.map((writer) => writer.stop()));
+    await until('all replicas are equal', () => areEqual(client, [1, 2, 3]));
+    for (const { process } of [second, third]) {
+      expect(process.log).toContain('snapshot imported');
+      expect(process.log).not.toContain('the state of another replica was imported');
+    }
+    for (const stream of streams) await new StreamChecker(stream, writers).check(second.client(patient));
+  },
+);
 
-test('three nodes become two, and one, that leads whatever the others led', async () => {
+test.runIf(isSoak)('three nodes become two, and one, that leads whatever the others led', async () => {
   const cluster = await ClusterHosts.make(settings);
   await cluster.start();
   const client = cluster.client(patient, 2);

@@ -12,16 +12,19 @@ import type { LogboomClient } from '../../../src/client/index.js';
 import type { ServerHost, Settings } from '../support/server-process.js';
 import type { WriterOptions } from '../support/writers.js';
 import { patienceMs } from '../../support/patience.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 const settings: Settings = { ...smallSettings, partitions: 3 };
 const patient = { retry: { attemptsMax: 400, delayMsMax: 100 } };
+/** Between the appends of a writer. Only the soak keeps the nodes as busy as they can be. */
+const pauseMs = rounds(50, 5);
 
 const kib = 1024;
 const writerOptions: readonly Omit<WriterOptions, 'index'>[] = [
-  { stream: 'a', kind: 'producer', codec: 'zstd', valueBytesMax: 2 * kib, pauseMs: 5 },
-  { stream: 'b', kind: 'producer', codec: 'none', valueBytesMax: kib, pauseMs: 5 },
-  { stream: 'c', kind: 'restarting producer', codec: 'none', valueBytesMax: kib, pauseMs: 10 },
-  { stream: 'd', kind: 'unary', codec: 'none', valueBytesMax: kib, pauseMs: 10 },
+  { stream: 'a', kind: 'producer', codec: 'zstd', valueBytesMax: 2 * kib, pauseMs },
+  { stream: 'b', kind: 'producer', codec: 'none', valueBytesMax: kib, pauseMs },
+  { stream: 'c', kind: 'restarting producer', codec: 'none', valueBytesMax: kib, pauseMs: 2 * pauseMs },
+  { stream: 'd', kind: 'unary', codec: 'none', valueBytesMax: kib, pauseMs: 2 * pauseMs },
 ];
 const streams = [...new Set(writerOptions.map(({ stream }) => stream))];
 
@@ -151,7 +154,7 @@ test('a node joins, another is emptied and removed, a third is wiped and replace
   console.log(`${loaded.acknowledged} records acknowledged while nodes came and went`);
 });
 
-test('killed in the middle of a join, of a drain and of a replacement', async () => {
+test.runIf(isSoak)('killed in the middle of a join, of a drain and of a replacement', async () => {
   const loaded = await Loaded.start();
   const { cluster } = loaded;
   const client = loaded.client(3);
@@ -200,7 +203,7 @@ test('killed in the middle of a join, of a drain and of a replacement', async ()
   console.log(`${loaded.acknowledged} records acknowledged while nodes were killed in the middle of changes`);
 });
 
-test('new replicas begin with snapshots where the log is trimmed', async () => {
+test.runIf(isSoak)('new replicas begin with snapshots where the log is trimmed', async () => {
   const repository = temporaryDirectory();
   const loaded = await Loaded.start({
     snapshots: { repository: `file://${repository}`, logBytes: '64KiB', maxAgeMs: '2s' },
@@ -225,39 +228,42 @@ test('new replicas begin with snapshots where the log is trimmed', async () => {
   await loaded.checkAll([1, 2, 3, 4]);
 });
 
-test('a replica moves by command; a node that stays away loses its replicas to the others, and nothing else is lost', async () => {
-  const loaded = await Loaded.start({}, 4);
-  const { cluster } = loaded;
-  const client = loaded.client(1);
-  const run = async (...args: string[]): Promise<string> => {
-    const { code, text, errors } = await runHere([...args, '--address', cluster.node(1).address]);
-    expect(code, errors).toBe(0);
-    return text;
-  };
-  const nodesOf = async (partition: number): Promise<number[]> => {
-    const { placements } = await client.cluster.membership();
-    const found = placements.find((placement) => placement.partition === partition);
-    return (found?.replicas ?? []).map(({ node }) => node).toSorted();
-  };
-  // Nine replicas: one node has one of each partition, the others have two each. So it is after the move, and stays.
-  await settled(client, (onNode) => [...onNode.values()].toSorted().join() === '2,2,2,3');
-  const { members } = await client.cluster.membership();
-  const from = members.find(({ replicas }) => replicas === 3)!.id;
-  const to = from === 4 ? 3 : 4;
-  const holders = await Promise.all([1, 2, 3].map(nodesOf));
-  const partition = 1 + holders.findIndex((nodes) => !nodes.includes(to));
-  await loaded.progress(100);
-  const moves = await run('partition', 'move', String(partition), '--from', String(from), '--to', String(to));
-  expect(moves).toBe(`partition ${partition}: its replica on node ${from} moves to node ${to}\n`);
-  await settled(client, (onNode) => onNode.get(from) === 2 && onNode.get(to) === 3);
-  expect(await nodesOf(partition)).toEqual([1, 2, 3, 4].filter((id) => id !== from));
+test.runIf(isSoak)(
+  'a replica moves by command; a node that stays away loses its replicas to the others, and nothing else is lost',
+  async () => {
+    const loaded = await Loaded.start({}, 4);
+    const { cluster } = loaded;
+    const client = loaded.client(1);
+    const run = async (...args: string[]): Promise<string> => {
+      const { code, text, errors } = await runHere([...args, '--address', cluster.node(1).address]);
+      expect(code, errors).toBe(0);
+      return text;
+    };
+    const nodesOf = async (partition: number): Promise<number[]> => {
+      const { placements } = await client.cluster.membership();
+      const found = placements.find((placement) => placement.partition === partition);
+      return (found?.replicas ?? []).map(({ node }) => node).toSorted();
+    };
+    // Nine replicas: one node has one of each partition, the others have two each. So it is after the move, and stays.
+    await settled(client, (onNode) => [...onNode.values()].toSorted().join() === '2,2,2,3');
+    const { members } = await client.cluster.membership();
+    const from = members.find(({ replicas }) => replicas === 3)!.id;
+    const to = from === 4 ? 3 : 4;
+    const holders = await Promise.all([1, 2, 3].map(nodesOf));
+    const partition = 1 + holders.findIndex((nodes) => !nodes.includes(to));
+    await loaded.progress(100);
+    const moves = await run('partition', 'move', String(partition), '--from', String(from), '--to', String(to));
+    expect(moves).toBe(`partition ${partition}: its replica on node ${from} moves to node ${to}\n`);
+    await settled(client, (onNode) => onNode.get(from) === 2 && onNode.get(to) === 3);
+    expect(await nodesOf(partition)).toEqual([1, 2, 3, 4].filter((id) => id !== from));
 
-  await run('cluster', 'set', 'dead-node-delay-ms', '2000');
-  await loaded.progress(100);
-  await cluster.node(to).process.kill();
-  await settled(client, (onNode) => [1, 2, 3, 4].every((id) => onNode.get(id) === (id === to ? 0 : 3)));
-  await loaded.progress(100);
-  await loaded.stopWriters();
-  await agree(client);
-  await loaded.checkAll([1, 2, 3, 4].filter((id) => id !== to));
-});
+    await run('cluster', 'set', 'dead-node-delay-ms', '2000');
+    await loaded.progress(100);
+    await cluster.node(to).process.kill();
+    await settled(client, (onNode) => [1, 2, 3, 4].every((id) => onNode.get(id) === (id === to ? 0 : 3)));
+    await loaded.progress(100);
+    await loaded.stopWriters();
+    await agree(client);
+    await loaded.checkAll([1, 2, 3, 4].filter((id) => id !== to));
+  },
+);

@@ -12,7 +12,7 @@ const logMib = rounds(64, 1024);
 const recordBytes = 64 * 1024;
 const streams = ['a', 'b', 'c', 'd'];
 
-test(`a start after a crash with ${logMib} MiB of log takes seconds`, { timeout: 120_000 + 500 * logMib }, async () => {
+test(`a start after a crash with ${logMib} MiB of log takes seconds`, async () => {
   const host = await ServerHost.make({
     partitions: 4,
     // No flush before the kill.

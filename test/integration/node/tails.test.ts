@@ -3,8 +3,9 @@ import { expect, test } from 'vitest';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { originOf, valueOf, Writer } from '../support/writers.js';
+import { rounds } from '../../support/rounds.js';
 
-const kills = 4;
+const kills = rounds(2, 4);
 const mib = 2 ** 20;
 
 test('tails across kill -9: no gap, no repeat', async () => {
@@ -17,7 +18,7 @@ test('tails across kill -9: no gap, no repeat', async () => {
     (codec, index) =>
       new Writer(
         host.client({ retry: { attemptsMax: 100, delayMsMax: 100 } }),
-        { index, stream: 'tailed', kind: 'producer', codec, valueBytesMax: 4000 },
+        { index, stream: 'tailed', kind: 'producer', codec, valueBytesMax: 4000, pauseMs: rounds(20, 1) },
         random.seed,
       ),
   );

@@ -6,13 +6,13 @@ import { readStream } from '../support/contents.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { leftovers, patient, replicaOn, settingsWith, until } from '../support/written-cluster.js';
 import { patienceMs } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak } from '../../support/rounds.js';
 
 const mib = 2 ** 20;
 const node = 3;
-const awayMs = rounds(5000, 180_000);
+const awayMs = 180_000;
 
-test.skipIf(s3ServerBinary === undefined)(
+test.runIf(isSoak && s3ServerBinary !== undefined)(
   'an import whose store is away in the middle of it ends all the same, with everything',
   { timeout: 5 * patienceMs + awayMs },
   async () => {

@@ -9,6 +9,7 @@ import { pause } from '../support/cluster-hosts.js';
 import { testSeed } from '../support/random.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith, until, WrittenCluster } from '../support/written-cluster.js';
+import { isSoak } from '../../support/rounds.js';
 
 async function trimPoints(running: WrittenCluster): Promise<Map<number, number>> {
   const partitions = await running.during(running.client.cluster.partitions());
@@ -28,7 +29,7 @@ function copyLive(from: string, to: string): void {
   }
 }
 
-test.each([
+test.runIf(isSoak).each([
   ['to an empty place', false],
   ['by a copy that has its identity', true],
 ])('a repository moves %s while the cluster runs', async (_how, isCopied) => {

@@ -125,7 +125,7 @@ test('nodes die at steps of a snapshot, a trim, a collection and an import, and 
   dying(temporaryDirectory(), someOf(leading, 1)),
 );
 
-test.skipIf(s3ServerBinary === undefined)(
+test.runIf(isSoak && s3ServerBinary !== undefined)(
   'the same with an S3 store, one of them in the middle of an upload',
   { timeout },
   async () => dying((await S3Server.start()).repositoryUrl('steps'), [halfSent, ...someOf(leading, 0)]),

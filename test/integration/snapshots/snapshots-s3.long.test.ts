@@ -8,7 +8,7 @@ import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { ServerHost } from '../support/server-process.js';
 import type { Settings } from '../support/server-process.js';
 import { patienceMs } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };
 /** Each time that the store is away. */
@@ -98,7 +98,7 @@ test.skipIf(s3ServerBinary === undefined)(
   },
 );
 
-test.skipIf(s3ServerBinary === undefined)('two clusters on one bucket and prefix do not meet', async () => {
+test.runIf(isSoak && s3ServerBinary !== undefined)('two clusters on one bucket and prefix do not meet', async () => {
   const repository = (await S3Server.start()).repositoryUrl('logs');
   const hosts = [await ServerHost.make(settingsWith(repository)), await ServerHost.make(settingsWith(repository))];
   const found: { id: string; manifests: string[] }[] = [];

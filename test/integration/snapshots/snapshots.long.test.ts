@@ -12,11 +12,10 @@ import { SeededRandom, testSeed } from '../support/random.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { leftovers, patient, replicaOn, settingsWith, until, WrittenCluster } from '../support/written-cluster.js';
-import { patienceMs } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 /** A node loses its disk so often. */
-const wipes = rounds(2, 10);
+const wipes = 10;
 
 /** The leader dies somewhere on the way of a snapshot; it is asked for again, of the next one. */
 async function killLeader(running: WrittenCluster, random: SeededRandom): Promise<void> {
@@ -75,15 +74,14 @@ test('three nodes with one repository trim their logs, and replicas that were aw
   for (const host of cluster.hosts) expect(await host.process.stop()).toEqual({ code: 0, signal: null });
 });
 
-test(
+test.runIf(isSoak)(
   'a node that loses its disk again and again comes back each time, and leaves nothing behind',
-  { timeout: Math.max(5 * patienceMs, wipes * 60_000) },
   async () => {
     // In an S3 store where there is one: directories have the other tests.
     const repository =
       s3ServerBinary === undefined ? temporaryDirectory() : (await S3Server.start()).repositoryUrl('wipes');
     const running = await WrittenCluster.start(settingsWith(repository), testSeed(), {
-      pauseTimes: wipes > 2 ? 10 : 1,
+      pauseTimes: 10,
     });
     const { cluster, client } = running;
     await running.progress(200);

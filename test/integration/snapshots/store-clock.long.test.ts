@@ -19,6 +19,7 @@ import { ShiftedClock } from '../support/shifted-clock.js';
 import { StreamChecker } from '../support/stream-checker.js';
 import { patient, settingsWith, streams, WrittenCluster } from '../support/written-cluster.js';
 import { patienceMs } from '../../support/patience.js';
+import { isSoak } from '../../support/rounds.js';
 
 const graceMs = 10_000;
 const hourMs = 3_600_000;
@@ -77,7 +78,7 @@ async function restore(host: ServerHost, clock: ShiftedClock, ...more: string[])
   return (JSON.parse(output.slice(0, output.indexOf('\n'))) as { cluster_id: string }).cluster_id;
 }
 
-test.skipIf(s3ServerBinary === undefined)(
+test.runIf(isSoak && s3ServerBinary !== undefined)(
   'a store whose clock is hours off: snapshots are taken, fetched and restored; what is in use is not collected, what is not, is',
   async () => {
     const server = await S3Server.start();

@@ -9,6 +9,7 @@ import { StreamChecker } from './stream-checker.js';
 import { Writer } from './writers.js';
 import type { WriterOptions } from './writers.js';
 import { patienceMs } from '../../support/patience.js';
+import { rounds } from '../../support/rounds.js';
 
 /** Log files roll, stores are flushed and snapshots come due many times in a minute. */
 export function settingsWith(repository: string, snapshots: Settings = {}): Settings {
@@ -85,7 +86,10 @@ export class WrittenCluster {
   static async start(
     settings: Settings,
     seed: number,
-    { programOf, pauseTimes = 1 }: { programOf?: (node: number) => readonly string[]; pauseTimes?: number } = {},
+    {
+      programOf,
+      pauseTimes = rounds(5, 1),
+    }: { programOf?: (node: number) => readonly string[]; pauseTimes?: number } = {},
   ): Promise<WrittenCluster> {
     const cluster = await ClusterHosts.make(settings);
     for (const [at, host] of cluster.hosts.entries()) host.program = programOf?.(at + 1) ?? host.program;

@@ -13,6 +13,7 @@ import {
   trimmedTo,
 } from '../support/archived-groups.js';
 import { sharedObjects } from '../support/nodes.js';
+import { sampled } from '../../support/rounds.js';
 
 /** Told of everything, and interested in stores that are put in place. */
 const countingObserver = (onInstalling: () => void): ReplicaObserver =>
@@ -184,7 +185,7 @@ describe('a replica that needs what was trimmed', () => {
     });
   });
 
-  it.each(Array.from({ length: 60 }, (_, at) => at))(
+  it.each(sampled(60, 7))(
     'and is killed, or loses power, at any moment of it goes on at the next start (%i)',
     (round) =>
       newcomer(100 + round, sharedObjects(), async (group, { leader, away }) => {

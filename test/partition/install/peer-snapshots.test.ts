@@ -21,6 +21,7 @@ import {
   newcomer,
 } from '../support/archived-groups.js';
 import { sharedObjects, type TestGroup, type TestNode } from '../support/nodes.js';
+import { sampled } from '../../support/rounds.js';
 
 const withoutRepository = { ...archived(undefined), voters: [1, 2, 3] };
 
@@ -420,7 +421,7 @@ describe('what is streamed', () => {
       expect((await away.replica.verify()).damaged).toEqual([]);
     }));
 
-  it.each(Array.from({ length: 40 }, (_, at) => at))(
+  it.each(sampled(40, 7))(
     'goes on at the next start of a replica that is killed, or loses power, at any moment of it (%i)',
     (round) =>
       alone(100 + round, async (group, { leader, away }) => {

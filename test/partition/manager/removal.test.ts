@@ -8,6 +8,7 @@ import { StoreFailure } from '../../../src/state-store/index.js';
 import { confState } from '../../wal/support/simulated.js';
 import { TestGroup } from '../support/nodes.js';
 import type { TestNode } from '../support/nodes.js';
+import { rounds } from '../../support/rounds.js';
 
 const [kept, dropped] = [asPartitionId(1), asPartitionId(2)];
 const [first, second] = [asReplicaId(1), asReplicaId(2)];
@@ -80,7 +81,7 @@ test('the metrics of a removed replica were reported until the process ended', (
 
 test('killed at any step of a removal, the replica is whole or gone, and the others lose nothing', async () => {
   const outcomes = new Set<string>();
-  for (let step = 0; step < 60; step += 1) {
+  for (let step = 0; step < 60; step += rounds(5, 1)) {
     await withTwo(100 + step, async (node, group) => {
       const removal = node.running.removeReplica(dropped, first).catch(() => {});
       await group.world.sleep(step / 4);
@@ -113,7 +114,7 @@ test.each([0, 100])(
   'what has diverged is kept for its operator, wherever its removal after %d ms is interrupted',
   async (afterMs) => {
     const outcomes = new Set<string>();
-    for (let step = 0; step < 80; step += 1) {
+    for (let step = 0; step < 80; step += rounds(5, 1)) {
       await withTwo(300 + step, async (node, group) => {
         await diverge(node, group, afterMs);
         node.running.removeReplica(dropped, first).catch(() => {});

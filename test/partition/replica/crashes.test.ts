@@ -5,6 +5,7 @@ import { LogboomError } from '../../../src/base/errors.js';
 import { changeMembers } from '../support/archived-groups.js';
 import { textsOf } from '../support/list-machine.js';
 import { TestGroup, type TestNode } from '../support/nodes.js';
+import { rounds } from '../../support/rounds.js';
 
 /** Keeps appending numbered texts, never the same twice; remembers what was acknowledged, and at which place. */
 class Appender {
@@ -52,7 +53,7 @@ async function readBack(group: TestGroup, node: TestNode): Promise<string[]> {
 }
 
 describe('one node', () => {
-  it.each(Array.from({ length: 25 }, (_, at) => at + 1))(
+  it.each(Array.from({ length: rounds(4, 25) }, (_, at) => at + 1))(
     'keeps what it acknowledged over crashes (seed %i)',
     (seed) => {
       const group = new TestGroup(seed, 1, { manager: { flush: { ageMs: 60 }, walTargetBytes: 128 << 10 } });
@@ -84,40 +85,43 @@ describe('one node', () => {
 });
 
 describe('a group of three', () => {
-  it.each(Array.from({ length: 15 }, (_, at) => at + 1))('survives lost leaders and restarts (seed %i)', (seed) => {
-    const random = new RandomStream(seed, 'crashes');
-    const group = new TestGroup(seed, 3, { manager: { flush: { ageMs: 200 } } });
-    group.travel = () => (random.chance(0.02) ? undefined : random.between(0.5, 5));
-    return group.run(async () => {
-      await group.startAll();
-      const appender = new Appender(group);
-      appender.run(3);
-      for (let crashes = 0; crashes < 5; crashes += 1) {
+  it.each(Array.from({ length: rounds(3, 15) }, (_, at) => at + 1))(
+    'survives lost leaders and restarts (seed %i)',
+    (seed) => {
+      const random = new RandomStream(seed, 'crashes');
+      const group = new TestGroup(seed, 3, { manager: { flush: { ageMs: 200 } } });
+      group.travel = () => (random.chance(0.02) ? undefined : random.between(0.5, 5));
+      return group.run(async () => {
+        await group.startAll();
+        const appender = new Appender(group);
+        appender.run(3);
+        for (let crashes = 0; crashes < 5; crashes += 1) {
+          const leader = await group.leader();
+          await group.world.sleep(random.between(50, 600));
+          const victims = random.chance(0.3) ? group.nodes : [random.chance(0.7) ? leader : random.pick(group.nodes)];
+          for (const victim of victims) victim.crash(random.chance(0.6) ? 'power' : 'process');
+          if (victims.length === 1 && random.chance(0.5)) await group.leader();
+          for (const victim of victims) await victim.start();
+        }
+        await group.leader();
+        await group.world.sleep(500);
+        appender.stop();
+        group.travel = () => 1;
+        const lsnOf = (node: TestNode): number => node.replica.status.appliedLsn;
+        await group.world.sleep(3000);
         const leader = await group.leader();
-        await group.world.sleep(random.between(50, 600));
-        const victims = random.chance(0.3) ? group.nodes : [random.chance(0.7) ? leader : random.pick(group.nodes)];
-        for (const victim of victims) victim.crash(random.chance(0.6) ? 'power' : 'process');
-        if (victims.length === 1 && random.chance(0.5)) await group.leader();
-        for (const victim of victims) await victim.start();
-      }
-      await group.leader();
-      await group.world.sleep(500);
-      appender.stop();
-      group.travel = () => 1;
-      const lsnOf = (node: TestNode): number => node.replica.status.appliedLsn;
-      await group.world.sleep(3000);
-      const leader = await group.leader();
-      await group.until(() => group.nodes.every((node) => lsnOf(node) === leader.replica.raftStatus.lastLsn));
-      const texts = await readBack(group, leader);
-      expect(appender.acknowledged.length).toBeGreaterThan(50);
-      appender.check(texts);
-      for (const node of group.nodes) {
-        expect(await readBack(group, node)).toEqual(texts);
-        expect(node.replica.status).toMatchObject({ fault: undefined, stateHash: leader.replica.status.stateHash });
-      }
-      for (const node of group.nodes) await node.stop();
-    });
-  });
+        await group.until(() => group.nodes.every((node) => lsnOf(node) === leader.replica.raftStatus.lastLsn));
+        const texts = await readBack(group, leader);
+        expect(appender.acknowledged.length).toBeGreaterThan(50);
+        appender.check(texts);
+        for (const node of group.nodes) {
+          expect(await readBack(group, node)).toEqual(texts);
+          expect(node.replica.status).toMatchObject({ fault: undefined, stateHash: leader.replica.status.stateHash });
+        }
+        for (const node of group.nodes) await node.stop();
+      });
+    },
+  );
 
   it('acknowledges nothing without a quorum, and says so when leadership is lost', () => {
     const group = new TestGroup(3, 3);

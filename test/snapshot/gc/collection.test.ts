@@ -10,6 +10,7 @@ import {
 import { parseManifest } from '../../../src/snapshot/format/manifest.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from '../../../src/snapshot/gc/retention.js';
 import { append, filled, graceMs, reasonOf, restored, TestRepository } from '../support.js';
+import { rounds } from '../../support/rounds.js';
 
 const minuteMs = 60_000;
 
@@ -466,9 +467,9 @@ describe('two that write at the same time', () => {
         await all;
         for (const name of store.names('/manifests/')) parseManifest(name, store.bytesOf(name));
       }),
-      { numRuns: 8 },
+      { numRuns: rounds(2, 8) },
     );
-    expect(confirmed).toBeGreaterThan(80);
-    expect(deleted).toBeGreaterThan(20);
-  }, 120_000);
+    expect(confirmed).toBeGreaterThan(rounds(20, 80));
+    expect(deleted).toBeGreaterThan(rounds(5, 20));
+  });
 });

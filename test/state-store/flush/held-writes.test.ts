@@ -8,6 +8,7 @@ import { memtableCharge } from '../../../src/state-store/common/ordered-store.js
 import { emptyMark, indexKey, markEntryBytes } from '../../../src/state-store/common/sealed-values.js';
 import { SortedKeys } from '../../../src/state-store/common/sorted-keys.js';
 import { bytes, text } from '../support.js';
+import { rounds } from '../../support/rounds.js';
 
 const key = fc.integer({ min: 0, max: 40 }).map((number) => Buffer.from([1 + (number >> 3), number & 7]));
 const write: fc.Arbitrary<IndexWrite> = fc.record({
@@ -73,7 +74,7 @@ test('a store seen through held writes is the store that has them, in every rang
         }
       },
     ),
-    { numRuns: 2000 },
+    { numRuns: rounds(200, 2000) },
   );
 });
 

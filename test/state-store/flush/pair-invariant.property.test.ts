@@ -24,8 +24,9 @@ import {
   text,
   VirtualClock,
 } from '../support.js';
+import { rounds } from '../../support/rounds.js';
 
-const schedules = Number(process.env['LOGBOOM_SCHEDULES'] ?? 800);
+const schedules = Number(process.env['LOGBOOM_SCHEDULES'] ?? rounds(100, 800));
 const firstSeed = Number(process.env['LOGBOOM_SEED'] ?? 1);
 
 class Schedule {
@@ -208,7 +209,7 @@ class Schedule {
   }
 }
 
-test(`${schedules} schedules with crashes leave exact prefixes`, { timeout: 60_000 + schedules * 100 }, async () => {
+test(`${schedules} schedules with crashes leave exact prefixes`, async () => {
   let flushes = 0;
   let crashes = 0;
   let heldCrashes = 0;
@@ -228,7 +229,7 @@ test(`${schedules} schedules with crashes leave exact prefixes`, { timeout: 60_0
     sweptAway += schedule.sweptAway;
   }
   // The schedules reach what they are there for.
-  if (schedules >= 500) {
+  if (schedules >= 100) {
     expect(flushes).toBeGreaterThan(schedules);
     expect(crashes).toBeGreaterThan(schedules / 2);
     expect(heldCrashes).toBeGreaterThan(schedules / 4);

@@ -3,7 +3,7 @@
  * as a disk would be found that lost power in that moment; LevelDB's own log, which is never synced, is then damaged in
  * every way in which an unsynced file can be.
  *
- * LOGBOOM_ROUNDS sets the number of processes, LOGBOOM_SEED the first seed.
+ * LOGBOOM_SEED sets the first seed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -18,8 +18,9 @@ import { nodeDisk } from '../../../src/platform/node-disk.js';
 import { LevelDbProvider, openStateStore, type StateStore } from '../../../src/state-store/index.js';
 import { smallSizes } from '../small-sizes.js';
 import { crc32, expectExactState, groupOf, realClock, seededRandom, temporaryDirectory } from '../support.js';
+import { rounds } from '../../support/rounds.js';
 
-const rounds = Number(process.env['LOGBOOM_ROUNDS'] ?? 20);
+const processes = rounds(3, 20);
 const firstSeed = Number(process.env['LOGBOOM_SEED'] ?? 1);
 const copiesPerProcess = 2;
 
@@ -142,9 +143,8 @@ afterAll(() => {
   expect(reached.lsn).toBeGreaterThan(0);
 });
 
-test.each(Array.from({ length: rounds }, (_, at) => firstSeed + at))(
+test.each(Array.from({ length: processes }, (_, at) => firstSeed + at))(
   'killed, or without power, at any moment, a store opens as an exact prefix (seed %i)',
-  { timeout: 60_000 },
   async (seed) => {
     const random = seededRandom(seed);
     const root = await temporaryDirectory();

@@ -6,6 +6,7 @@ import { defaultStreamsLimits } from '../../../src/streams/index.js';
 import { checkRecordSet, recordOffsets, sliceRecords } from '../../../src/streams/format/record-walk.js';
 import { decodeValues, encodeRecordSet, RecordSetType, textRecord } from '../support/records.js';
 import type { TestRecord } from '../support/records.js';
+import { rounds } from '../../support/rounds.js';
 
 const limits = defaultStreamsLimits;
 
@@ -57,9 +58,9 @@ describe('checkRecordSet', () => {
           expect(['BATCH_MALFORMED', 'RECORD_TOO_LARGE']).toContain(count);
         }
       }),
-      { numRuns: 20_000 },
+      { numRuns: rounds(2000, 20_000) },
     );
-    expect(Math.min(accepted, refused)).toBeGreaterThan(1000);
+    expect(Math.min(accepted, refused)).toBeGreaterThan(rounds(100, 1000));
   });
 
   test('only LogboomError comes out of random bytes', () => {
@@ -67,7 +68,7 @@ describe('checkRecordSet', () => {
       fc.property(fc.uint8Array({ maxLength: 60 }), (bytes) => {
         countOrReason(bytes);
       }),
-      { numRuns: 20_000 },
+      { numRuns: rounds(2000, 20_000) },
     );
   });
 

@@ -75,4 +75,4 @@ test('each record exactly once, in order', async () => {
     expect(expected).toBe(direction === 'forward' ? partition.view('s').nextSeq : -1);
   }
   expect(appended).toBeGreaterThan(total + whileReading);
-}, 120_000);
+});

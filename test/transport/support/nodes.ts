@@ -17,6 +17,7 @@ import {
   type NodeAddress,
   type PeerStatus,
 } from '../../../src/transport/index.js';
+import { patienceMs } from '../../support/patience.js';
 
 /** Short times, so that what takes a link seconds takes a test a fraction of one. */
 export const quickOptions: Partial<LinkOptions> = {
@@ -107,7 +108,7 @@ export function connectAll(nodes: readonly TestNode[]): void {
   }
 }
 
-export async function until(condition: () => boolean, what: string, timeoutMs = 10_000): Promise<void> {
+export async function until(condition: () => boolean, what: string, timeoutMs = patienceMs): Promise<void> {
   const endMs = performance.now() + timeoutMs;
   while (!condition()) {
     if (performance.now() > endMs) throw new Error(`waited ${timeoutMs} ms for ${what}`);
