@@ -1,0 +1,136 @@
+/** The client library and the command line of a release, against today's server. */
+import path from 'node:path';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { ServerHost } from '../integration/support/server-process.js';
+import { temporaryDirectory } from '../integration/support/temporary-directory.js';
+import { jsonLines, today } from './support/build.js';
+import type { Build } from './support/build.js';
+import { fixtureSettings, readContents, withRepository } from './support/contents.js';
+import { buildOf, buildTimeoutMs } from './support/history.js';
+import { pinnedFacts, releases } from './support/releases.js';
+import { missingFacts } from './surface/facts.js';
+import { sessionFacts } from './surface/session.js';
+
+interface Held {
+  readonly held: readonly { readonly kind: string; readonly action: string }[];
+}
+interface Status {
+  readonly findings: readonly { readonly severity: string; readonly what: string }[];
+}
+
+describe.each(releases)('release %s', (commit) => {
+  let release: Build;
+  beforeAll(async () => {
+    release = await buildOf(commit);
+  }, buildTimeoutMs);
+
+  const commandLineFor = (cluster: ClusterHosts) => {
+    const env = { LOGBOOM_ADDRESS: cluster.hosts.map(({ address }) => address).join(',') };
+    const text = (command: string): Promise<string> => release.output(command.split(' '), { env });
+    const json = async <Line>(command: string): Promise<Line> =>
+      jsonLines<Line>(await text(`${command} --output json`))[0]!;
+    const heldKinds = async (command: string): Promise<string[]> =>
+      (await json<Held>(command)).held.map(({ kind }) => kind);
+    return { text, json, heldKinds };
+  };
+
+  test('its library appends, reads and tails through a failover, and understands refusals', async () => {
+    const cluster = await ClusterHosts.make(fixtureSettings);
+    await cluster.start();
+    const client = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
+    const { partition } = await client.streams.create('orders');
+    const values = Array.from({ length: 2000 }, (_, index) => `order ${index}`);
+    const tailed: string[] = [];
+    const tailing = (async () => {
+      for await (const { text } of client.tail('orders', { fromSeq: 0 }))
+        if (tailed.push(text) === values.length) break;
+    })();
+
+    const appender = await client.appender('orders', { producer: { id: 'shop' }, batchRecordsMax: 50 });
+    await Promise.all(values.slice(0, 1000).map((value) => appender.append(value)));
+    const leader = await cluster.leaderOf(partition, client);
+    for (const value of values.slice(1000)) appender.enqueue({ value, attributes: { late: 'yes' } });
+    await cluster.node(leader).process.kill();
+    await appender.close();
+    await tailing;
+
+    expect(tailed).toEqual(values);
+    const around = await client.context('orders', 1000, { before: 1, after: 1 });
+    expect(around.records.map(({ text, attributes }) => [text, attributes.length])).toEqual([
+      ['order 999', 0],
+      ['order 1000', 1],
+      ['order 1001', 1],
+    ]);
+    const [newest] = await client.readPage('orders', { reverse: true, limit: 1 });
+    expect(newest?.text).toBe('order 1999');
+    expect(await readContents(cluster.client())).toMatchObject(await readContents(client));
+
+    await expect(client.append('orders', ['late'], { expectedNextSeq: 7 })).rejects.toMatchObject({
+      reason: 'SEQ_MISMATCH',
+      retryable: false,
+      facts: { next_seq: '2000' },
+    });
+    const fenced = await client.appender('orders', { fencingToken: 'wrong' });
+    await client.streams.update('orders', { fencingToken: 'right' });
+    await expect(fenced.append('refused')).rejects.toMatchObject({ reason: 'FENCING_TOKEN_MISMATCH' });
+    await client.streams.delete('orders');
+    await expect(client.streams.get('orders')).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
+  });
+
+  test('its commands print what they printed against its own server', async () => {
+    expect(missingFacts(pinnedFacts(commit, 'session'), await sessionFacts(release, today))).toEqual([]);
+  });
+
+  test('its `status` and `cluster status` find a missing repository, a lost node and a lost majority', async () => {
+    const cluster = await ClusterHosts.make(fixtureSettings);
+    await cluster.start();
+    const { text, json, heldKinds } = commandLineFor(cluster);
+    const severities = async (command: string): Promise<Set<string>> =>
+      new Set((await json<Status>(command)).findings.map(({ severity }) => severity));
+
+    await expect.poll(() => heldKinds('trim explain 1')).toEqual(['NO_REPOSITORY']);
+    expect(await text('trim 1 --dry-run')).toContain('Set snapshots.repository on every node');
+    await expect.poll(() => text('cluster status')).toContain('all is well');
+    expect(await text('status')).toContain('no snapshot repository is configured');
+
+    await cluster.node(3).process.kill();
+    for (const command of ['status', 'cluster status']) {
+      await expect.poll(() => severities(command)).toEqual(new Set(['degraded', 'note']));
+    }
+    await cluster.node(2).process.kill();
+    await expect.poll(() => severities('cluster status')).toContain('blocked');
+  });
+
+  test.each([
+    { trim: { delayMs: '1h' }, before: 'NO_SNAPSHOT', after: ['DELAY'] },
+    { trim: { delayMs: 0, marginEntries: 1000 }, before: 'NO_SNAPSHOT', after: ['MARGIN'] },
+    { trim: { delayMs: 0 }, before: 'NO_SNAPSHOT', after: [] },
+    { trim: { mode: 'none' }, before: 'MODE_NONE', after: ['MODE_NONE'] },
+  ])('its `trim` knows what holds the log with $trim', async ({ trim, before, after }) => {
+    const cluster = await ClusterHosts.alone({
+      ...fixtureSettings,
+      ...withRepository(temporaryDirectory()),
+      trim: { mode: 'archived', ...trim },
+    });
+    await cluster.start();
+    const { text, heldKinds } = commandLineFor(cluster);
+    await expect.poll(() => heldKinds('trim explain 1')).toEqual([before]);
+    await text('snapshot create 1');
+    await expect.poll(() => heldKinds('trim 1')).toEqual(after);
+  });
+
+  test('a tokens file that it wrote lets its client in, with the rights that it gave', async () => {
+    const tokensFile = path.join(temporaryDirectory(), 'tokens.yaml');
+    const create = ['token', 'create', '--name', 'web', '--grant', 'read,append,admin:web-*', '--add-to', tokensFile];
+    const token = (await release.output(create)).trim();
+    const host = await ServerHost.make({ ...fixtureSettings, security: { tokensFile } });
+    await host.start();
+
+    const client = await release.client({ address: host.address, token });
+    expect(await client.streams.create('web-1')).toMatchObject({ created: true });
+    await expect(client.streams.create('other')).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+    const stranger = await release.client({ address: host.address });
+    await expect(stranger.streams.get('web-1')).rejects.toMatchObject({ reason: 'TOKEN_MISSING' });
+  });
+});

@@ -1,0 +1,105 @@
+/** Three nodes of a release are upgraded to today's build one after another, while the release's client appends. */
+import { beforeAll, describe, expect, test } from 'vitest';
+import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { smallSettings } from '../integration/support/small-settings.js';
+import { StreamChecker } from '../integration/support/stream-checker.js';
+import { temporaryDirectory } from '../integration/support/temporary-directory.js';
+import { Writer } from '../integration/support/writers.js';
+import type { WriterKind } from '../integration/support/writers.js';
+import { today } from './support/build.js';
+import type { Build } from './support/build.js';
+import { streamPartitions, withRepository } from './support/contents.js';
+import { buildOf, buildTimeoutMs } from './support/history.js';
+import { releases } from './support/releases.js';
+
+const seed = 1;
+/** Steady, and light enough for snapshots to finish: they give way to appends. */
+const pace = { valueBytesMax: 300, batchRecordsMax: 5, pendingRecordsMax: 5, pauseMs: 50 };
+const nodes = [1, 2, 3];
+/** One in each partition. */
+const streams = ['events', 'payments', 'orders'];
+
+describe.each(releases)('release %s', (commit) => {
+  let release: Build;
+  beforeAll(async () => {
+    release = await buildOf(commit);
+  }, buildTimeoutMs);
+
+  test('a rolling upgrade under load loses and repeats nothing', async () => {
+    const cluster = await ClusterHosts.make({
+      ...smallSettings,
+      ...withRepository(temporaryDirectory()),
+      partitions: streamPartitions.length,
+      trim: { delayMs: 0 },
+    });
+    for (const host of cluster.hosts) host.program = release.server;
+    await cluster.start();
+    const releasedClient = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
+    const client = cluster.client();
+    const partitions = new Set<number>();
+    for (const stream of streams) partitions.add((await releasedClient.streams.create(stream)).partition);
+    expect(partitions).toEqual(new Set(streamPartitions));
+
+    // Writers without a producer tell errors by today's classes, so they use today's client.
+    const kinds: readonly WriterKind[] = ['producer', 'restarting producer', 'unary'];
+    const writers = streams
+      .flatMap((stream) => kinds.map((kind) => ({ stream, kind })))
+      .map(({ stream, kind }, index) => {
+        const codec = index % 2 === 0 ? 'zstd' : 'none';
+        const options = { index, stream, kind, codec, ...pace } as const;
+        return new Writer(kind === 'producer' ? releasedClient : client, options, seed);
+      });
+    for (const writer of writers) writer.run();
+    const everyWriterGetsOn = async (): Promise<void> => {
+      const before = writers.map(({ lastAcknowledged }) => lastAcknowledged);
+      const waiting = (): unknown[] =>
+        writers
+          .filter(({ lastAcknowledged }, index) => lastAcknowledged < before[index]! + 10)
+          .map((one) => one.options);
+      await Promise.race([expect.poll(waiting).toEqual([]), ...writers.map(({ failure }) => failure)]);
+    };
+
+    const takeSnapshots = async (): Promise<void> => {
+      for (const partition of [0, ...streamPartitions]) await client.cluster.createSnapshot(partition);
+    };
+    /** Each build leads the other, and takes snapshots, which count only when the replicas agree on their state. */
+    const leadInTurn = async (): Promise<void> => {
+      for (const node of nodes) {
+        for (const partition of [0, ...streamPartitions]) await client.cluster.transferLeadership(partition, { node });
+        await everyWriterGetsOn();
+        await takeSnapshots();
+      }
+    };
+    const expectNoErrorIn = (id: number): void => {
+      expect(cluster.node(id).process.logLines.filter(({ level }) => level === 'error')).toEqual([]);
+    };
+
+    await everyWriterGetsOn();
+    await takeSnapshots();
+    for (const id of nodes) {
+      const host = cluster.node(id);
+      expectNoErrorIn(id);
+      // The second node is killed, so that today's build also replays a log that the release did not close.
+      if (id === 2) await host.process.kill();
+      else expect((await host.process.stop()).code).toBe(0);
+      await everyWriterGetsOn();
+      host.program = today.server;
+      await cluster.start();
+      await leadInTurn();
+    }
+
+    await Promise.all(writers.map((writer) => writer.stop()));
+    for (const stream of streams) {
+      for (const reader of [releasedClient, client]) await new StreamChecker(stream, writers).check(reader);
+    }
+    const stateHashCounts = async (): Promise<number[]> =>
+      (await client.cluster.partitions()).map(({ replicas }) => new Set(replicas.map((one) => one.stateHash)).size);
+    await expect.poll(async () => new Set(await stateHashCounts())).toEqual(new Set([1]));
+    for (const node of nodes) {
+      expectNoErrorIn(node);
+      for (const partition of [0, ...streamPartitions]) {
+        expect((await client.cluster.verifyPartition(partition, { node })).damaged).toEqual([]);
+      }
+    }
+  });
+});
