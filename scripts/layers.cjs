@@ -44,7 +44,7 @@ const layers = {
   protocols: ['base', 'proto', 'client/common/pings.ts', 'platform', 'auth', 'api'],
   restore: [...core, 'config', 'platform', 'cluster'],
   node: [...core, ...nodeChannels, 'transport', 'config', 'platform', 'auth', 'cluster', 'api', 'protocols', 'restore'],
-  cli: ['base', 'client', 'config', 'auth', 'node'],
+  cli: ['base', 'client', 'api/diagnosis', 'config', 'auth', 'node'],
 };
 
 /**
@@ -59,7 +59,7 @@ const rooms = {
   client: ['common', 'wire', 'routing', 'read', 'admin', 'append'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
-  api: ['wire', 'common', 'forwarding', 'streams', 'admin'],
+  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'admin'],
   protocols: ['grpc', 'http'],
 };
 

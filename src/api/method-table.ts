@@ -126,6 +126,11 @@ export const methodTable: MethodTable = {
     route: routes.thisNode,
     handle: ({ cluster }, _request, context) => cluster.listPartitions(context),
   },
+  Diagnose: {
+    requires: onCluster('read', 'admin'),
+    route: routes.thisNode,
+    handle: ({ diagnosis }, _request, context) => diagnosis.diagnose(context),
+  },
   VerifyPartition: {
     requires: onCluster('admin'),
     handle: ({ verification }, request, sink, context) => verification.verify(request, sink, context),

@@ -11,6 +11,7 @@ import type { Membership } from '../cluster/membership/membership.js';
 import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
+import { DiagnoseMethod } from './admin/diagnose-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
@@ -80,6 +81,7 @@ interface StreamServices {
 
 interface AdminServices {
   readonly cluster: ClusterMethods;
+  readonly diagnosis: DiagnoseMethod;
   readonly snapshots: SnapshotMethods;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
@@ -170,13 +172,15 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   };
 }
 
-function adminServices(parts: ServicesParts, { router, hasReplica }: SharedServices): AdminServices {
+function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {
   const { environment, configuration, partitions, nodeFacts, replicaOf } = parts;
-  const { leaders, remote, nodes, membership } = parts.cluster;
+  const { leaders, remote, nodes } = parts.cluster;
+  const membership = new MembershipMethods(parts.cluster.membership, environment.random);
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
   const cluster = new ClusterMethods({ configuration, partitions, router, nodeFacts, others: nodes, leaders });
   return {
     cluster,
+    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding }),
     snapshots: new SnapshotMethods(parts),
     transfers: new TransferMethod({
       clock: environment.clock,
@@ -192,6 +196,6 @@ function adminServices(parts: ServicesParts, { router, hasReplica }: SharedServi
       hasReplica,
       local: (request, sink, context) => cluster.verifyPartition(request, sink, context),
     }),
-    membership: new MembershipMethods(membership, environment.random),
+    membership,
   };
 }

@@ -1,14 +1,13 @@
 /** For commands that ask the cluster's metadata, or change it. */
+import { metadataBlock } from '../api/diagnosis/quorum-findings.js';
 import { isLogboomError } from '../base/errors.js';
-import type { LogboomClient } from '../client/index.js';
-import { metadataBlock } from './cluster-diagnosis.js';
-import type { Finding } from './cluster-diagnosis.js';
+import type { Finding, LogboomClient } from '../client/index.js';
 import { withClient } from './context.js';
 import type { CommonOptions } from './context.js';
 import { CommandError } from './failure.js';
 
 /** What a call may come to while nobody leads the metadata. */
-export const inVain: ReadonlySet<string> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'DEADLINE_EXCEEDED']);
+const inVain: ReadonlySet<string> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'DEADLINE_EXCEEDED']);
 
 /** As `withClient`; where the metadata cannot change, the error says why, and which nodes to start. */
 export function withMetadata<Result>(

@@ -1,8 +1,7 @@
 /** Where the log of a partition begins, and who holds it there: from what its replicas say of themselves. */
-import type { PartitionInfo, ReplicaInfo } from '../client/index.js';
-import { isSilent, leaderOf } from './cluster-diagnosis.js';
-import { explainHeld, naming } from './trim-reasons.js';
-import type { HeldReason } from './trim-reasons.js';
+import { isSilent, leaderOf } from '../api/diagnosis/reports.js';
+import { explainHolds, naming, type HeldReason } from '../api/diagnosis/trim-advice.js';
+import type { Cause, PartitionInfo, ReplicaInfo } from '../client/index.js';
 
 export interface TrimExplanation {
   readonly partition: number;
@@ -59,15 +58,15 @@ const behindOf = (replica: ReplicaInfo, trimPoint: number): ReplicaBehind => ({
 });
 
 /** What holds the group; what only a replica itself waits for stands with the replicas. */
-export const heldInGroup = (heldBecause: string): HeldReason[] =>
-  explainHeld(heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
+export const heldInGroup = (holds: readonly Cause[], heldBecause: string): HeldReason[] =>
+  explainHolds(holds, heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
 
 function heldOf(leader: ReplicaInfo | undefined): HeldReason[] {
   if (leader === undefined) {
     const action = 'See `logboom cluster status` for what is missing.';
-    return [{ kind: 'OTHER', reason: 'the partition has no leader now, and only a leader trims', action }];
+    return [{ kind: 'OTHER', reason: 'the partition has no leader now, and only a leader trims', action, details: {} }];
   }
-  return heldInGroup(leader.trimHeldBecause);
+  return heldInGroup(leader.trimHolds, leader.trimHeldBecause);
 }
 
 function whyBehind(replica: ReplicaInfo, trimPoint: number): string {

@@ -6,10 +6,13 @@ export { Appender } from './append/appender.js';
 export type { AppenderLimits, AppendResult } from './append/appender.js';
 export type { RecordFields, RecordInput } from './append/batch-buffer.js';
 export type {
+  Cause,
   Cluster,
   ClusterInfo,
   ClusterSetting,
   CreatedSnapshot,
+  Diagnosis,
+  Finding,
   Limits,
   MemberInfo,
   Membership,

@@ -190,7 +190,7 @@ export class NodeServer {
       replicas: () => this.#observedReplicas(),
       silentNodes: () => this.#storage.member?.view.silentNodes ?? [],
       isRemoved: () => this.#storage.member?.isRemoved ?? false,
-      degraded: () => (this.#state() === 'ok' ? undefined : this.#state()),
+      degraded: () => this.#problem()?.message,
       onChange: (ready) => {
         this.#grpc?.setServing(ready);
         logger.info('readiness has changed', { ready, reasons: health.readiness.reasons });
@@ -238,10 +238,16 @@ export class NodeServer {
     }
   }
 
-  #state(): string {
-    if (this.#drain.signal.aborted) return 'draining';
-    if (this.#freeSpace?.isFull) return 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused';
-    return this.#manager?.walHealth.appendsRefused()?.message ?? 'ok';
+  #problem(): NodeFacts['problem'] {
+    if (this.#drain.signal.aborted) return { code: 'SHUTTING_DOWN', message: 'draining' };
+    if (this.#freeSpace?.isFull) {
+      return {
+        code: 'DISK_FULL',
+        message: 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused',
+      };
+    }
+    const refusal = this.#manager?.walHealth.appendsRefused();
+    return refusal && { code: refusal.reason, message: refusal.message };
   }
 
   #facts(): NodeFacts {
@@ -257,7 +263,7 @@ export class NodeServer {
       diskFreeBytes: this.#freeSpace?.freeBytes ?? 0,
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),
-      state: this.#state(),
+      problem: this.#problem(),
     };
   }
 

@@ -141,7 +141,14 @@ describe('trim', () => {
     const requests: unknown[] = [];
     server.onSnapshots = (_method, request: object) => {
       requests.push(request);
-      return { trimPoint: 1200, archivedLsn: 1500, mode: 'archived', heldBecause: 'replica 3 is fetching a snapshot' };
+      const heldBecause = 'replica 3 is fetching a snapshot';
+      return {
+        trimPoint: 1200,
+        archivedLsn: 1500,
+        mode: 'archived',
+        heldBecause,
+        holds: [{ code: 'BOOTSTRAP', message: heldBecause }],
+      };
     };
     const replica = { role: 'follower', trimPoint: 900, persistedLsn: 1500 };
     const slow = { ...replica, nodeId: 3, persistedLsn: 1100 };
@@ -169,7 +176,10 @@ describe('trim', () => {
     const leader = { replicaId: 1, nodeId: 1, role: 'leader', term: 1, commitLsn: 90, trimMode: 'archived' };
     const held = 'no snapshot repository is configured: set snapshots.repository on every node';
     server.partitions = [
-      { id: 1, replicas: [{ ...leader, trimHeldBecause: held }] },
+      {
+        id: 1,
+        replicas: [{ ...leader, trimHeldBecause: held, trimHolds: [{ code: 'NO_REPOSITORY', message: held }] }],
+      },
       {
         id: 2,
         replicas: [

@@ -32,8 +32,8 @@ export interface NodeFacts {
   readonly diskFreeBytes: number;
   readonly walStats: WalStats;
   readonly memoryRssBytes: number;
-  /** "ok", or what keeps the node from accepting appends. */
-  readonly state: string;
+  /** What keeps the node from accepting appends; undefined: nothing. */
+  readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
 }
 
 export interface ClusterParts {
@@ -113,7 +113,8 @@ export class ClusterMethods {
               walBytes: facts.walStats.bytes,
               walSegments: facts.walStats.segments,
               streamCount,
-              state: facts.state,
+              state: facts.problem?.message ?? 'ok',
+              problem: facts.problem,
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],
@@ -271,7 +272,7 @@ function knownNode({
 }
 
 function unreachableNode(node: NodeView, failure: string): NodeMessage {
-  return { ...knownNode(node), state: `unreachable: ${failure}` };
+  return { ...knownNode(node), state: `unreachable: ${failure}`, problem: { code: 'UNREACHABLE', message: failure } };
 }
 
 const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;
@@ -312,6 +313,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
     trimPoint: status.trimPoint,
     trimMode: status.trimMode,
     trimHeldBecause: status.trimHeldBecause,
+    trimHolds: status.trimHolds,
     stateHash: formatStateHash(status.stateHash),
     dirtyBytes: status.dirtyBytes,
     // A replica whose store is closed or being reopened has no size to tell, and status must show it all the same.
@@ -325,6 +327,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
       neededLsn: status.bootstrap.neededLsn,
       progress: progressMessage(status.bootstrap.snapshotLsn, status.bootstrap.progress),
       problem: status.bootstrap.problem,
+      problemCode: status.bootstrap.problemCode,
       fromReplica: status.bootstrap.fromReplica ?? 0,
       preparing: status.bootstrap.isPreparing,
       waiting: status.bootstrap.isWaiting,

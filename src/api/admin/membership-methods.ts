@@ -6,6 +6,7 @@ import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
 import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../metadata/index.js';
+import { decodeWait } from '../diagnosis/membership-findings.js';
 import type { Membership } from '../../cluster/membership/membership.js';
 import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../proto/codec.js';
@@ -122,10 +123,12 @@ export class MembershipMethods {
   }
 
   #placementMessage({ id, replicas }: PartitionView): messages.PartitionPlacement {
+    const waitsFor = this.#desk.waitReason(id);
     return {
       partition: id,
       replicas: replicas.map(({ replicaId, nodeId: node, role, state }) => ({ replicaId, node, role, state })),
-      waitsFor: this.#desk.waitReason(id),
+      waitsFor,
+      wait: decodeWait(waitsFor),
     };
   }
 }

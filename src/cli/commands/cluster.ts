@@ -1,13 +1,10 @@
 import type { Command } from 'commander';
-import type { Membership, NodeInfo, PartitionInfo } from '../../client/index.js';
-import { findingsText, isMetadata, leaderOf, replicaLag } from '../cluster-diagnosis.js';
-import type { Finding } from '../cluster-diagnosis.js';
-import { lookAtCluster } from '../cluster-look.js';
-import type { ClusterLook } from '../cluster-look.js';
+import { isMetadata, leaderOf, nameOf, problemOf, replicaLag } from '../../api/diagnosis/reports.js';
+import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../client/index.js';
+import { diagnoseCluster, findingsText, verdictText } from '../cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
 import type { CommandContext, CommonOptions } from '../context.js';
 import { formatDuration, formatTable, plural } from '../format.js';
-import type { Palette } from '../format.js';
 import type { CommandIo } from '../io.js';
 import { addClusterLocal } from './cluster-local.js';
 import { addInitCommand } from './cluster-init.js';
@@ -51,17 +48,17 @@ Examples:
 async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
-    const look = await lookAtCluster(client, context.signal);
+    const look = await diagnoseCluster(client, context.signal);
     if (options.output === 'text') return context.output.write(statusText(context, look));
     const { cluster, ...more } = look;
-    const { slotPartitions: _slots, limits: _limits, ...shown } = cluster;
+    const { limits: _limits, ...shown } = cluster;
     await context.output.write(toJsonLine({ ...shown, ...more }));
   });
 }
 
-function statusText({ palette }: CommandContext, { cluster, partitions, membership, findings }: ClusterLook): string {
+function statusText({ palette }: CommandContext, { cluster, partitions, membership, findings }: Diagnosis): string {
   const { nodes, clusterId } = cluster;
-  const verdict = verdictOf(findings, palette);
+  const verdict = verdictText(findings, palette);
   // What a node leads and holds is counted as it was configured, and as `cluster drain` counts it: the metadata stands below.
   const ofStreams = partitions.filter((partition) => !isMetadata(partition));
   const what = `${plural(nodes.length, 'node')}, ${plural(ofStreams.length, 'partition')}`;
@@ -74,10 +71,15 @@ function statusText({ palette }: CommandContext, { cluster, partitions, membersh
   return parts.join('\n');
 }
 
-function verdictOf(findings: readonly Finding[], palette: Palette): string {
-  if (findings.some(({ severity }) => severity === 'blocked')) return palette.red('something is blocked, see below');
-  if (findings.some(({ severity }) => severity === 'degraded')) return palette.yellow('it serves, and needs attention');
-  return palette.green('all is well');
+const stateWords: ReadonlyMap<string, string> = new Map([
+  ['SHUTTING_DOWN', 'draining'],
+  ['OTHER', 'not ok'],
+]);
+
+/** In a word or two: the findings say why. */
+function stateText(node: NodeInfo): string {
+  const code = problemOf(node)?.code ?? 'OK';
+  return stateWords.get(code) ?? code.toLowerCase().replaceAll('_', ' ');
 }
 
 function nodeTable(
@@ -94,8 +96,7 @@ function nodeTable(
       node.id,
       node.name,
       node.zone,
-      // Why, stands below.
-      `${node.state.split(':')[0] ?? ''}${draining.includes(node.id) ? ', draining' : ''}`,
+      `${stateText(node)}${draining.includes(node.id) ? ', draining' : ''}`,
       node.advertisedAddresses.join(' '),
       led.length,
       held.length,
@@ -107,7 +108,6 @@ function nodeTable(
 }
 
 function replicaTable(nodes: readonly NodeInfo[], partitions: readonly PartitionInfo[]): string {
-  const nameOf = (id: number): string => nodes.find((node) => node.id === id)?.name ?? `node ${id}`;
   const rows = partitions.map((partition) => {
     const leader = leaderOf(partition);
     const replicas = partition.replicas.toSorted((left, right) => left.nodeId - right.nodeId);
@@ -115,10 +115,12 @@ function replicaTable(nodes: readonly NodeInfo[], partitions: readonly Partition
     const known = lags.filter((lag) => lag !== undefined);
     return [
       partition.id,
-      leader ? nameOf(leader.nodeId) : 'none',
+      leader ? nameOf(nodes, leader.nodeId) : 'none',
       leader?.term ?? '-',
       leader?.commitLsn ?? '-',
-      replicas.map((replica, index) => `${nameOf(replica.nodeId)}${lags[index] === undefined ? '?' : ''}`).join(' '),
+      replicas
+        .map((replica, index) => `${nameOf(nodes, replica.nodeId)}${lags[index] === undefined ? '?' : ''}`)
+        .join(' '),
       known.length === 0 ? '-' : Math.max(...known),
       isMetadata(partition) ? 'metadata' : partition.streamCount,
     ];

@@ -3,8 +3,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { LogboomError } from '../../client/index.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
-import { findingsText } from '../cluster-diagnosis.js';
-import { lookAtCluster } from '../cluster-look.js';
+import { diagnoseCluster, findingsText } from '../cluster-status.js';
 import {
   countArgument,
   durationArgument,
@@ -125,7 +124,7 @@ const allPartitions = ({ signal }: CommandContext, client: LogboomClient): Promi
   client.cluster.partitions({ signal, withMetadata: true });
 
 async function listText(context: CommandContext, client: LogboomClient): Promise<string> {
-  const { partitions, findings } = await lookAtCluster(client, context.signal);
+  const { partitions, findings } = await diagnoseCluster(client, context.signal);
   return `${partitionTable(partitions)}${findingsText(findings, context.palette)}`;
 }
 

@@ -1,8 +1,6 @@
 import type { Command } from 'commander';
-import type { ClusterInfo, LogboomClient, StreamInfo } from '../../client/index.js';
-import { findingsText } from '../cluster-diagnosis.js';
-import { lookAtCluster } from '../cluster-look.js';
-import type { ClusterLook } from '../cluster-look.js';
+import type { ClusterInfo, Diagnosis, LogboomClient, StreamInfo } from '../../client/index.js';
+import { diagnoseCluster, findingsText } from '../cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
 import type { CommandContext, CommonOptions } from '../context.js';
 import { formatBytes, formatDuration, formatTime, plural } from '../format.js';
@@ -36,12 +34,11 @@ async function status(io: CommandIo, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const { signal } = context;
-    const [look, streams] = await Promise.all([lookAtCluster(client, signal), streamsOf(client, signal)]);
+    const [look, streams] = await Promise.all([diagnoseCluster(client, signal), streamsOf(client, signal)]);
     if (options.output === 'json') {
       const { cluster, partitions, findings } = look;
-      const { slotPartitions: _, ...shown } = cluster;
       const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
-      await context.output.write(toJsonLine({ ...shown, partitions, findings, ...ofStreams }));
+      await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams }));
     } else await context.output.write(statusText(context, look, streams));
   });
 }
@@ -61,7 +58,7 @@ async function streamsOf(client: LogboomClient, signal: AbortSignal): Promise<St
 
 function statusText(
   { palette }: CommandContext,
-  { cluster, partitions, findings }: ClusterLook,
+  { cluster, partitions, findings }: Diagnosis,
   streams: readonly StreamInfo[] | string,
 ): string {
   const parts = cluster.nodes.map((node) => nodeText(node, palette));

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
+import { leaderOf, nameOf } from '../../api/diagnosis/reports.js';
+import { withoutRepository, type HeldReason } from '../../api/diagnosis/trim-advice.js';
 import type { ClusterInfo, LogboomClient, PartitionInfo } from '../../client/index.js';
-import { leaderOf } from '../cluster-diagnosis.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
 import type { CommandContext, CommonOptions } from '../context.js';
 import { CommandError } from '../failure.js';
@@ -8,8 +9,6 @@ import { formatCount } from '../format.js';
 import type { CommandIo } from '../io.js';
 import { cannotFollow, explainTrim, heldInGroup } from '../trim-explanation.js';
 import type { ReplicaBehind, TrimExplanation } from '../trim-explanation.js';
-import { withoutRepository } from '../trim-reasons.js';
-import type { HeldReason } from '../trim-reasons.js';
 
 const examples = `
 Lets the log go as far as is safe: up to the newest archived snapshot, or on a
@@ -63,7 +62,7 @@ async function runTrim(
   await withClient(options, async (client) => {
     const outcome = await client.cluster.trim(partition, { dryRun, signal: context.signal });
     const { trimPoint, archivedLsn, mode, heldBecause } = outcome;
-    const held = heldInGroup(heldBecause);
+    const held = heldInGroup(outcome.holds, heldBecause);
     const [{ nodes }, partitions] = await lookAt(client, context.signal);
     const info = partitions.find(({ id }) => id === partition);
     const behind = info === undefined ? [] : cannotFollow(info, trimPoint);
@@ -109,10 +108,9 @@ function explanationText(explanation: TrimExplanation, { nodes }: ClusterInfo, c
 }
 
 function behindText(behind: readonly ReplicaBehind[], nodes: ClusterInfo['nodes']): string {
-  const nameOf = (id: number): string => nodes.find((node) => node.id === id)?.name ?? `node ${id}`;
   const lines = behind.map(
     ({ node, trimPoint: own, why }) =>
-      `  the log on ${nameOf(node)} ${own > 0 ? `begins at LSN ${formatCount(own + 1)}` : 'begins earlier'}: ${why}\n`,
+      `  the log on ${nameOf(nodes, node)} ${own > 0 ? `begins at LSN ${formatCount(own + 1)}` : 'begins earlier'}: ${why}\n`,
   );
   return lines.join('');
 }

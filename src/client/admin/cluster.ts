@@ -1,5 +1,6 @@
+import { GrpcStatus, LogboomError } from '../../base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { ClientError, decodeResponse } from '../common/errors.js';
+import { ClientError, decodeResponse, isClientError } from '../common/errors.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import { messages as messagesOf } from '../read/tail.js';
 import { methods } from '../../proto/methods.js';
@@ -9,6 +10,9 @@ export type NodeInfo = messages.Node;
 export type Limits = messages.Limits;
 export type ReplicaInfo = messages.Replica;
 export type PartitionInfo = messages.Partition;
+
+export type Cause = messages.Cause;
+export type Finding = messages.Finding;
 
 export type SnapshotInfo = messages.Snapshot;
 export type CreatedSnapshot = messages.CreateSnapshotResponse;
@@ -36,6 +40,16 @@ export interface ClusterInfo {
   readonly limits: Limits;
 }
 
+export interface Diagnosis {
+  readonly cluster: Omit<ClusterInfo, 'slotPartitions'>;
+  /** Partition 0, the metadata, among them. */
+  readonly partitions: readonly PartitionInfo[];
+  /** Undefined when the leader of the metadata could not be asked; a finding says why. */
+  readonly membership: Membership | undefined;
+  /** The worst first; none when all is well. */
+  readonly findings: readonly Finding[];
+}
+
 export interface VerificationProgress {
   readonly values: number;
   readonly bytes: number;
@@ -49,6 +63,10 @@ export interface Verification extends VerificationProgress {
   readonly appliedLsn: number;
   readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
 }
+
+/** gRPC itself refuses a method that the server lacks, so the error has a status and no reason. */
+const isUnknownMethod = (error: unknown): boolean =>
+  isClientError(error, 'REFUSED') && (error.cause as { code?: unknown } | undefined)?.code === GrpcStatus.unimplemented;
 
 /** The cluster, its nodes and partitions; `client.cluster`. */
 export class Cluster {
@@ -88,6 +106,23 @@ export class Cluster {
     });
     const { partitions, metadata } = response;
     return withMetadata === true && metadata !== undefined ? [metadata, ...partitions] : partitions;
+  }
+
+  /**
+   * What keeps the cluster from working as it should and what to do, with the reports that this was concluded from.
+   *
+   * @throws LogboomError UNIMPLEMENTED when the node that was asked runs the first release
+   */
+  async diagnose(options: CallOptions = {}): Promise<Diagnosis> {
+    const { cluster, partitions, membership, findings } = await this.#connection
+      .unary(methods.Diagnose, {}, { ...options, idempotent: true })
+      .catch((error: unknown) => {
+        if (!isUnknownMethod(error)) throw error;
+        throw new LogboomError('UNIMPLEMENTED', 'the server has no method Diagnose: upgrade it', { cause: error });
+      });
+    if (!cluster?.limits) throw new ClientError('PROTOCOL', 'a diagnosis without a description of the cluster');
+    const { slotPartitions: _slots, ...described } = cluster;
+    return { cluster: { ...described, limits: cluster.limits }, partitions, membership, findings };
   }
 
   /**

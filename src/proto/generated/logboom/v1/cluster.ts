@@ -4,6 +4,56 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
+/** Why something is held up. docs/api.md lists the codes and their details. */
+export interface Cause {
+  /** For programs. Codes are only added: expect unknown ones. */
+  readonly code: string;
+  /** For people. */
+  readonly message: string;
+  readonly details: { [key: string]: string };
+}
+
+export interface Cause_DetailsEntry {
+  readonly key: string;
+  readonly value: string;
+}
+
+export interface DiagnoseRequest {
+}
+
+export interface DiagnoseResponse {
+  /** The worst first; empty when all is well. */
+  readonly findings: readonly Finding[];
+  /** As DescribeCluster answers, without slot_partitions. */
+  readonly cluster:
+    | DescribeClusterResponse
+    | undefined;
+  /** Partition 0, the metadata, included. */
+  readonly partitions: readonly Partition[];
+  /** Not set when the leader of the metadata could not be asked; a finding says why. */
+  readonly membership: DescribeMembershipResponse | undefined;
+}
+
+export interface Finding {
+  /** For programs; docs/api.md lists the codes and their details. Codes are only added: expect unknown ones. */
+  readonly code: string;
+  /** blocked: something is refused or waits. degraded: all works, with less in reserve. note: worth knowing. */
+  readonly severity: string;
+  /** For people. */
+  readonly what: string;
+  /** What to do, for people; empty when there is nothing to do. */
+  readonly action: string;
+  /** The nodes and partitions that it is about. */
+  readonly nodes: readonly number[];
+  readonly partitions: readonly number[];
+  readonly details: { [key: string]: string };
+}
+
+export interface Finding_DetailsEntry {
+  readonly key: string;
+  readonly value: string;
+}
+
 export interface TransferLeadershipRequest {
   /** 0 is the partition of the cluster's metadata. */
   readonly partition: number;
@@ -69,6 +119,8 @@ export interface PartitionPlacement {
   readonly replicas: readonly PlacedReplica[];
   /** What the group waits for on its way to this placement; empty when it has it, or does not wait. */
   readonly waitsFor: string;
+  /** The same as a code. Not set by a server of the first release. */
+  readonly wait: Cause | undefined;
 }
 
 export interface PlacedReplica {
@@ -160,6 +212,8 @@ export interface TrimResponse {
   readonly mode: string;
   /** Empty when nothing more is to be trimmed, or nothing holds it. */
   readonly heldBecause: string;
+  /** The same as codes. Empty from a server of the first release. */
+  readonly holds: readonly Cause[];
 }
 
 export interface DescribeClusterRequest {
@@ -213,6 +267,8 @@ export interface Node {
   /** "ok", or what keeps the node from accepting appends. */
   readonly state: string;
   readonly memoryRssBytes: number;
+  /** The state as a code. Not set when it is "ok", nor by a server of the first release. */
+  readonly problem: Cause | undefined;
 }
 
 /** Limits in force, for clients that cut their batches by them. */
@@ -288,6 +344,8 @@ export interface Replica {
     | undefined;
   /** It gets every entry, and has no vote: so it is to be, or not a member of its group yet. */
   readonly learner: boolean;
+  /** trim_held_because as codes. Empty from a server of the first release. */
+  readonly trimHolds: readonly Cause[];
 }
 
 export interface SnapshotProgress {
@@ -312,6 +370,8 @@ export interface Bootstrap {
   readonly preparing: boolean;
   /** It waits until other imports of its node have ended. */
   readonly waiting: boolean;
+  /** problem as a code. Empty without a problem, and from a server of the first release. */
+  readonly problemCode: string;
 }
 
 export interface VerifyPartitionRequest {
@@ -341,6 +401,534 @@ export interface DamagedValue {
   readonly keyHex: string;
   readonly problem: string;
 }
+
+function createBaseCause(): Cause {
+  return { code: "", message: "", details: {} };
+}
+
+export const Cause: MessageFns<Cause> = {
+  encode(message: Cause, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.code !== "") {
+      writer.uint32(10).string(message.code);
+    }
+    if (message.message !== "") {
+      writer.uint32(18).string(message.message);
+    }
+    globalThis.Object.entries(message.details).forEach(([key, value]: [string, string]) => {
+      Cause_DetailsEntry.encode({ key: key as any, value }, writer.uint32(26).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Cause {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCause() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            const entry3 = Cause_DetailsEntry.decode(reader, reader.uint32());
+            if (entry3.value !== undefined) {
+              message.details[entry3.key] = entry3.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Cause>): Cause {
+    return Cause.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Cause>): Cause {
+    const message = createBaseCause() as any;
+    message.code = object.code ?? "";
+    message.message = object.message ?? "";
+    message.details = (globalThis.Object.entries(object.details ?? {}) as [string, string][]).reduce(
+      (acc: { [key: string]: string }, [key, value]: [string, string]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseCause_DetailsEntry(): Cause_DetailsEntry {
+  return { key: "", value: "" };
+}
+
+export const Cause_DetailsEntry: MessageFns<Cause_DetailsEntry> = {
+  encode(message: Cause_DetailsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Cause_DetailsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCause_DetailsEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Cause_DetailsEntry>): Cause_DetailsEntry {
+    return Cause_DetailsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Cause_DetailsEntry>): Cause_DetailsEntry {
+    const message = createBaseCause_DetailsEntry() as any;
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
+
+function createBaseDiagnoseRequest(): DiagnoseRequest {
+  return {};
+}
+
+export const DiagnoseRequest: MessageFns<DiagnoseRequest> = {
+  encode(_: DiagnoseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnoseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnoseRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DiagnoseRequest>): DiagnoseRequest {
+    return DiagnoseRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<DiagnoseRequest>): DiagnoseRequest {
+    const message = createBaseDiagnoseRequest() as any;
+    return message;
+  },
+};
+
+function createBaseDiagnoseResponse(): DiagnoseResponse {
+  return { findings: [], cluster: undefined, partitions: [], membership: undefined };
+}
+
+export const DiagnoseResponse: MessageFns<DiagnoseResponse> = {
+  encode(message: DiagnoseResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.findings) {
+      Finding.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.cluster !== undefined) {
+      DescribeClusterResponse.encode(message.cluster, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.partitions) {
+      Partition.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.membership !== undefined) {
+      DescribeMembershipResponse.encode(message.membership, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DiagnoseResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDiagnoseResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.findings.push(Finding.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cluster = DescribeClusterResponse.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.partitions.push(Partition.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.membership = DescribeMembershipResponse.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DiagnoseResponse>): DiagnoseResponse {
+    return DiagnoseResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DiagnoseResponse>): DiagnoseResponse {
+    const message = createBaseDiagnoseResponse() as any;
+    message.findings = object.findings?.map((e) => Finding.fromPartial(e)) || [];
+    message.cluster = (object.cluster !== undefined && object.cluster !== null)
+      ? DescribeClusterResponse.fromPartial(object.cluster)
+      : undefined;
+    message.partitions = object.partitions?.map((e) => Partition.fromPartial(e)) || [];
+    message.membership = (object.membership !== undefined && object.membership !== null)
+      ? DescribeMembershipResponse.fromPartial(object.membership)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseFinding(): Finding {
+  return { code: "", severity: "", what: "", action: "", nodes: [], partitions: [], details: {} };
+}
+
+export const Finding: MessageFns<Finding> = {
+  encode(message: Finding, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.code !== "") {
+      writer.uint32(10).string(message.code);
+    }
+    if (message.severity !== "") {
+      writer.uint32(18).string(message.severity);
+    }
+    if (message.what !== "") {
+      writer.uint32(26).string(message.what);
+    }
+    if (message.action !== "") {
+      writer.uint32(34).string(message.action);
+    }
+    if (message.nodes.length !== 0) {
+      writer.uint32(42).fork();
+      for (const v of message.nodes) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    if (message.partitions.length !== 0) {
+      writer.uint32(50).fork();
+      for (const v of message.partitions) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    globalThis.Object.entries(message.details).forEach(([key, value]: [string, string]) => {
+      Finding_DetailsEntry.encode({ key: key as any, value }, writer.uint32(58).fork()).join();
+    });
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Finding {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFinding() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.code = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.severity = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.what = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.action = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag === 40) {
+              message.nodes.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 42) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.nodes.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 6: {
+            if (tag === 48) {
+              message.partitions.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 50) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.partitions.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            const entry7 = Finding_DetailsEntry.decode(reader, reader.uint32());
+            if (entry7.value !== undefined) {
+              message.details[entry7.key] = entry7.value;
+            }
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Finding>): Finding {
+    return Finding.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Finding>): Finding {
+    const message = createBaseFinding() as any;
+    message.code = object.code ?? "";
+    message.severity = object.severity ?? "";
+    message.what = object.what ?? "";
+    message.action = object.action ?? "";
+    message.nodes = object.nodes?.map((e) => e) || [];
+    message.partitions = object.partitions?.map((e) => e) || [];
+    message.details = (globalThis.Object.entries(object.details ?? {}) as [string, string][]).reduce(
+      (acc: { [key: string]: string }, [key, value]: [string, string]) => {
+        if (value !== undefined) {
+          acc[key] = globalThis.String(value);
+        }
+        return acc;
+      },
+      {},
+    );
+    return message;
+  },
+};
+
+function createBaseFinding_DetailsEntry(): Finding_DetailsEntry {
+  return { key: "", value: "" };
+}
+
+export const Finding_DetailsEntry: MessageFns<Finding_DetailsEntry> = {
+  encode(message: Finding_DetailsEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value !== "") {
+      writer.uint32(18).string(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Finding_DetailsEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFinding_DetailsEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<Finding_DetailsEntry>): Finding_DetailsEntry {
+    return Finding_DetailsEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<Finding_DetailsEntry>): Finding_DetailsEntry {
+    const message = createBaseFinding_DetailsEntry() as any;
+    message.key = object.key ?? "";
+    message.value = object.value ?? "";
+    return message;
+  },
+};
 
 function createBaseTransferLeadershipRequest(): TransferLeadershipRequest {
   return { partition: 0, node: 0 };
@@ -935,7 +1523,7 @@ export const PendingNode: MessageFns<PendingNode> = {
 };
 
 function createBasePartitionPlacement(): PartitionPlacement {
-  return { partition: 0, replicas: [], waitsFor: "" };
+  return { partition: 0, replicas: [], waitsFor: "", wait: undefined };
 }
 
 export const PartitionPlacement: MessageFns<PartitionPlacement> = {
@@ -948,6 +1536,9 @@ export const PartitionPlacement: MessageFns<PartitionPlacement> = {
     }
     if (message.waitsFor !== "") {
       writer.uint32(26).string(message.waitsFor);
+    }
+    if (message.wait !== undefined) {
+      Cause.encode(message.wait, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -989,6 +1580,14 @@ export const PartitionPlacement: MessageFns<PartitionPlacement> = {
             message.waitsFor = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.wait = Cause.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1009,6 +1608,7 @@ export const PartitionPlacement: MessageFns<PartitionPlacement> = {
     message.partition = object.partition ?? 0;
     message.replicas = object.replicas?.map((e) => PlacedReplica.fromPartial(e)) || [];
     message.waitsFor = object.waitsFor ?? "";
+    message.wait = (object.wait !== undefined && object.wait !== null) ? Cause.fromPartial(object.wait) : undefined;
     return message;
   },
 };
@@ -1964,7 +2564,7 @@ export const TrimRequest: MessageFns<TrimRequest> = {
 };
 
 function createBaseTrimResponse(): TrimResponse {
-  return { trimPoint: 0, archivedLsn: 0, mode: "", heldBecause: "" };
+  return { trimPoint: 0, archivedLsn: 0, mode: "", heldBecause: "", holds: [] };
 }
 
 export const TrimResponse: MessageFns<TrimResponse> = {
@@ -1980,6 +2580,9 @@ export const TrimResponse: MessageFns<TrimResponse> = {
     }
     if (message.heldBecause !== "") {
       writer.uint32(34).string(message.heldBecause);
+    }
+    for (const v of message.holds) {
+      Cause.encode(v!, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -2029,6 +2632,14 @@ export const TrimResponse: MessageFns<TrimResponse> = {
             message.heldBecause = reader.string();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.holds.push(Cause.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2050,6 +2661,7 @@ export const TrimResponse: MessageFns<TrimResponse> = {
     message.archivedLsn = object.archivedLsn ?? 0;
     message.mode = object.mode ?? "";
     message.heldBecause = object.heldBecause ?? "";
+    message.holds = object.holds?.map((e) => Cause.fromPartial(e)) || [];
     return message;
   },
 };
@@ -2355,6 +2967,7 @@ function createBaseNode(): Node {
     streamCount: 0,
     state: "",
     memoryRssBytes: 0,
+    problem: undefined,
   };
 }
 
@@ -2401,6 +3014,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.memoryRssBytes !== 0) {
       writer.uint32(112).uint64(message.memoryRssBytes);
+    }
+    if (message.problem !== undefined) {
+      Cause.encode(message.problem, writer.uint32(122).fork()).join();
     }
     return writer;
   },
@@ -2530,6 +3146,14 @@ export const Node: MessageFns<Node> = {
             message.memoryRssBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.problem = Cause.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2561,6 +3185,9 @@ export const Node: MessageFns<Node> = {
     message.streamCount = object.streamCount ?? 0;
     message.state = object.state ?? "";
     message.memoryRssBytes = object.memoryRssBytes ?? 0;
+    message.problem = (object.problem !== undefined && object.problem !== null)
+      ? Cause.fromPartial(object.problem)
+      : undefined;
     return message;
   },
 };
@@ -2915,6 +3542,7 @@ function createBaseReplica(): Replica {
     snapshotFailure: "",
     bootstrap: undefined,
     learner: false,
+    trimHolds: [],
   };
 }
 
@@ -2988,6 +3616,9 @@ export const Replica: MessageFns<Replica> = {
     }
     if (message.learner !== false) {
       writer.uint32(184).bool(message.learner);
+    }
+    for (const v of message.trimHolds) {
+      Cause.encode(v!, writer.uint32(194).fork()).join();
     }
     return writer;
   },
@@ -3189,6 +3820,14 @@ export const Replica: MessageFns<Replica> = {
             message.learner = reader.bool();
             continue;
           }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.trimHolds.push(Cause.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3233,6 +3872,7 @@ export const Replica: MessageFns<Replica> = {
       ? Bootstrap.fromPartial(object.bootstrap)
       : undefined;
     message.learner = object.learner ?? false;
+    message.trimHolds = object.trimHolds?.map((e) => Cause.fromPartial(e)) || [];
     return message;
   },
 };
@@ -3317,7 +3957,15 @@ export const SnapshotProgress: MessageFns<SnapshotProgress> = {
 };
 
 function createBaseBootstrap(): Bootstrap {
-  return { neededLsn: 0, progress: undefined, problem: "", fromReplica: 0, preparing: false, waiting: false };
+  return {
+    neededLsn: 0,
+    progress: undefined,
+    problem: "",
+    fromReplica: 0,
+    preparing: false,
+    waiting: false,
+    problemCode: "",
+  };
 }
 
 export const Bootstrap: MessageFns<Bootstrap> = {
@@ -3339,6 +3987,9 @@ export const Bootstrap: MessageFns<Bootstrap> = {
     }
     if (message.waiting !== false) {
       writer.uint32(48).bool(message.waiting);
+    }
+    if (message.problemCode !== "") {
+      writer.uint32(58).string(message.problemCode);
     }
     return writer;
   },
@@ -3404,6 +4055,14 @@ export const Bootstrap: MessageFns<Bootstrap> = {
             message.waiting = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.problemCode = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3429,6 +4088,7 @@ export const Bootstrap: MessageFns<Bootstrap> = {
     message.fromReplica = object.fromReplica ?? 0;
     message.preparing = object.preparing ?? false;
     message.waiting = object.waiting ?? false;
+    message.problemCode = object.problemCode ?? "";
     return message;
   },
 };
@@ -3726,6 +4386,18 @@ export const ClusterServiceDefinition = {
       requestType: ListPartitionsRequest as typeof ListPartitionsRequest,
       requestStream: false,
       responseType: ListPartitionsResponse as typeof ListPartitionsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * What keeps the cluster from working as it should and what to do about it, with the reports that this was concluded from.
+     * Any node answers, also without a majority. A server of the first release answers UNIMPLEMENTED.
+     */
+    diagnose: {
+      name: "Diagnose",
+      requestType: DiagnoseRequest as typeof DiagnoseRequest,
+      requestStream: false,
+      responseType: DiagnoseResponse as typeof DiagnoseResponse,
       responseStream: false,
       options: {},
     },

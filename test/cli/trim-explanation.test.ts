@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { asLsn, asReplicaId } from '../../src/base/ids.js';
 import { explainTrim } from '../../src/cli/trim-explanation.js';
-import { explainHeld } from '../../src/cli/trim-reasons.js';
+import { explainHolds } from '../../src/api/diagnosis/trim-advice.js';
 import type { PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
 import { nothingArchived } from '../../src/partition/common/archive-state.js';
-import { holdsText, trimHolds } from '../../src/partition/common/trim-holds.js';
+import { holdsText, trimHolds, type TrimHold } from '../../src/partition/common/trim-holds.js';
 import { decideTrim, proposeTrim } from '../../src/partition/archive/trim.js';
 import type { TrimFacts, TrimProposalFacts } from '../../src/partition/archive/trim.js';
 
@@ -26,12 +26,13 @@ const proposal: TrimProposalFacts = {
   unverified: [],
   bootstrapping: [],
 };
-const decided = (over: Partial<TrimFacts>): string => holdsText(decideTrim({ ...facts, ...over }).holds);
-const proposed = (over: Partial<TrimProposalFacts>): string => holdsText(proposeTrim({ ...proposal, ...over }).holds);
+const decided = (over: Partial<TrimFacts>): readonly TrimHold[] => decideTrim({ ...facts, ...over }).holds;
+const proposed = (over: Partial<TrimProposalFacts>): readonly TrimHold[] => proposeTrim({ ...proposal, ...over }).holds;
+const explainHeld = (holds: readonly TrimHold[]): ReturnType<typeof explainHolds> =>
+  explainHolds(holds, holdsText(holds));
 const [one, two] = [asReplicaId(1), asReplicaId(2)];
 
 describe('what a server says holds trimming is understood', () => {
-  // From the code that says it, so that other words there are noticed here.
   test.each([
     ['NO_REPOSITORY', decided({ hasRepository: false })],
     ['NO_SNAPSHOT', decided({ archive: nothingArchived })],
@@ -43,14 +44,15 @@ describe('what a server says holds trimming is understood', () => {
     ['REPOSITORY_NOT_PROVED', proposed({ unverified: [one, two] })],
     ['BOOTSTRAP', proposed({ bootstrapping: [{ replica: one, forMs: 5, holdMs: 60_000 }] })],
     ['DELAY', proposed({ delayMs: 5000 })],
-    ['SNAPSHOT_UNDER_WAY', 'a snapshot is under way'],
-    ['SNAPSHOT_FAILED', 'the last snapshot failed: no space; and more'],
-    ['SNAPSHOT_NOT_READABLE', 'the newest snapshot cannot be read back: x of the snapshot repository: gone'],
-    ['NOT_COMMITTED', 'the trim point cannot be committed: too many proposals are waiting'],
-    ['REPOSITORY_PROBLEM', 'the snapshot repository was not reached yet'],
-    ['REPOSITORY_PROBLEM', 'the snapshot repository is another one: it had the id a, and now has b'],
-  ] as const)('%s: %s', (kind, text) => {
-    expect(explainHeld(text)).toEqual([{ kind, reason: text, action: expect.stringMatching(/\w/) as string }]);
+    ['SNAPSHOT_UNDER_WAY', [trimHolds.snapshotUnderWay]],
+    ['SNAPSHOT_FAILED', [trimHolds.snapshotFailed('no space; and more')]],
+    ['SNAPSHOT_NOT_READABLE', [trimHolds.snapshotNotReadable('x of the snapshot repository: gone')]],
+    ['NOT_COMMITTED', [trimHolds.notCommitted('too many proposals are waiting')]],
+    ['REPOSITORY_PROBLEM', [trimHolds.repositoryProblem('any words')]],
+  ] as const)('%s (case %#)', (kind, holds) => {
+    expect(explainHeld(holds)).toMatchObject([
+      { kind, reason: holdsText(holds), action: expect.stringMatching(/\w/) as string },
+    ]);
   });
 
   test('a node alone without a repository lacks that, whatever its trim.mode', () => {
@@ -69,10 +71,14 @@ describe('what a server says holds trimming is understood', () => {
       ['SNAPSHOT_FAILED', 'iled: a; b'],
       ['REPOSITORY_NOT_PROVED', 'repository'],
     ]);
-    expect(explainHeld('')).toEqual([]);
-    expect(explainHeld('words of a later version')).toEqual([
-      { kind: 'OTHER', reason: 'words of a later version', action: '' },
+    expect(explainHeld([])).toEqual([]);
+  });
+
+  test('a code of a later release is passed on, and words of the first release are shown as they are', () => {
+    expect(explainHolds([{ code: 'LATER', message: 'new words', details: {} }], 'new words')).toEqual([
+      { kind: 'LATER', reason: 'new words', action: '', details: {} },
     ]);
+    expect(explainHolds([], 'trim.mode is none')).toMatchObject([{ kind: 'OTHER', reason: 'trim.mode is none' }]);
   });
 });
 
@@ -90,6 +96,7 @@ describe('where the log of a partition begins', () => {
       archivedLsn: 100,
       trimMode: 'archived',
       trimHeldBecause: '',
+      trimHolds: [],
       fault: '',
       ...more,
     }) as ReplicaInfo;
@@ -113,7 +120,7 @@ describe('where the log of a partition begins', () => {
 
   test('single replicas keep more than the group needs, each for its own reason', () => {
     const { behind, held } = explain(
-      replica(1, { trimPoint: 90, persistedLsn: 95, trimHeldBecause: decided({ persistedLsn: asLsn(20) }) }),
+      replica(1, { trimPoint: 90, persistedLsn: 95, trimHolds: decided({ persistedLsn: asLsn(20) }) }),
       replica(2, {
         trimPoint: 10,
         bootstrap: {
@@ -123,6 +130,7 @@ describe('where the log of a partition begins', () => {
           neededLsn: 100,
           progress: undefined,
           problem: '',
+          problemCode: '',
         },
       }),
       replica(3, { role: 'unreachable', trimPoint: 0 }),

@@ -1,13 +1,24 @@
 import { describe, expect, test } from 'vitest';
-import { diagnose, findingsText, leaderOf, metadataBlock, replicaLag } from '../../src/cli/cluster-diagnosis.js';
-import { makePalette } from '../../src/cli/format.js';
-import type { NodeInfo, PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
+import { clusterFindings as diagnose } from '../../../src/api/diagnosis/cluster-findings.js';
+import { metadataBlock } from '../../../src/api/diagnosis/quorum-findings.js';
+import { leaderOf, replicaLag } from '../../../src/api/diagnosis/reports.js';
+import { asReplicaId } from '../../../src/base/ids.js';
+import { findingsText } from '../../../src/cli/cluster-status.js';
+import { makePalette } from '../../../src/cli/format.js';
+import type { Cause, NodeInfo, PartitionInfo, ReplicaInfo } from '../../../src/client/index.js';
+import { holdsText, trimHolds, type TrimHold } from '../../../src/partition/common/trim-holds.js';
 
-const node = (id: number, state = 'ok'): NodeInfo =>
+const heldBy = (...holds: TrimHold[]): Partial<ReplicaInfo> => ({
+  trimHolds: holds,
+  trimHeldBecause: holdsText(holds),
+});
+
+const node = (id: number, problem?: Cause): NodeInfo =>
   ({
     id,
     name: `n${id}`,
-    state,
+    state: problem?.message ?? 'ok',
+    problem,
     advertisedAddresses: [`127.0.0.1:${7400 + id}`],
     walBytes: 64 << 20,
     diskFreeBytes: 50 * 2 ** 30,
@@ -23,6 +34,7 @@ const replica = (nodeId: number, role: string, more: Partial<ReplicaInfo> = {}):
     appliedLsn: role === 'unreachable' ? 0 : 100,
     stateHash: 'aa',
     trimHeldBecause: '',
+    trimHolds: [],
     snapshotFailure: '',
     fault: '',
     ...more,
@@ -35,14 +47,14 @@ const partition = (id: number, ...replicas: ReplicaInfo[]): PartitionInfo => ({
   streamCount: 0,
 });
 const silent = (nodeId: number): ReplicaInfo => replica(nodeId, 'unreachable', { fault: 'node: it does not answer' });
-const unreachable = 'unreachable: it does not answer';
+const unreachable = { code: 'UNREACHABLE', message: 'it does not answer', details: {} };
 
 describe('what a cluster lacks', () => {
   const whole = partition(1, replica(1, 'leader'), replica(2, 'follower'), replica(3, 'follower'));
 
   test('a repository, on one node or on all', () => {
     const trimHeldBecause = 'no snapshot repository is configured: set snapshots.repository on every node';
-    const ofFourth = partition(2, replica(4, 'leader', { trimHeldBecause }), replica(2, 'follower'));
+    const ofFourth = partition(2, replica(4, 'leader', heldBy(trimHolds.noRepository)), replica(2, 'follower'));
     expect(
       diagnose(
         [1, 2, 3, 4].map((id) => node(id)),
@@ -50,13 +62,17 @@ describe('what a cluster lacks', () => {
       ),
     ).toEqual([
       {
+        code: 'TRIM_HELD',
+        nodes: [4],
+        partitions: [2],
+        details: { hold: 'NO_REPOSITORY' },
         severity: 'note',
         what: 'partition 2: the log is not trimmed: no snapshot repository is configured on node 4 (n4), which leads',
         action:
           'Set snapshots.repository on node 4 (n4) to the one place that all nodes see, and restart it; see docs/snapshots.md.',
       },
     ]);
-    const all = [1, 2].map((id) => partition(id, replica(id, 'leader', { trimHeldBecause })));
+    const all = [1, 2].map((id) => partition(id, replica(id, 'leader', heldBy(trimHolds.noRepository))));
     expect(diagnose([node(1), node(2)], all)).toMatchObject([
       { what: `all partitions: the log is not trimmed: ${trimHeldBecause}` },
     ]);
@@ -69,8 +85,15 @@ describe('what a cluster lacks', () => {
     const some = partition(2, replica(1, 'leader'), replica(2, 'follower'), silent(3));
     const findings = diagnose(nodes, [whole, some]);
     expect(findings.map(({ severity }) => severity)).toEqual(['degraded', 'degraded']);
-    expect(findings[0]?.what).toBe('node 3 (n3): it does not answer');
+    expect(findings[0]).toMatchObject({
+      code: 'NODE_UNREACHABLE',
+      nodes: [3],
+      what: 'node 3 (n3): it does not answer',
+    });
     expect(findings[1]).toMatchObject({
+      code: 'NO_RESERVE',
+      nodes: [3],
+      partitions: [2],
       what: 'partition 2: one more node that fails takes the majority of the replicas',
       action: 'Bring n3 back.',
     });
@@ -89,6 +112,10 @@ describe('what a cluster lacks', () => {
     const nodes = [node(1), ...[2, 3, 4].map((id) => node(id, unreachable))];
     const block = metadataBlock(nodes, [metadata, whole]);
     expect(block).toEqual({
+      code: 'NO_MAJORITY',
+      nodes: [2, 3],
+      partitions: [0],
+      details: {},
       severity: 'blocked',
       what: 'partition 0 (metadata): a majority of the replicas does not answer, so no node comes or goes, and no replica moves',
       action: expect.stringMatching(/^Start enough of n2, n3 for a majority.*docs\/recovery\.md/) as string,
@@ -121,6 +148,8 @@ describe('what a cluster lacks', () => {
     const waiting = partition(7, replica(1, 'candidate'), replica(2, 'follower'), replica(3, 'follower'));
     expect(diagnose([node(1), node(2), node(3)], [whole, waiting])).toEqual([
       expect.objectContaining({
+        code: 'NO_LEADER',
+        partitions: [7],
         severity: 'blocked',
         what: expect.stringMatching(/^partition 7: no leader/) as string,
       }),
@@ -128,9 +157,13 @@ describe('what a cluster lacks', () => {
   });
 
   test('room on a disk, a replica that is well, content that agrees, speed, trimming', () => {
-    const nodes = [node(1, 'disk full: 1 MiB free'), node(2), node(3)];
+    const nodes = [node(1, { code: 'DISK_FULL', message: 'disk full: 1 MiB free', details: {} }), node(2), node(3)];
     const findings = diagnose(nodes, [
-      partition(1, replica(1, 'leader', { trimHeldBecause: 'no repository' }), replica(2, 'stopped', { fault: 'I/O' })),
+      partition(
+        1,
+        replica(1, 'leader', heldBy(trimHolds.repositoryProblem('no repository'))),
+        replica(2, 'stopped', { fault: 'I/O' }),
+      ),
       partition(2, replica(1, 'leader'), replica(2, 'follower', { stateHash: 'bb' }), replica(3, 'follower')),
       partition(3, replica(1, 'leader', { commitLsn: 60_000, appliedLsn: 60_000 }), replica(2, 'follower')),
     ]);
@@ -141,11 +174,18 @@ describe('what a cluster lacks', () => {
       'degraded: partition 3 on n2 is 59,900 entries behind',
       'note: partition 1: the log is not trimmed: no repository',
     ]);
+    expect(findings.map(({ code, nodes, partitions, details }) => [code, nodes, partitions, details])).toEqual([
+      ['NODE_REFUSES_APPENDS', [1], [], { problem: 'DISK_FULL', cause: 'disk full: 1 MiB free' }],
+      ['REPLICA_DIVERGED', [2], [2], { applied_lsn: '100' }],
+      ['REPLICA_FAULT', [2], [1], { cause: 'I/O' }],
+      ['REPLICA_LAGGING', [2], [3], { lag_entries: '59900' }],
+      ['TRIM_HELD', [1], [1], { hold: 'REPOSITORY_PROBLEM', cause: 'no repository' }],
+    ]);
   });
 });
 
 describe('snapshots and trimming', () => {
-  const plain = { fromReplica: 0, preparing: false, waiting: false };
+  const plain = { fromReplica: 0, preparing: false, waiting: false, problemCode: '' };
   const nodes = [node(1), node(2), node(3)];
   const led = (id: number, more: Partial<ReplicaInfo>): PartitionInfo =>
     partition(id, replica(1, 'leader', more), replica(2, 'follower'), replica(3, 'follower'));
@@ -158,6 +198,10 @@ describe('snapshots and trimming', () => {
     const progress = { lsn: 90, bytesDone: 1 << 20, bytesTotal: 4 << 20 };
     expect(diagnose(nodes, [fetching({ ...plain, neededLsn: 80, progress, problem: '' })])).toEqual([
       {
+        code: 'REPLICA_BOOTSTRAPPING',
+        nodes: [3],
+        partitions: [4],
+        details: { needed_lsn: '80' },
         severity: 'degraded',
         what: 'partition 4 on n3 is fetching a snapshot of LSN 90, 1.0 MiB of 4.0 MiB (25 %)',
         action: expect.stringMatching(/^Nothing to do/) as string,
@@ -168,19 +212,16 @@ describe('snapshots and trimming', () => {
     expect(diagnose(nodes, [beginning])).toMatchObject([{ severity: 'note' }]);
     const stuck = fetching({ ...plain, neededLsn: 80, progress, problem: 'ENOSPC' }, true);
     expect(diagnose(nodes, [stuck])).toMatchObject([{ severity: 'degraded' }]);
-    const actionFor = (problem: string): string =>
-      diagnose(nodes, [fetching({ ...plain, neededLsn: 80, progress: undefined, problem })])[0]!.action;
-    expect(actionFor('no snapshot repository is configured: set ...')).toMatch(
-      /^Set snapshots\.repository on that node/,
-    );
-    expect(actionFor('... and the repository has no snapshot of that LSN or a later one: ...')).toMatch(/create 4/);
-    expect(actionFor('ENOSPC: no space left on device')).toMatch(/^Make room/);
-    expect(actionFor('...; the leader of the group is not known')).toMatch(/^Bring back nodes/);
-    expect(actionFor('...; from replica 1, ...: its index points to; no snapshot is made of it')).toMatch(
-      /^The data of/,
-    );
-    expect(actionFor('...; from replica 1, ...: a value of ... fails its checksum (key 00)')).toMatch(/^The data of/);
-    expect(actionFor('anything else')).toMatch(/docs\/recovery\.md/);
+    const actionFor = (problemCode: string): string =>
+      diagnose(nodes, [
+        fetching({ ...plain, neededLsn: 80, progress: undefined, problem: 'any words', problemCode }),
+      ])[0]!.action;
+    expect(actionFor('NO_REPOSITORY')).toMatch(/^Set snapshots\.repository on that node/);
+    expect(actionFor('NO_SNAPSHOT')).toMatch(/create 4/);
+    expect(actionFor('DISK_FULL')).toMatch(/^Make room/);
+    expect(actionFor('NO_MAJORITY')).toMatch(/^Bring back nodes/);
+    expect(actionFor('LEADER_DAMAGED')).toMatch(/^The data of/);
+    for (const code of ['OTHER', '', 'OF_A_LATER_RELEASE']) expect(actionFor(code)).toMatch(/docs\/recovery\.md/);
     expect(diagnose(nodes, [fetching({ ...plain, neededLsn: 80, progress: undefined, problem: 'x' })])[0]!.what).toBe(
       'partition 4 on n3 needs a snapshot of LSN 80 or a later one; the last attempt failed: x',
     );
@@ -202,12 +243,20 @@ describe('snapshots and trimming', () => {
   test('a snapshot that is taken, and how far it is', () => {
     const snapshot = { lsn: 120, bytesDone: 512, bytesTotal: 1024 };
     expect(diagnose(nodes, [led(1, { snapshot }), led(2, {})])).toEqual([
-      { severity: 'note', what: 'partition 1: a snapshot is taken of LSN 120, 512 B of 1.0 KiB (50 %)', action: '' },
+      {
+        code: 'SNAPSHOT_UNDER_WAY',
+        nodes: [1],
+        partitions: [1],
+        details: { lsn: '120', bytes_done: '512', bytes_total: '1024' },
+        severity: 'note',
+        what: 'partition 1: a snapshot is taken of LSN 120, 512 B of 1.0 KiB (50 %)',
+        action: '',
+      },
     ]);
   });
 
   test('a snapshot that failed is told once, not as a reason of trimming again', () => {
-    const failure = { snapshotFailure: 'disk quota', trimHeldBecause: 'the last snapshot failed: disk quota' };
+    const failure = { snapshotFailure: 'disk quota', ...heldBy(trimHolds.snapshotFailed('disk quota')) };
     const findings = diagnose(nodes, [led(1, failure), led(2, failure), led(3, {})]);
     expect(findings.map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
       'degraded: partitions 1, 2: the last snapshot failed: disk quota',
@@ -216,10 +265,14 @@ describe('snapshots and trimming', () => {
 
   test('what holds trimming is a note with what to do, one for each reason', () => {
     const reason = "the node has not proved that it sees this leader's snapshot repository";
-    const trimHeldBecause = `the last snapshot failed: a; b; replica 2: ${reason}`;
-    const findings = diagnose(nodes, [led(1, { trimHeldBecause }), led(2, { trimHeldBecause })]);
+    const held = heldBy(trimHolds.snapshotFailed('a; b'), trimHolds.repositoryNotProved([asReplicaId(2)]));
+    const findings = diagnose(nodes, [led(1, held), led(2, held)]);
     expect(findings).toEqual([
       {
+        code: 'TRIM_HELD',
+        nodes: [1],
+        partitions: [1, 2],
+        details: { hold: 'REPOSITORY_NOT_PROVED', replicas: '2' },
         severity: 'note',
         what: `all partitions: the log is not trimmed: replica 2: ${reason}`,
         action: expect.stringMatching(/same place/) as string,
@@ -229,7 +282,7 @@ describe('snapshots and trimming', () => {
 
   test('a log that is larger than what is free on its disk', () => {
     const full = { ...node(2), walBytes: 30 * 2 ** 30, diskFreeBytes: 20 * 2 ** 30 };
-    const held = led(1, { trimHeldBecause: 'trim.mode is none' });
+    const held = led(1, heldBy(trimHolds.modeNone));
     expect(diagnose([node(1), full, node(3)], [held]).map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
       'degraded: node 2 (n2): its log has 30.0 GiB, and 20.0 GiB of its disk are free',
       'note: partition 1: the log is not trimmed: trim.mode is none',
@@ -238,6 +291,31 @@ describe('snapshots and trimming', () => {
     // Of a node that does not answer nothing is known.
     expect(diagnose([{ ...node(1), walBytes: 0, diskFreeBytes: 0 }], [led(1, {})])).toEqual([]);
   });
+});
+
+test('reports of the first release have no codes, and are findings all the same', () => {
+  const nodes = [
+    node(1),
+    { ...node(2), state: 'disk full: 1 MiB free', startedUnixMs: 5 },
+    { ...node(3), state: 'unreachable: it does not answer', startedUnixMs: 0 },
+  ];
+  const held = partition(1, replica(1, 'leader', { trimHeldBecause: 'trim.mode is none' }));
+  expect(diagnose(nodes, [held])).toMatchObject([
+    { code: 'NODE_REFUSES_APPENDS', severity: 'blocked', what: 'node 2 (n2): disk full: 1 MiB free' },
+    { code: 'NODE_UNREACHABLE', severity: 'degraded', nodes: [3] },
+    { code: 'TRIM_HELD', what: 'partition 1: the log is not trimmed: trim.mode is none', details: { hold: 'OTHER' } },
+  ]);
+});
+
+test('during an upgrade, the one node that sends codes is not blamed for a repository that all lack', () => {
+  const held = heldBy(trimHolds.noRepository);
+  const partitions = [
+    partition(1, replica(1, 'leader', held)),
+    partition(2, replica(2, 'leader', { ...held, trimHolds: [] })),
+  ];
+  expect(diagnose([node(1), node(2)], partitions)).toMatchObject([
+    { what: `all partitions: the log is not trimmed: ${trimHolds.noRepository.message}` },
+  ]);
 });
 
 test('of two that believe to lead, the one elected last does; lag counts from its commit LSN', () => {

@@ -1,41 +1,47 @@
 /** What is on its way in a cluster's placement, what holds it up, and what to do. */
-import type { Membership, PartitionPlacement, PendingNode } from '../client/index.js';
-import type { Finding } from './cluster-diagnosis.js';
-import { plural } from './format.js';
+import { plural } from '../../base/format.js';
+import type {
+  Cause,
+  DescribeMembershipResponse as Membership,
+  Member,
+  PartitionPlacement,
+  PendingNode,
+} from '../../proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
 
-/** In words, by the beginning of what a leader says that it waits for. */
+/** What a group may wait for. The other waits last a moment, and are not worth a word. */
 const waits: readonly {
-  readonly reason: string;
+  readonly code: string;
   readonly what: string;
   readonly action: string;
   readonly isLong: boolean;
 }[] = [
   {
-    reason: 'catching-up',
+    code: 'CATCHING_UP',
     what: 'the new replica is getting the log',
     action: 'Nothing to do: it takes as long as there is data.',
     isLong: false,
   },
   {
-    reason: 'unreachable',
+    code: 'UNREACHABLE',
     what: 'the new replica does not answer',
     action: 'Start its node; when it is gone for good, drain and remove it.',
     isLong: true,
   },
   {
-    reason: 'quorum-at-risk',
+    code: 'QUORUM_AT_RISK',
     what: 'without the replica that is to go, no majority of the others answers and stores',
     action: 'Bring the other nodes back first, or free space on their disks.',
     isLong: true,
   },
   {
-    reason: 'no-successor',
+    code: 'NO_SUCCESSOR',
     what: 'the leader is to go, and no other replica is ready to lead',
     action: 'Wait until another one has caught up, or bring its node back.',
     isLong: true,
   },
   {
-    reason: 'replica-spent',
+    code: 'REPLICA_SPENT',
     what: 'a replica that is wanted was removed from its group before',
     action: 'Move the partition to another node: `logboom partition move`.',
     isLong: true,
@@ -45,41 +51,48 @@ const waits: readonly {
 export function membershipFindings(membership: Membership): Finding[] {
   return [
     ...membership.pending.map(pendingFinding),
-    ...membership.members
-      .filter(({ state }) => state === 'draining')
-      .map(({ id, name, replicas }): Finding => {
-        const node = `node ${id} (${name})`;
-        if (replicas > 0)
-          return {
-            severity: 'note',
-            what: `${node} is being emptied: ${plural(replicas, 'replica')} to go`,
-            action: '',
-          };
-        return { severity: 'note', what: `${node} is empty`, action: `\`logboom cluster remove ${id}\` takes it out.` };
-      }),
+    ...membership.members.filter(({ state }) => state === 'draining').map(drainFinding),
     ...featureLevelFindings(membership),
     ...membership.placements.flatMap(placementFindings),
   ];
 }
 
+function drainFinding({ id, name, replicas }: Member): Finding {
+  const node = `node ${id} (${name})`;
+  const about = { severity: 'note' as const, nodes: [id] };
+  if (replicas === 0) {
+    const action = `\`logboom cluster remove ${id}\` takes it out.`;
+    return finding({ ...about, code: 'NODE_DRAINED', what: `${node} is empty`, action });
+  }
+  const what = `${node} is being emptied: ${plural(replicas, 'replica')} to go`;
+  return finding({ ...about, code: 'NODE_DRAINING', what, details: { replicas_left: `${replicas}` } });
+}
+
 function pendingFinding({ id, name, kind, linkAddress, because }: PendingNode): Finding {
   const node = `node ${id} (${name})`;
-  const severity = 'degraded';
+  const about = { severity: 'degraded' as const, nodes: [id], details: { link_address: linkAddress } };
   switch (kind) {
     case 'add':
-      return {
-        severity,
+      return finding({
+        ...about,
+        code: 'NODE_AWAITS_APPROVAL',
         what: `${node} at ${linkAddress} asks to be let in`,
         action: `\`logboom cluster add ${id}\` lets it in.`,
-      };
+      });
     case 'replace':
-      return {
-        severity,
+      return finding({
+        ...about,
+        code: 'NODE_AWAITS_REPLACEMENT',
         what: `${node} came with an empty data directory and waits, at ${linkAddress}`,
         action: `When its old data is gone for good: \`logboom cluster replace ${id}\`. Otherwise start it with that.`,
-      };
+      });
     default:
-      return { severity, what: `${node} at ${linkAddress} asks to be let in, and is not: ${because}`, action: '' };
+      return finding({
+        ...about,
+        code: 'NODE_REFUSED',
+        what: `${node} at ${linkAddress} asks to be let in, and is not: ${because}`,
+        details: { ...about.details, cause: because },
+      });
   }
 }
 
@@ -90,15 +103,36 @@ function featureLevelFindings({ members, featureLevel }: Membership): Finding[] 
   if (highest === featureLevel) return [];
   const behind = present.filter((member) => member.featureLevel < highest);
   const runs = `the cluster runs at feature level ${featureLevel}, newer builds support ${highest}`;
+  const details = { feature_level: `${featureLevel}`, highest_feature_level: `${highest}` };
   if (behind.length === 0) {
     const action =
       '`logboom cluster set feature-level-max --default` lets it rise; older builds cannot take over then.';
-    return [{ severity: 'note', what: `${runs}, and the setting feature-level-max holds it`, action }];
+    const what = `${runs}, and the setting feature-level-max holds it`;
+    return [finding({ code: 'FEATURE_LEVEL_CAPPED', severity: 'note', what, action, details })];
   }
   const which = behind.map((member) => `node ${member.id} (${member.name}) supports ${member.featureLevel}`).join(', ');
   return [
-    { severity: 'note', what: `${runs}: ${which}`, action: 'Upgrade these nodes; the level rises by itself then.' },
+    finding({
+      code: 'UPGRADE_INCOMPLETE',
+      severity: 'note',
+      what: `${runs}: ${which}`,
+      action: 'Upgrade these nodes; the level rises by itself then.',
+      nodes: behind.map(({ id }) => id),
+      details,
+    }),
   ];
+}
+
+/**
+ * Decodes `waits_for`, which is also how leaders gossip it: a WaitReason, then `: replica ID` if one replica is meant.
+ * The first release has the same format, so this serves for its answers too.
+ */
+export function decodeWait(waitsFor: string): Cause | undefined {
+  if (waitsFor === '') return undefined;
+  const [reason = '', replica] = waitsFor.split(': replica ');
+  const code = reason.toUpperCase().replaceAll('-', '_');
+  const message = waits.find((wait) => wait.code === code)?.what ?? waitsFor;
+  return { code, message, details: replica === undefined ? {} : { replica } };
 }
 
 /** A partition of which a replica comes or goes. */
@@ -108,13 +142,18 @@ function placementFindings({ partition, replicas, waitsFor }: PartitionPlacement
   const what = moving
     .map(({ replicaId, node, state }) => `replica ${replicaId} on node ${node} is ${state}`)
     .join(', ');
-  const wait = waits.find(({ reason }) => waitsFor.startsWith(reason));
+  const cause = decodeWait(waitsFor);
+  const wait = waits.find(({ code }) => code === cause?.code);
   const name = partition === 0 ? 'the metadata' : `partition ${partition}`;
   return [
-    {
+    finding({
+      code: 'REPLICAS_MOVING',
       severity: wait?.isLong === true ? 'degraded' : 'note',
       what: `${name}: ${what}${wait === undefined ? '' : `; ${wait.what}`}`,
       action: wait?.action ?? '',
-    },
+      nodes: moving.map(({ node }) => node),
+      partitions: [partition],
+      details: cause === undefined ? {} : { ...cause.details, wait: cause.code },
+    }),
   ];
 }

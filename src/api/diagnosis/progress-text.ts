@@ -1,9 +1,6 @@
 /** Snapshots that are taken and fetched, in words. */
-import type { ReplicaInfo } from '../client/index.js';
-import { formatBytes } from './format.js';
-
-type Bootstrap = NonNullable<ReplicaInfo['bootstrap']>;
-type SnapshotProgress = NonNullable<ReplicaInfo['snapshot']>;
+import { formatBytes } from '../../base/format.js';
+import type { Bootstrap, SnapshotProgress } from '../../proto/generated/logboom/v1/cluster.js';
 
 /** `is fetching a snapshot of LSN 1200, 1.2 of 2.4 GiB (50 %)`, to follow the name of a node. */
 export function bootstrapText({ neededLsn, progress, problem, fromReplica, preparing, waiting }: Bootstrap): string {

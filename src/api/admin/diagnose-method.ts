@@ -1,0 +1,65 @@
+/** Diagnose: this node asks the others for their reports, as a client would, and concludes the findings. */
+import { LogboomError } from '../../base/errors.js';
+import type { Clock } from '../../base/ports/clock.js';
+import { metadataPartition } from '../../cluster/common/replicas.js';
+import type {
+  DescribeMembershipResponse,
+  DiagnoseResponse,
+  Partition,
+} from '../../proto/generated/logboom/v1/cluster.js';
+import { methods } from '../../proto/methods.js';
+import type { CallContext } from '../common/context.js';
+import { withTimeout } from '../common/timeout.js';
+import { diagnose } from '../diagnosis/diagnose.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+import type { ClusterMethods } from './cluster-service.js';
+import type { MembershipMethods } from './membership-methods.js';
+
+export interface DiagnoseParts {
+  readonly clock: Clock;
+  readonly cluster: ClusterMethods;
+  readonly membership: MembershipMethods;
+  readonly forwarding: Forwarding;
+}
+
+export class DiagnoseMethod {
+  readonly #parts: DiagnoseParts;
+
+  constructor(parts: DiagnoseParts) {
+    this.#parts = parts;
+  }
+
+  async diagnose(call: CallContext): Promise<DiagnoseResponse> {
+    // No node forwards this method. A caller that claims so would get the view of one node, judged as if it were all.
+    const context = { ...call, isForwarded: false };
+    const described = (): Promise<Buffer> => this.#parts.cluster.describeCluster({ ownView: false }, context);
+    return diagnose(
+      {
+        describe: async () => ({ ...methods.DescribeCluster.response.decode(await described()), slotPartitions: [] }),
+        partitions: () => this.#partitions(context),
+        membership: () => this.#membership(context),
+      },
+      context.signal,
+    );
+  }
+
+  async #partitions(context: CallContext): Promise<readonly Partition[]> {
+    const { response } = methods.ListPartitions;
+    // The codec fills in the fields that are left out for a replica that does not answer.
+    const { metadata, partitions } = response.decode(
+      response.encode(await this.#parts.cluster.listPartitions(context)),
+    );
+    return metadata === undefined ? partitions : [metadata, ...partitions];
+  }
+
+  async #membership(context: CallContext): Promise<DescribeMembershipResponse> {
+    const { clock, forwarding, membership } = this.#parts;
+    const { name, request, response } = methods.DescribeMembership;
+    const local = async (): Promise<Buffer> => response.encode(await membership.describe());
+    const atLeader = forwarding.ofPartition({ name, isIdempotent: true }, metadataPartition, local);
+    const late = (waitedMs: number): LogboomError =>
+      new LogboomError('DEADLINE_EXCEEDED', `the leader of the metadata did not answer within ${waitedMs} ms`);
+    const ask = (signal: AbortSignal): Promise<Buffer> => atLeader(request.encode({}), { ...context, signal });
+    return response.decode(await withTimeout(clock, context, late, ask));
+  }
+}

@@ -1,0 +1,44 @@
+/** What keeps a cluster from working as it should, and what to do: concluded from the reports of its nodes alone. */
+import type { Node, Partition } from '../../proto/generated/logboom/v1/cluster.js';
+import { logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
+import { finding, worstFirst, type Finding } from './finding.js';
+import { quorumFindings } from './quorum-findings.js';
+import { replicaFindings } from './replica-findings.js';
+import { problemOf } from './reports.js';
+
+/**
+ * The worst first.
+ *
+ * @param explained nodes of which it is known why they do not answer: what is said of others would be wrong advice
+ */
+export function clusterFindings(
+  nodes: readonly Node[],
+  partitions: readonly Partition[],
+  explained: ReadonlySet<number> = new Set(),
+): Finding[] {
+  const findings = [
+    ...nodes.filter(({ id }) => !explained.has(id)).flatMap(nodeFindings),
+    ...quorumFindings(nodes, partitions),
+    ...replicaFindings(nodes, partitions),
+    ...snapshotFindings(partitions),
+    ...logFindings(nodes, partitions),
+    ...trimFindings(nodes, partitions),
+  ];
+  return findings.toSorted(worstFirst);
+}
+
+function nodeFindings(node: Node): Finding[] {
+  const problem = problemOf(node);
+  if (problem === undefined) return [];
+  const { id, name, advertisedAddresses } = node;
+  const about = { what: `node ${id} (${name}): ${problem.message}`, nodes: [id] };
+  if (problem.code === 'UNREACHABLE') {
+    const address = advertisedAddresses[0] ?? 'its address';
+    const action = `Is it running, and is ${address} reachable from the other nodes? Start it, or see its log.`;
+    const details = { cause: problem.message };
+    return [finding({ ...about, code: 'NODE_UNREACHABLE', severity: 'degraded', action, details })];
+  }
+  const action = `See the log of ${name}.`;
+  const details = { problem: problem.code, cause: problem.message };
+  return [finding({ ...about, code: 'NODE_REFUSES_APPENDS', severity: 'blocked', action, details })];
+}

@@ -1,0 +1,101 @@
+/** Partitions without a majority, without a leader, or without a voter to spare. */
+import type { Node, Partition, Replica } from '../../proto/generated/logboom/v1/cluster.js';
+import { finding, type Finding } from './finding.js';
+import { idsOf, isMetadata, isSilent, leaderOf, nameOf, partitionsText } from './reports.js';
+
+const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ learner }) => !learner);
+
+/** What waits where nobody leads. */
+const waitingOf = {
+  streams: 'so appends and reads wait',
+  metadata: 'so no node comes or goes, and no replica moves',
+};
+
+/** Partitions by what they have in common, so that the loss of a node does not fill the screen. */
+export function quorumFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  const withoutReserve = partitions.filter(
+    (partition) => votersOf(partition).some(isSilent) && reserveOf(partition) === 0,
+  );
+  const findings = [
+    ...leaderFindings(nodes, partitions.filter(isMetadata), waitingOf.metadata),
+    ...leaderFindings(
+      nodes,
+      partitions.filter((partition) => !isMetadata(partition)),
+      waitingOf.streams,
+    ),
+  ];
+  if (withoutReserve.length === 0) return findings;
+  const noReserve = finding({
+    code: 'NO_RESERVE',
+    severity: 'degraded',
+    what: `${partitionsText(withoutReserve, partitions)}: one more node that fails takes the majority of the replicas`,
+    action: `Bring ${silentNames(nodes, withoutReserve)} back.`,
+    nodes: silentVoters(withoutReserve),
+    partitions: idsOf(withoutReserve),
+  });
+  return [...findings, noReserve];
+}
+
+/** Why nobody leads some of the partitions, all of which hold up the same. */
+function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[], waiting: string): Finding[] {
+  const withoutQuorum = partitions.filter((partition) => reserveOf(partition) < 0);
+  const withoutLeader = partitions.filter((partition) => !withoutQuorum.includes(partition) && !leaderOf(partition));
+  const findings: Finding[] = [];
+  if (withoutQuorum.length > 0) {
+    findings.push(
+      finding({
+        code: 'NO_MAJORITY',
+        severity: 'blocked',
+        what: `${partitionsText(withoutQuorum, partitions)}: a majority of the replicas does not answer, ${waiting}`,
+        action:
+          `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition; ` +
+          'if their data is gone for good, see docs/recovery.md.',
+        nodes: silentVoters(withoutQuorum),
+        partitions: idsOf(withoutQuorum),
+      }),
+    );
+  }
+  if (withoutLeader.length > 0) {
+    findings.push(
+      finding({
+        code: 'NO_LEADER',
+        severity: 'blocked',
+        what: `${partitionsText(withoutLeader, partitions)}: no leader now, ${waiting}`,
+        action: 'An election takes about a second. If this stays, see the logs: can the nodes reach each other?',
+        partitions: idsOf(withoutLeader),
+      }),
+    );
+  }
+  return findings;
+}
+
+/**
+ * Why the metadata cannot change now; undefined when it can.
+ *
+ * @param partitions that of the metadata among them
+ */
+export function metadataBlock(nodes: readonly Node[], partitions: readonly Partition[]): Finding | undefined {
+  return leaderFindings(nodes, partitions.filter(isMetadata), waitingOf.metadata)[0];
+}
+
+/** Nodes with voters that do not answer. */
+function silentVoters(partitions: readonly Partition[]): number[] {
+  const silent = partitions.flatMap((partition) =>
+    votersOf(partition)
+      .filter(isSilent)
+      .map(({ nodeId }) => nodeId),
+  );
+  return [...new Set(silent)].toSorted((left, right) => left - right);
+}
+
+function silentNames(nodes: readonly Node[], partitions: readonly Partition[]): string {
+  return silentVoters(partitions)
+    .map((id) => nameOf(nodes, id))
+    .join(', ');
+}
+
+/** How many more voters may fall silent; below 0, no majority is left. */
+function reserveOf(partition: Partition): number {
+  const voters = votersOf(partition);
+  return voters.filter((replica) => !isSilent(replica)).length - (Math.floor(voters.length / 2) + 1);
+}

@@ -1,0 +1,43 @@
+/** The diagnosis that `status`, `cluster status` and `partition list` show. */
+import { diagnose } from '../api/diagnosis/diagnose.js';
+import { isLogboomError } from '../base/errors.js';
+import type { Diagnosis, Finding, LogboomClient } from '../client/index.js';
+import type { Palette } from './format.js';
+
+export async function diagnoseCluster({ cluster }: LogboomClient, signal: AbortSignal): Promise<Diagnosis> {
+  try {
+    return await cluster.diagnose({ signal });
+  } catch (error) {
+    if (!isLogboomError(error, 'UNIMPLEMENTED')) throw error;
+  }
+  // A server of the first release reports, but concludes nothing.
+  const describe = async (): Promise<Diagnosis['cluster']> => {
+    const { slotPartitions: _slots, ...described } = await cluster.describe({ signal });
+    return described;
+  };
+  return diagnose(
+    {
+      describe,
+      partitions: () => cluster.partitions({ signal, withMetadata: true }),
+      membership: () => cluster.membership({ signal }),
+    },
+    signal,
+  );
+}
+
+/** A severity that this build does not know counts as needing attention. */
+export function verdictText(findings: readonly Finding[], palette: Palette): string {
+  if (findings.some(({ severity }) => severity === 'blocked')) return palette.red('something is blocked, see below');
+  if (findings.some(({ severity }) => severity !== 'note')) return palette.yellow('it serves, and needs attention');
+  return palette.green('all is well');
+}
+
+/** Below a table. */
+export function findingsText(findings: readonly Finding[], palette: Palette): string {
+  return findings.map((finding) => findingText(finding, palette)).join('');
+}
+
+function findingText({ severity, what, action }: Finding, palette: Palette): string {
+  const colour = severity === 'blocked' ? 'red' : severity === 'note' ? 'dim' : 'yellow';
+  return `${palette[colour](severity)}: ${what}\n${action === '' ? '' : `  ${action}\n`}`;
+}
