@@ -21,11 +21,13 @@ function filesWith(pattern: RegExp): string[] {
 }
 
 const unit = [
-  'test/{base,bench,config,metadata,partition,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
+  'test/{base,bench,config,metadata,partition,proto,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
 ];
 const mocked = filesWith(/\bvi\.(mock|doMock|resetModules)\(/);
 const integration = ['test/{integration,released}/**/*.test.ts'];
 const long = ['test/integration/**/*.long.test.ts'];
+/** Apart from the other long tests, because in the soak it alone takes as long as they do. */
+const steps = ['test/integration/snapshots/snapshot-steps.long.test.ts'];
 const thirdParty = ['test/integration/third-party/*.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
@@ -63,7 +65,8 @@ export default defineConfig({
       project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
       project('mocked', mocked, sameAsInCi),
       project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
-      project('long', long, sameAsInCi, bundled),
+      project('long', long, [...steps, ...sameAsInCi], bundled),
+      project('steps', steps, [], bundled),
       project('third-party', thirdParty, sameAsInCi, bundled),
       project('upgrade', upgrade, []),
     ],

@@ -48,9 +48,16 @@ const parts = {
     commands: [`${sim} mutants --tries 1 --seeds 300 --jobs 2`],
   },
   clusters: {
-    about: 'real clusters, all rounds: membership, snapshots, restore, a kill at every step, S3 away',
+    about: 'real clusters, all rounds: membership, snapshots, restore, S3 away for minutes',
     lane: 'clusters',
-    commands: [`${fullRounds} --project long --maxWorkers 3`],
+    services: ['s3'],
+    commands: [`${fullRounds} --project long --maxWorkers 2`],
+  },
+  steps: {
+    about: 'a real cluster with a kill at every step of a snapshot and of an import',
+    lane: 'steps',
+    services: ['s3'],
+    commands: [`${fullRounds} --project steps`],
   },
   rounds: {
     about: 'the tests without server processes, all rounds, with a new seed',
@@ -60,6 +67,7 @@ const parts = {
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',
+    services: ['s3'],
     commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
   },
   upgrade: {
@@ -70,11 +78,13 @@ const parts = {
   containers: {
     about: 'the image and the compose files',
     lane: 'rest',
+    services: ['containers'],
     commands: [`${tsx} test/containers/main.ts`],
   },
   faults: {
     about: 'a real cluster under faults of network, disk and process, for 90 s',
     lane: 'rest',
+    services: ['faults'],
     commands: [`${tsx} test/cluster-faults/main.ts --seconds 90 --seed ${seed} --require`],
   },
   node24: {
@@ -154,8 +164,9 @@ program
 const names = Object.keys(parts).filter((name) => program.args.length === 0 || program.args.includes(name));
 
 // What cannot be installed fails the parts that need it, and no others.
-if (names.some((name) => parts[name].lane !== 'simulator'))
-  spawnSync(process.execPath, ['scripts/ci-services.mjs'], { cwd: root, stdio: 'inherit' });
+const services = new Set(names.flatMap((name) => parts[name].services ?? []));
+if (services.size > 0)
+  spawnSync(process.execPath, ['scripts/ci-services.mjs', ...services], { cwd: root, stdio: 'inherit' });
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => {
