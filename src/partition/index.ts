@@ -6,7 +6,7 @@ export type { Replica } from './replica/replica.js';
 export { unfitError, type TransferOptions } from './consensus/leadership-transfer.js';
 export { chooseSuccessor, otherVoters, unfitnessOf } from './consensus/successors.js';
 export type * from './common/types.js';
-export type { TrimHold, TrimHoldCode } from './common/trim-holds.js';
+export type { TrimHoldCode } from './common/trim-holds.js';
 export type { ArchiveState } from './common/archive-state.js';
 export type { ReplicaObserver, ReplicaStart } from './common/observer.js';
 export { RepositoryConnection, type RepositoryAccess } from './archive/repository-access.js';
