@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 tests=(
-  test/{api,auth,client,cluster,config,contracts,node,object-store,platform,protocols,restore,retention,state-store,transport,wal}/
+  test/{api,auth,client,cluster,config,contracts,node,object-store,platform,proto,protocols,restore,retention,state-store,transport,wal}/
   cluster-failover cluster-security graceful-stop kill-under-load tails
 )
 
@@ -15,6 +15,8 @@ directory=$PWD/node_modules/.cache/logboom-node24
 npm install --prefix "$directory" --no-save --no-package-lock --ignore-scripts --loglevel=error "$package@24"
 export PATH="$directory/node_modules/$package/bin:$PATH"
 echo "Node $(node --version)"
+# Servers start from dist/, as in the image, and not from the bundle.
+export LOGBOOM_TEST_LAUNCHER=$PWD/bin/logboom.cjs
 
 # The native packages are built on Node-API, so the same node_modules serves. `npm test` would install anew for another ABI.
 exec node node_modules/vitest/vitest.mjs run --maxWorkers 2 \
