@@ -7,6 +7,8 @@ import type { RequestContext } from './api.js';
 
 /** A timer of Node that is set for longer fires at once. */
 const timerMsMax = 2 ** 31 - 1;
+/** A deadline further away is none. gRPC cannot send every deadline to the leader, and grpc-js throws where nobody catches it. */
+const deadlineMsMax = 365 * 86_400_000;
 
 /** A call from inside the node. It ends with its context, or by `end`. */
 export class LocalCall implements IncomingCall {
@@ -21,12 +23,12 @@ export class LocalCall implements IncomingCall {
   constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity }: RequestContext) {
     // What no header could carry to the leader is no token.
     this.authorization = authorization === undefined || /^[ -~]*$/.test(authorization) ? authorization : '';
-    this.deadlineUnixMs = deadlineUnixMs;
+    this.deadlineUnixMs = deadlineUnixMs - clock.wallMs() > deadlineMsMax ? Infinity : deadlineUnixMs;
     this.#clock = clock;
     this.#source = signal;
     signal?.addEventListener('abort', this.end, { once: true });
     if (signal?.aborted) this.end();
-    else if (deadlineUnixMs !== Infinity) this.#checkDeadline();
+    else if (this.deadlineUnixMs !== Infinity) this.#checkDeadline();
   }
 
   /** Aborts when the call has ended, with CANCELLED or DEADLINE_EXCEEDED. */

@@ -9,7 +9,7 @@ export type Init<Value> = Value extends Uint8Array | string | number | boolean |
     : { readonly [Name in keyof Value]?: Init<Value[Name]> | undefined };
 
 export interface Codec<Value> {
-  /** @throws ProtobufError when a number does not fit its field */
+  /** @throws ProtobufError when a value does not fit its field */
   encode(value: Init<Value>): Buffer;
   /** Fields that were not set have their defaults. Bytes fields may be views of `bytes`. @throws ProtobufError */
   decode(bytes: Buffer): Value;
@@ -29,6 +29,34 @@ export function codecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
     encode: (value) => asBuffer(checked(() => message.encode(message.fromPartial(value as never)).finish())),
     decode: (bytes) => checked(() => message.decode(bytes)),
   };
+}
+
+/**
+ * Also refuses a request that would not arrive as it was given. The generated code takes `null` for a field that is not set, and
+ * `''` for 0: a caller's mistake would turn a conditional delete into an unconditional one.
+ */
+export function requestCodecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
+  const codec = codecOf(message);
+  return {
+    ...codec,
+    encode: (value) => {
+      const bytes = codec.encode(value);
+      requireSame(value, codec.decode(bytes), 'request');
+      return bytes;
+    },
+  };
+}
+
+function requireSame(given: unknown, decoded: unknown, path: string): void {
+  if (given === undefined || typeof decoded === 'boolean' || decoded instanceof Uint8Array) return;
+  // Numbers that changed on the way do not decode. Text may change: a lone surrogate becomes U+FFFD.
+  if (given === null || typeof given !== typeof decoded) {
+    throw new ProtobufError(`${path} cannot be ${given === null ? 'null' : `of type ${typeof given}`}`);
+  }
+  if (typeof decoded !== 'object' || decoded === null) return;
+  for (const [name, value] of Object.entries(decoded)) {
+    requireSame((given as Readonly<Record<string, unknown>>)[name], value, `${path}.${name}`);
+  }
 }
 
 /** As grpc-js wants its messages, without a copy. */

@@ -1,5 +1,5 @@
 /** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
-import { codecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
+import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
 import * as hot from './hot-messages.js';
@@ -53,7 +53,7 @@ export interface Method<Request = unknown, Response = unknown> {
 function methodOf(service: string, definition: Definition): Method {
   const { name, requestStream, responseStream } = definition;
   const codecs = (hotCodecs as Partial<Record<MethodName, Pick<Method, 'request' | 'response'>>>)[name] ?? {
-    request: codecOf(definition.requestType as GeneratedMessage<unknown>),
+    request: requestCodecOf(definition.requestType as GeneratedMessage<unknown>),
     response: codecOf(definition.responseType as GeneratedMessage<unknown>),
   };
   const kind = requestStream ? 'bidi' : responseStream ? 'serverStream' : 'unary';

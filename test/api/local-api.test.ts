@@ -115,6 +115,11 @@ describe('on a follower', () => {
     expect((await api.call('GetStream', { name: 'denied' }, owner)).stream).toMatchObject({ nextSeq: 0 });
   });
 
+  test('a deadline further away than gRPC can express is forwarded as none', async () => {
+    const context = { ...reader, deadlineUnixMs: Number.MAX_SAFE_INTEGER };
+    expect((await api.call('GetStream', { name: 'denied' }, context)).stream).toMatchObject({ name: 'denied' });
+  });
+
   test("the leader's error comes back with its reason and facts", async () => {
     await expect(api.call('Append', { stream: 'absent', batch: batchOf('x') }, owner)).rejects.toMatchObject({
       reason: 'STREAM_NOT_FOUND',

@@ -73,8 +73,8 @@ describe('tables of messages', () => {
     expect(() => tables.appendResponse.decode(beyond)).toThrow(/beyond 2\^53/);
     expect(() => tables.appendResponse.encode({ firstSeq: 2 ** 53 })).toThrow(ProtobufError);
     expect(() => methods.GetProducer.response.decode(beyond)).toThrow(ProtobufError);
-    // The generated codec writes it exactly, and the server refuses it by name.
-    const request = methods.DeleteStream.request.encode({ expectedEpoch: 2 ** 53 });
+    expect(() => methods.DeleteStream.request.encode({ expectedEpoch: 2 ** 53 })).toThrow(ProtobufError);
+    const request = Buffer.from('108080808080808010', 'hex');
     expect(() => decodeColdRequest(methods.DeleteStream, request)).toThrow('expected_epoch is 9007199254740992');
   });
 });

@@ -86,6 +86,7 @@ class AppendSession {
       this.#channel.listen({ onMessage: (message) => this.#receive(message), onEnd: () => this.#end(undefined) });
       signal.addEventListener('abort', onAbort, { once: true });
       drain.addEventListener('abort', onDrain, { once: true });
+      if (signal.aborted) onAbort();
       if (drain.aborted) onDrain();
     });
     return promise.finally(() => {

@@ -53,9 +53,9 @@ class Session {
     },
   });
 
-  constructor({ inFlightItemsMax = 1024, isForwarded = false } = {}) {
+  constructor({ inFlightItemsMax = 1024, isForwarded = false, signal = new AbortController().signal } = {}) {
     const context: CallContext = {
-      signal: new AbortController().signal,
+      signal,
       onFinished: () => {},
       deadlineUnixMs: Infinity,
       authorization: undefined,
@@ -187,4 +187,11 @@ describe('a message with several appends', () => {
     expect(session.taken).toEqual(['a', 'slow', 'b']);
     expect(session.failure).toMatchObject({ reason: 'SHUTTING_DOWN' });
   });
+});
+
+test('a session whose caller is gone before it begins ends at once', async () => {
+  const gone = new LogboomError('CANCELLED', 'the caller gave up');
+  const session = new Session({ signal: AbortSignal.abort(gone) });
+  await settle();
+  expect(session.failure).toBe(gone);
 });
