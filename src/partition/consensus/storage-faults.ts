@@ -235,7 +235,7 @@ interface ApplyWatchParts {
 
 /** How much longer than `stallTicks` a replica may take at the most that was taken for stalled and was not. */
 const timeoutFactorMax = 8;
-/** After so many ticks without a stall, half of the patience is gone. */
+/** After so many ticks without a stall, the timeout factor is halved. */
 const calmTicks = 1200;
 
 /**

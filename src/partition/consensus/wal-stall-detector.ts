@@ -15,7 +15,7 @@ export interface WalStallDetectorParts {
 
 /** How much longer than `hangMs` a disk may take at the most that was taken for hanging and was not. */
 const timeoutFactorMax = 8;
-/** After so many ticks without a write that takes longer than `hangMs`, half of the patience is gone. */
+/** After so many ticks without a write that takes longer than `hangMs`, the timeout factor is halved. */
 const calmTicks = 1200;
 
 /**

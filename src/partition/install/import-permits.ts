@@ -1,9 +1,9 @@
-/** The node's places for imports, so that each has bandwidth, memory and disk for itself, and does not find the room gone that it has counted on. */
+/** The node's permits for imports, so that each has bandwidth, memory and disk for itself, and does not find the room gone that it has counted on. */
 import type { PartitionId } from '../../base/ids.js';
 import { Slots } from '../../base/slots.js';
 
 /**
- * A place is given back whenever an import has to wait before it tries again, so that no partition waits for a source that only
+ * A permit is given back whenever an import has to wait before it tries again, so that no partition waits for a source that only
  * another one needs. What it has written stays; where that keeps others from finishing, `isInTheWay` says so.
  */
 export class ImportPermits {
@@ -15,7 +15,7 @@ export class ImportPermits {
     this.#slots = new Slots(max);
   }
 
-  /** In the order of the calls. Answers what gives the place back. Rejects with the reason of `signal` when that aborts. */
+  /** In the order of the calls. Answers what gives the permit back. Rejects with the reason of `signal` when that aborts. */
   take(signal: AbortSignal): Promise<() => void> {
     return this.#slots.take(signal);
   }
