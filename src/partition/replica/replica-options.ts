@@ -3,7 +3,6 @@ import type { NodeId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { LogicalView, StateMachine, StateScan } from '../../base/state-machine.js';
 import type { Slots } from '../../base/slots.js';
-import type { RaftOptions } from '../../raft/types.js';
 import type { ChunkSource, Manifest, SnapshotProgress, SnapshotSizes } from '../../snapshot/index.js';
 import type { StateStore, StateStoreOptions } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
