@@ -24,7 +24,7 @@ const leading: readonly DeadlyStep[] = [
     'partition/archive/archiver.js',
     'const { state, lsn, term, confState } = checkpoint;',
   ),
-  step('a chunk or the manifest is stored', 'snapshot/writer.js', 'this.#uploadedBytes += bytes.length;'),
+  step('a chunk or the manifest is stored', 'snapshot/write/writer.js', 'this.#uploadedBytes += bytes.length;'),
   step('the manifest is stored', 'partition/archive/archiver.js', 'name = written.name;'),
   step('a quorum has agreed', 'partition/archive/archiver.js', 'await archive.confirm(manifest, name, { signal });'),
   step('it is confirmed', 'partition/archive/archiver.js', 'await committed.propose({ archivedLsn: lsn,'),
@@ -32,15 +32,19 @@ const leading: readonly DeadlyStep[] = [
   step('the log is to be trimmed', 'partition/archive/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
   step(
     'a manifest is collected',
-    'snapshot/collector.js',
+    'snapshot/gc/collector.js',
     'await run.delete([`${archive.prefixes.manifests}${name}`]);',
   ),
   step(
     'confirmations are collected',
-    'snapshot/collector.js',
+    'snapshot/gc/collector.js',
     'await this.delete(names.map((name) => `${this.#archive.prefixes.confirmations}${name}`));',
   ),
-  step('chunks are collected', 'snapshot/collector.js', 'await run.delete(objects.slice(at, at + deletionObjects));'),
+  step(
+    'chunks are collected',
+    'snapshot/gc/collector.js',
+    'await run.delete(objects.slice(at, at + deletionObjects));',
+  ),
 ];
 
 /** Of a replica that fetches, each on the way on which the one before has died. */
@@ -48,7 +52,7 @@ const fetching: readonly DeadlyStep[] = [
   step('a snapshot is found', 'partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
   step(
     'a chunk is fetched',
-    'snapshot/archived-objects.js',
+    'snapshot/read/archived-objects.js',
     'return await onObject(store, object, () => store.get(object, { bytesMax: chunk',
   ),
   step('the store is built', 'partition/replica/replica-snapshots.js', 'await prepareInstallation(environment.disk,'),
