@@ -2,7 +2,7 @@
 import { appendFileSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { Argument, Command } from 'commander';
-import { positiveArgument } from '../src/cli/context.js';
+import { positiveArgument } from '../src/cli/common/context.js';
 import { measureFailovers } from './cluster/failover.js';
 import { measureIdle } from './cluster/idle.js';
 import { measureTransfers } from './cluster/transfers.js';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { Command } from 'commander';
-import { positiveArgument } from '../src/cli/context.js';
+import { positiveArgument } from '../src/cli/common/context.js';
 import { LogboomClient } from '../src/client/index.js';
 import { checkRatios } from './check.js';
 import { measureMachine, type MachineFigures } from './support/machine.js';

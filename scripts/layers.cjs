@@ -53,14 +53,19 @@ const layers = {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
+  base: ['ports'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
+  metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
+  transport: ['common', 'http2'],
+  proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'admin', 'append'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'admin'],
   protocols: ['grpc', 'http'],
+  cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };
 
 /**

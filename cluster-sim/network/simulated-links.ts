@@ -11,8 +11,8 @@ import type { Timer } from '../../src/base/ports/clock.js';
 import type { Environment } from '../../src/base/ports/environment.js';
 import { decodeMessage, encodeMessage } from '../../src/raft/index.js';
 import type { WireMessage } from '../../src/raft/types.js';
-import { decodeError, encodeError } from '../../src/transport/error-codec.js';
-import { linkFailure, unreachable } from '../../src/transport/failures.js';
+import { decodeError, encodeError } from '../../src/transport/common/error-codec.js';
+import { linkFailure, unreachable } from '../../src/transport/common/failures.js';
 import {
   hellosDisagree,
   isMember,
@@ -20,8 +20,8 @@ import {
   type Hello,
   type LinkIdentity,
   type MemberHello,
-} from '../../src/transport/identity.js';
-import { defaultLinkOptions as options } from '../../src/transport/options.js';
+} from '../../src/transport/common/identity.js';
+import { defaultLinkOptions as options } from '../../src/transport/common/options.js';
 import type {
   CallMethod,
   CallOptions,
@@ -29,7 +29,7 @@ import type {
   NodeAddress,
   NodeLinks,
   PeerStatus,
-} from '../../src/transport/types.js';
+} from '../../src/transport/common/types.js';
 import type { NodeClock } from '../nodes/node-clock.js';
 import type { Network } from './network.js';
 

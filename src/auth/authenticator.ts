@@ -1,6 +1,6 @@
 /** Who is let in, and what they may do. */
 import { LogboomError, outcomeUnknown } from '../base/errors.js';
-import { LogRate } from '../transport/log-rate.js';
+import { LogRate } from '../transport/common/log-rate.js';
 import { matchesPattern } from './stream-pattern.js';
 import { digestOf } from './token-table.js';
 import type { Environment } from '../base/ports/environment.js';

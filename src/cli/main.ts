@@ -1,6 +1,6 @@
 /** The `logboom` command; started by bin/logboom.cjs. */
 import { StopRequests } from '../base/stop-requests.js';
-import { written } from './io.js';
+import { written } from './common/io.js';
 import { runCommandLine } from './program.js';
 
 const interrupted = new AbortController();

@@ -13,10 +13,10 @@ import { addStreamCommands } from './commands/stream.js';
 import { addTailCommand } from './commands/tail.js';
 import { addTokenCommands } from './commands/token.js';
 import { addTrimCommands } from './commands/trim.js';
-import { exitCode, failureJson, failureText, UsageError } from './failure.js';
-import { watchOutput } from './io.js';
-import type { CommandIo } from './io.js';
-import { helpHint, usageErrorOf } from './usage.js';
+import { exitCode, failureJson, failureText, UsageError } from './common/failure.js';
+import { watchOutput } from './common/io.js';
+import type { CommandIo } from './common/io.js';
+import { helpHint, usageErrorOf } from './common/usage.js';
 
 const examples = `
 Examples:

@@ -21,8 +21,8 @@
  * Readers watch the topic `tableTopic`, and take `machine.state`; nodes without a replica of partition 0 get it as
  * `encodePartitionTable(state)`.
  */
-export type * from './types.js';
-export { metadataLimits, metadataPartitionId } from './limits.js';
+export type * from './common/types.js';
+export { metadataLimits, metadataPartitionId } from './common/limits.js';
 export { supportedFeatureLevel } from './feature-level.js';
 
 export { encodeCommand } from './commands/codec.js';
@@ -31,8 +31,8 @@ export { expectApplied, MetadataMachine, tableTopic } from './metadata-machine.j
 
 export { presentNodes } from './present-nodes.js';
 export { isMissedWithout } from './commands/replica-edits.js';
-export { clusterSettings, settingRules } from './settings.js';
-export { initialSlotPattern, partitionsOfSlots } from './slots.js';
+export { clusterSettings, settingRules } from './common/settings.js';
+export { initialSlotPattern, partitionsOfSlots } from './common/slots.js';
 
 export { initialPlacement } from './placement/initial-placement.js';
 export { nextFeatureLevel } from './placement/next-feature-level.js';

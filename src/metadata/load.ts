@@ -1,10 +1,10 @@
 /** Builds what is kept in memory from the stored state. */
 import { LogboomError } from '../base/errors.js';
 import type { IndexEntry, StateReader } from '../base/state-machine.js';
-import { emptyContents } from './cluster-table.js';
-import type { TableContents } from './cluster-table.js';
-import { clusterKey, Keyspace, keyspaceRange, nodeKey, partitionKey, settingKey, slotsKey } from './keys.js';
-import { decodeClusterRecord, decodeNode, decodePartition, decodeSetting, decodeSlots } from './values.js';
+import { emptyContents } from './common/cluster-table.js';
+import type { TableContents } from './common/cluster-table.js';
+import { clusterKey, Keyspace, keyspaceRange, nodeKey, partitionKey, settingKey, slotsKey } from './common/keys.js';
+import { decodeClusterRecord, decodeNode, decodePartition, decodeSetting, decodeSlots } from './common/values.js';
 
 const scanLimit = 1000;
 

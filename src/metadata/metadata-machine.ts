@@ -4,11 +4,11 @@ import { LogboomError } from '../base/errors.js';
 import type { Lsn } from '../base/ids.js';
 import { indexOnlyView } from '../base/state-machine.js';
 import type { LogicalView, StateMachine, StateReader, StateTransaction } from '../base/state-machine.js';
-import { ClusterTable, Draft } from './cluster-table.js';
+import { ClusterTable, Draft } from './common/cluster-table.js';
 import { applyCommand, decodeCommand } from './commands/codec.js';
 import { supportedFeatureLevel } from './feature-level.js';
 import { loadContents } from './load.js';
-import type { AppliedResult, ClusterState, MetadataResult } from './types.js';
+import type { AppliedResult, ClusterState, MetadataResult } from './common/types.js';
 
 /** The only topic of `publish`: something in the table has changed. */
 export const tableTopic = 0;

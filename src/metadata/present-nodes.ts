@@ -1,4 +1,4 @@
-import type { ClusterState, NodeView } from './types.js';
+import type { ClusterState, NodeView } from './common/types.js';
 
 /** Those that belong to the cluster now: the metadata never forgets one that was removed. */
 export function presentNodes({ nodes }: Pick<ClusterState, 'nodes'>): NodeView[] {

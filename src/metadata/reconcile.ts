@@ -3,7 +3,7 @@
  * from what is applied, so that it can be taken up by any leader at any point. Pure.
  */
 import type { NodeId, ReplicaId } from '../base/ids.js';
-import type { PartitionView, ReplicaView } from './types.js';
+import type { PartitionView, ReplicaView } from './common/types.js';
 
 /** A group's configuration, as of what the leader has applied. */
 export interface ActualConfiguration {

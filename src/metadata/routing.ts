@@ -3,7 +3,7 @@ import { LayoutReader, LayoutWriter } from '../base/fixed-layout.js';
 import { slotOf } from '../base/hash-slot.js';
 import type { PartitionId } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
-import type { ClusterState, PartitionView, ReplicaView } from './types.js';
+import type { ClusterState, PartitionView, ReplicaView } from './common/types.js';
 import {
   decodeClusterRecord,
   decodeNode,
@@ -15,7 +15,7 @@ import {
   encodePartition,
   encodeSetting,
   encodeSlots,
-} from './values.js';
+} from './common/values.js';
 
 /**
  * What every node keeps of the cluster, whether it holds a replica of partition 0 or not. It replaces one with a lower

@@ -1,9 +1,9 @@
 /** Links between nodes: Raft messages of all partitions, and calls, over HTTP/2. See docs/formats/links.md. */
 export { Links } from './http2/links.js';
 export { isCertifiedFor } from './http2/certified-names.js';
-export type { Delivery } from './frame.js';
-export type { LinkIdentity, MemberHello } from './identity.js';
-export type { LinkOptions } from './options.js';
+export type { Delivery } from './common/frame.js';
+export type { LinkIdentity, MemberHello } from './common/identity.js';
+export type { LinkOptions } from './common/options.js';
 export type {
   CallOptions,
   LinkEnvironment,
@@ -17,4 +17,4 @@ export type {
   NodeAddress,
   NodeLinks,
   PeerStatus,
-} from './types.js';
+} from './common/types.js';

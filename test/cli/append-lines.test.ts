@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
-import { appendLines, AppendTotals } from '../../src/cli/append-lines.js';
-import { streamSource } from '../../src/cli/sources.js';
+import { appendLines, AppendTotals } from '../../src/cli/input/append-lines.js';
+import { streamSource } from '../../src/cli/input/sources.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { FakeServer } from '../client/fake-server.js';
 

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { parseTokensFile } from '../../src/auth/tokens-file.js';
 import { fencingMismatch } from '../../src/streams/commands/apply-context.js';
-import { describeFailure } from '../../src/cli/failure.js';
+import { describeFailure } from '../../src/cli/common/failure.js';
 
 describe('a hint fits what happened', () => {
   const hintOf = (error: LogboomError): string | undefined => describeFailure(error).hint;

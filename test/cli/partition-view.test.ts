@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
-import { partitionTable } from '../../src/cli/partition-view.js';
-import { progressLine } from '../../src/cli/progress.js';
+import { partitionTable } from '../../src/cli/output/partition-view.js';
+import { progressLine } from '../../src/cli/output/progress.js';
 
 const replica = (nodeId: number, more: Partial<ReplicaInfo> = {}): ReplicaInfo =>
   ({

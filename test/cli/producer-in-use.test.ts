@@ -1,6 +1,6 @@
 /** What a run finds out about its producer before it appends. */
 import { expect, test } from 'vitest';
-import { appendLines, AppendTotals } from '../../src/cli/append-lines.js';
+import { appendLines, AppendTotals } from '../../src/cli/input/append-lines.js';
 import type { LogboomClient } from '../../src/client/index.js';
 
 test('a producer that is appending in another process is refused, not taken for other input', async () => {

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { parseBytes, parseDurationMs } from '../../src/base/units.js';
 import { ClientError } from '../../src/client/common/errors.js';
-import { asData, toJsonLine } from '../../src/cli/context.js';
-import { CommandError, failureJson, failureText, UsageError } from '../../src/cli/failure.js';
+import { asData, toJsonLine } from '../../src/cli/common/context.js';
+import { CommandError, failureJson, failureText, UsageError } from '../../src/cli/common/failure.js';
 import {
   escapeControls,
   formatBytes,
@@ -11,9 +11,9 @@ import {
   formatDuration,
   formatTable,
   formatTime,
-} from '../../src/cli/format.js';
-import { progressLine } from '../../src/cli/progress.js';
-import { parseTime } from '../../src/cli/time.js';
+} from '../../src/cli/common/format.js';
+import { progressLine } from '../../src/cli/output/progress.js';
+import { parseTime } from '../../src/cli/common/time.js';
 
 const nowMs = Date.UTC(2026, 0, 31, 12, 0, 0);
 

@@ -6,7 +6,7 @@ import { entryOverheadBytes } from '../../src/config/validation.js';
 import { loadConfiguration, settingEntries } from '../../src/config/index.js';
 import type { ConfigurationSources } from '../../src/config/index.js';
 import { editDistance, nearestName } from '../../src/config/suggest.js';
-import { defaultLinkOptions } from '../../src/transport/options.js';
+import { defaultLinkOptions } from '../../src/transport/common/options.js';
 
 const mib = 2 ** 20;
 

@@ -17,9 +17,9 @@ import {
   settingRules,
 } from '../../src/metadata/index.js';
 import type { MetadataCommand, NodeView, PartitionView } from '../../src/metadata/index.js';
-import * as keys from '../../src/metadata/keys.js';
-import { patternOfSlots, slotsOfPattern } from '../../src/metadata/slots.js';
-import * as values from '../../src/metadata/values.js';
+import * as keys from '../../src/metadata/common/keys.js';
+import { patternOfSlots, slotsOfPattern } from '../../src/metadata/common/slots.js';
+import * as values from '../../src/metadata/common/values.js';
 import { Cluster, clusterId, describeNode } from './support/cluster.js';
 
 const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex');

@@ -4,11 +4,13 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { projectRoot } from './planted-tree.js';
 
-const { layers } = createRequire(import.meta.url)('../../scripts/layers.cjs') as {
+const { layers, rooms } = createRequire(import.meta.url)('../../scripts/layers.cjs') as {
   readonly layers: Readonly<Record<string, readonly string[]>>;
+  readonly rooms: Readonly<Record<string, readonly string[]>>;
 };
 
 const lineCountMax = 700;
+const folderFilesMax = 28;
 
 /** Assembled, so that this file does not find itself. */
 const leftovers = new RegExp(`\\b(${['TO' + 'DO', 'FIX' + 'ME', 'X' + 'XX'].join('|')})\\b`);
@@ -65,6 +67,20 @@ test('no test keeps the others from running', () => {
 test('every folder of src/ is a layer, and nothing lies beside them', () => {
   const entries = readdirSync(path.join(projectRoot, 'src'));
   expect(entries.filter((entry) => !(entry in layers))).toEqual([]);
+});
+
+test('every sub-folder of a layer has its place in the order of imports', () => {
+  for (const layer of Object.keys(layers)) {
+    const entries = readdirSync(path.join(projectRoot, 'src', layer), { withFileTypes: true });
+    const folders = entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
+    expect(folders.toSorted(), `rooms of ${layer} in scripts/layers.cjs`).toEqual((rooms[layer] ?? []).toSorted());
+  }
+});
+
+test(`no folder has more than ${folderFilesMax} files: about 25 is where one is split by role`, () => {
+  const folders = all.map(({ name }) => path.dirname(name));
+  const crowded = [...new Set(folders)].filter((folder) => folders.filter((each) => each === folder).length > folderFilesMax);
+  expect(crowded).toEqual([]);
 });
 
 test('the table of layers goes down only', () => {

@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asLsn, asPartitionId, asReplicaId, asTerm } from '../../src/base/ids.js';
 import { messageBytes, type Message } from '../../src/raft/index.js';
-import { encodeError } from '../../src/transport/error-codec.js';
+import { encodeError } from '../../src/transport/common/error-codec.js';
 import {
   decodeMessages,
   decodePresence,
@@ -18,7 +18,7 @@ import {
   type Delivery,
   type EncodedFrame,
   type Frame,
-} from '../../src/transport/frame.js';
+} from '../../src/transport/common/frame.js';
 import { LogboomError } from '../../src/base/errors.js';
 import { rounds } from '../support/rounds.js';
 

@@ -2,11 +2,11 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../src/base/errors.js';
 import { asNodeId, asPartitionId } from '../../src/base/ids.js';
-import { decodeError, encodeError } from '../../src/transport/error-codec.js';
-import { hellosDisagree, helloHeaders, readHello, type LinkIdentity } from '../../src/transport/identity.js';
-import { LogRate } from '../../src/transport/log-rate.js';
-import { resolveLinkOptions } from '../../src/transport/options.js';
-import { OutgoingQueue } from '../../src/transport/outgoing-queue.js';
+import { decodeError, encodeError } from '../../src/transport/common/error-codec.js';
+import { hellosDisagree, helloHeaders, readHello, type LinkIdentity } from '../../src/transport/common/identity.js';
+import { LogRate } from '../../src/transport/common/log-rate.js';
+import { resolveLinkOptions } from '../../src/transport/common/options.js';
+import { OutgoingQueue } from '../../src/transport/common/outgoing-queue.js';
 import { CallBudget } from '../../src/transport/http2/call-budget.js';
 import { appendOf, heartbeat } from './support/nodes.js';
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Http2Session } from 'node:http2';
 import { ManualClock } from '../support/manual-clock.js';
-import { defaultLinkOptions } from '../../src/transport/options.js';
+import { defaultLinkOptions } from '../../src/transport/common/options.js';
 import { SessionWatch } from '../../src/transport/http2/session-watch.js';
 import type { SessionWatchExtras } from '../../src/transport/http2/session-watch.js';
 

@@ -3,8 +3,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { openSession } from '../../src/transport/http2/sessions.js';
-import { defaultLinkOptions } from '../../src/transport/options.js';
-import type { LinkParts } from '../../src/transport/types.js';
+import { defaultLinkOptions } from '../../src/transport/common/options.js';
+import type { LinkParts } from '../../src/transport/common/types.js';
 import { patienceMs } from '../support/patience.js';
 
 const program = fileURLToPath(new URL('support/destroy-in-event.ts', import.meta.url));

@@ -2,15 +2,15 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../base/errors.js';
 import type { LogboomClient } from '../../client/index.js';
-import { appendLines, AppendTotals } from '../append-lines.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { CommandError, UsageError } from '../failure.js';
-import { formatBytes, formatCount, formatDuration, plural } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { Progress } from '../progress.js';
-import { fileSource, streamSource } from '../sources.js';
-import type { FollowOptions, Source } from '../sources.js';
+import { appendLines, AppendTotals } from '../input/append-lines.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { formatBytes, formatCount, formatDuration, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { Progress } from '../output/progress.js';
+import { fileSource, streamSource } from '../input/sources.js';
+import type { FollowOptions, Source } from '../input/sources.js';
 
 interface AppendCommandOptions extends CommonOptions {
   readonly follow?: boolean;

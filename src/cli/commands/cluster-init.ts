@@ -3,12 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import type { FormationAnswer, FormationOperator, FormationRecord } from '../../node/index.js';
-import { makeContext, positiveArgument, toJsonLine } from '../context.js';
-import type { CommandContext, OutputFormat } from '../context.js';
-import { CommandError, UsageError } from '../failure.js';
-import { formatTable } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { readServerConfiguration } from '../server-configuration.js';
+import { makeContext, positiveArgument, toJsonLine } from '../common/context.js';
+import type { CommandContext, OutputFormat } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { formatTable } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { readServerConfiguration } from '../common/server-configuration.js';
 
 /** What passes by itself, such as a node that starts at this moment, is waited for as long. */
 const patienceMs = 10_000;

@@ -1,11 +1,11 @@
 /** Commands that act on single nodes of a local cluster, from another terminal than the one it runs in. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { makeContext, toJsonLine } from '../context.js';
-import type { CommandContext, OutputFormat } from '../context.js';
-import { CommandError, UsageError } from '../failure.js';
-import { formatTable } from '../format.js';
-import type { CommandIo } from '../io.js';
+import { makeContext, toJsonLine } from '../common/context.js';
+import type { CommandContext, OutputFormat } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { formatTable } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
 import type * as nodeProcess from '../local-cluster/node-process.js';
 import { NodeListFile } from '../local-cluster/node-list.js';
 import type { NodeEntry, NodeList } from '../local-cluster/node-list.js';

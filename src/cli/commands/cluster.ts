@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import { isMetadata, leaderOf, nameOf, problemOf, replicaLag } from '../../api/diagnosis/reports.js';
 import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../client/index.js';
-import { diagnoseCluster, findingsText, verdictText } from '../cluster-status.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { formatDuration, formatTable, plural } from '../format.js';
-import type { CommandIo } from '../io.js';
+import { diagnoseCluster, findingsText, verdictText } from '../output/cluster-status.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { formatDuration, formatTable, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
 import { addClusterLocal } from './cluster-local.js';
 import { addInitCommand } from './cluster-init.js';
 import { addMemberCommands } from './cluster-members.js';

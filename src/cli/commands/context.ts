@@ -1,9 +1,9 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommonOptions } from '../context.js';
-import type { CommandIo } from '../io.js';
-import { RecordPrinter } from '../record-output.js';
+import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import { RecordPrinter } from '../output/record-output.js';
 import { addBoundOptions } from './read.js';
 import type { BoundOptions } from './read.js';
 

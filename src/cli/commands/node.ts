@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { Configuration, RunningNode, SettingEntry } from '../../node/index.js';
-import { makeContext } from '../context.js';
-import type { CommandContext } from '../context.js';
-import { formatDuration } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { readServerConfiguration } from '../server-configuration.js';
+import { makeContext } from '../common/context.js';
+import type { CommandContext } from '../common/context.js';
+import { formatDuration } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { readServerConfiguration } from '../common/server-configuration.js';
 
 const devExamples = `
 Runs one node with everything embedded, until Ctrl-C: gRPC on PORT, HTTP

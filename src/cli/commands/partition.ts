@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { LogboomError } from '../../client/index.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
-import { diagnoseCluster, findingsText } from '../cluster-status.js';
+import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
 import {
   countArgument,
   durationArgument,
@@ -12,14 +12,14 @@ import {
   toJsonLine,
   withClient,
   withCommonOptions,
-} from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { CommandError, describeFailure, failureJson, failureText, UsageError } from '../failure.js';
-import { formatBytes, formatCount, formatTime, plural } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { withMetadata } from '../metadata-client.js';
-import { partitionTable } from '../partition-view.js';
-import { Progress } from '../progress.js';
+} from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError, describeFailure, failureJson, failureText, UsageError } from '../common/failure.js';
+import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { withMetadata } from '../common/metadata-client.js';
+import { partitionTable } from '../output/partition-view.js';
+import { Progress } from '../output/progress.js';
 
 export function addPartitionCommands(program: Command, io: CommandIo): void {
   const partition = program

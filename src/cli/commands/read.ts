@@ -9,11 +9,11 @@ import {
   toJsonLine,
   withClient,
   withCommonOptions,
-} from '../context.js';
-import type { CommonOptions } from '../context.js';
-import { CommandError } from '../failure.js';
-import type { CommandIo } from '../io.js';
-import { RecordPrinter } from '../record-output.js';
+} from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import { CommandError } from '../common/failure.js';
+import type { CommandIo } from '../common/io.js';
+import { RecordPrinter } from '../output/record-output.js';
 
 interface ReadCommandOptions extends CommonOptions, BoundOptions {
   readonly from?: number;

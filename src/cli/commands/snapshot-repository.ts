@@ -1,15 +1,15 @@
 /** Commands that work on a snapshot repository itself, and ask no node: to verify it, and to begin anew from it. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { countArgument, makeContext, sizeArgument, toJsonLine } from '../context.js';
-import type { CommandContext, OutputFormat } from '../context.js';
-import { CommandError, UsageError } from '../failure.js';
+import { countArgument, makeContext, sizeArgument, toJsonLine } from '../common/context.js';
+import type { CommandContext, OutputFormat } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../base/errors.js';
-import { formatBytes, formatCount, formatTime, plural } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { Progress } from '../progress.js';
-import type { ProgressState } from '../progress.js';
-import { readServerConfiguration } from '../server-configuration.js';
+import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { Progress } from '../output/progress.js';
+import type { ProgressState } from '../output/progress.js';
+import { readServerConfiguration } from '../common/server-configuration.js';
 import type {
   ArchiveVerification,
   RestoredPartition,

@@ -2,14 +2,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../base/errors.js';
 import type { CreatedSnapshot, LogboomClient } from '../../client/index.js';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { CommandError, describeFailure, failureJson, UsageError } from '../failure.js';
-import { formatCount, formatDuration, formatTable, plural } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { Progress } from '../progress.js';
+import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError, describeFailure, failureJson, UsageError } from '../common/failure.js';
+import { formatCount, formatDuration, formatTable, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { Progress } from '../output/progress.js';
 import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
-import type { ProgressState } from '../progress.js';
+import type { ProgressState } from '../output/progress.js';
 
 /** How often the server is asked how far a snapshot is. */
 const pollMs = 500;

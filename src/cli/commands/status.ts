@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import type { ClusterInfo, Diagnosis, LogboomClient, StreamInfo } from '../../client/index.js';
-import { diagnoseCluster, findingsText } from '../cluster-status.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { formatBytes, formatDuration, formatTime, plural } from '../format.js';
-import type { Palette } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { partitionTable } from '../partition-view.js';
+import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { formatBytes, formatDuration, formatTime, plural } from '../common/format.js';
+import type { Palette } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { partitionTable } from '../output/partition-view.js';
 import { streamTable } from './stream.js';
 
 const examples = `

@@ -1,11 +1,18 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { StreamInfo } from '../../client/index.js';
-import { durationArgument, makeContext, sizeArgument, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { UsageError } from '../failure.js';
-import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../format.js';
-import type { CommandIo } from '../io.js';
+import {
+  durationArgument,
+  makeContext,
+  sizeArgument,
+  toJsonLine,
+  withClient,
+  withCommonOptions,
+} from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { UsageError } from '../common/failure.js';
+import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
 
 interface RetentionOptions extends CommonOptions {
   readonly retentionAge?: number;

@@ -1,10 +1,10 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { TailPage } from '../../client/index.js';
-import { countArgument, makeContext, positiveArgument, withClient, withCommonOptions } from '../context.js';
-import type { CommonOptions } from '../context.js';
-import type { CommandIo } from '../io.js';
-import { RecordPrinter } from '../record-output.js';
+import { countArgument, makeContext, positiveArgument, withClient, withCommonOptions } from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import { RecordPrinter } from '../output/record-output.js';
 import { addBoundOptions, addStartOptions } from './read.js';
 import type { BoundOptions } from './read.js';
 

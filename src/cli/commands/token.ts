@@ -7,11 +7,11 @@ import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { StreamPermission } from '../../auth/permissions.js';
 import { parseDurationMs } from '../../base/units.js';
-import { makeContext, toJsonLine } from '../context.js';
-import type { CommandContext, OutputFormat } from '../context.js';
-import { CommandError, describeFileProblem, UsageError } from '../failure.js';
-import { formatTable, formatTime } from '../format.js';
-import type { CommandIo } from '../io.js';
+import { makeContext, toJsonLine } from '../common/context.js';
+import type { CommandContext, OutputFormat } from '../common/context.js';
+import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
+import { formatTable, formatTime } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
 
 // Loaded late: a help text needs no server.
 const loadServer = async (): Promise<{

@@ -2,13 +2,13 @@ import type { Command } from 'commander';
 import { leaderOf, nameOf } from '../../api/diagnosis/reports.js';
 import { withoutRepository, type HeldReason } from '../../api/diagnosis/trim-advice.js';
 import type { ClusterInfo, LogboomClient, PartitionInfo } from '../../client/index.js';
-import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../context.js';
-import type { CommandContext, CommonOptions } from '../context.js';
-import { CommandError } from '../failure.js';
-import { formatCount } from '../format.js';
-import type { CommandIo } from '../io.js';
-import { cannotFollow, explainTrim, heldInGroup } from '../trim-explanation.js';
-import type { ReplicaBehind, TrimExplanation } from '../trim-explanation.js';
+import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError } from '../common/failure.js';
+import { formatCount } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { cannotFollow, explainTrim, heldInGroup } from '../output/trim-explanation.js';
+import type { ReplicaBehind, TrimExplanation } from '../output/trim-explanation.js';
 
 const examples = `
 Lets the log go as far as is safe: up to the newest archived snapshot, or on a

@@ -2,7 +2,7 @@
 import { mkdir, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandError } from '../failure.js';
+import { CommandError } from '../common/failure.js';
 
 /**
  * - `starting` the process runs, and does not serve yet

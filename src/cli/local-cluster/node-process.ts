@@ -7,7 +7,7 @@ import { connect } from 'node:net';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { CommandError } from '../failure.js';
+import { CommandError } from '../common/failure.js';
 import type { NodeEntry, ProcessEntry } from './node-list.js';
 import { findProcess } from './process-identity.js';
 import type { ProcessState } from './process-identity.js';

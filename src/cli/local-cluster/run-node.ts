@@ -2,8 +2,8 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { SwitchedLinks } from '../../node/index.js';
-import type { CommandIo } from '../io.js';
-import { readServerConfiguration } from '../server-configuration.js';
+import type { CommandIo } from '../common/io.js';
+import { readServerConfiguration } from '../common/server-configuration.js';
 
 const lookMs = 200;
 

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CommandError, UsageError } from '../failure.js';
+import { CommandError, UsageError } from '../common/failure.js';
 import { isReady, isRunning, portOf, processOf, spawnNode, stopNode, untilReady } from './node-process.js';
 import type { NodeEntry, NodeList, NodeListFile } from './node-list.js';
 import { findProcess } from './process-identity.js';

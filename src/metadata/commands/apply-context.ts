@@ -2,8 +2,8 @@
 import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { Lsn, NodeId, PartitionId } from '../../base/ids.js';
-import type { Draft } from '../cluster-table.js';
-import type { NodeView, PartitionView, RefusedResult } from '../types.js';
+import type { Draft } from '../common/cluster-table.js';
+import type { NodeView, PartitionView, RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;

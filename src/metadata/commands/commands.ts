@@ -1,5 +1,5 @@
 /** What partition 0 replicates. Every number is a safe non-negative integer. */
-import type { NodeDescription, ReplicaRole } from '../types.js';
+import type { NodeDescription, ReplicaRole } from '../common/types.js';
 
 /** The cluster comes into being. Repeating it with the same cluster id changes nothing. */
 export interface InitializeClusterCommand {

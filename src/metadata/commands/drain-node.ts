@@ -1,5 +1,5 @@
-import { clusterSettings } from '../settings.js';
-import type { RefusedResult } from '../types.js';
+import { clusterSettings } from '../common/settings.js';
+import type { RefusedResult } from '../common/types.js';
 import { acceptedNode, nodeNotFound, refused, versionRefusal } from './apply-context.js';
 import type { ApplyContext, CommandDefinition } from './apply-context.js';
 import type { DrainNodeCommand } from './commands.js';

@@ -1,9 +1,9 @@
 import { asNodeId, asPartitionId, asReplicaId } from '../../base/ids.js';
 import type { HeaderReader } from '../../base/header-reader.js';
-import { metadataLimits, metadataPartitionId, slotCount } from '../limits.js';
-import { settingProblem } from '../settings.js';
-import { slotsOfPattern } from '../slots.js';
-import type { RefusedResult } from '../types.js';
+import { metadataLimits, metadataPartitionId, slotCount } from '../common/limits.js';
+import { settingProblem } from '../common/settings.js';
+import { slotsOfPattern } from '../common/slots.js';
+import type { RefusedResult } from '../common/types.js';
 import { accepted, refused } from './apply-context.js';
 import type { ApplyContext, CommandDefinition, Verdict } from './apply-context.js';
 import type { InitialPartition, InitializeClusterCommand } from './commands.js';

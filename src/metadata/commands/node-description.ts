@@ -2,8 +2,8 @@
 import { decodeUtf8, encodeUtf8 } from '../../base/bytes.js';
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { asNodeId } from '../../base/ids.js';
-import { metadataLimits } from '../limits.js';
-import type { ClusterRecord, NodeDescription, NodeView, RefusedResult } from '../types.js';
+import { metadataLimits } from '../common/limits.js';
+import type { ClusterRecord, NodeDescription, NodeView, RefusedResult } from '../common/types.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 

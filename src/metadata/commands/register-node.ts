@@ -1,5 +1,5 @@
-import { metadataLimits } from '../limits.js';
-import type { NodeView, RefusedResult } from '../types.js';
+import { metadataLimits } from '../common/limits.js';
+import type { NodeView, RefusedResult } from '../common/types.js';
 import { acceptedNode, refused } from './apply-context.js';
 import type { ApplyContext, CommandDefinition, Verdict } from './apply-context.js';
 import type { RegisterNodeCommand } from './commands.js';

@@ -1,5 +1,5 @@
-import { metadataPartitionId } from '../limits.js';
-import type { NodeView, PartitionView, RefusedResult, ReplicaView } from '../types.js';
+import { metadataPartitionId } from '../common/limits.js';
+import type { NodeView, PartitionView, RefusedResult, ReplicaView } from '../common/types.js';
 import { acceptedNode, nodeNotFound, refused, versionRefusal } from './apply-context.js';
 import type { ApplyContext, CommandDefinition } from './apply-context.js';
 import type { RemoveNodeCommand } from './commands.js';

@@ -1,4 +1,4 @@
-import type { PartitionView, RefusedResult } from '../types.js';
+import type { PartitionView, RefusedResult } from '../common/types.js';
 import { acceptedNode, nodeNotFound, refused } from './apply-context.js';
 import type { CommandDefinition } from './apply-context.js';
 import type { ReplaceNodeCommand } from './commands.js';

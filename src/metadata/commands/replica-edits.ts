@@ -1,7 +1,7 @@
 /** What commands do to the replicas of a partition. */
 import { asReplicaId } from '../../base/ids.js';
-import { metadataLimits } from '../limits.js';
-import type { PartitionView, RefusedResult, ReplicaState, ReplicaView } from '../types.js';
+import { metadataLimits } from '../common/limits.js';
+import type { PartitionView, RefusedResult, ReplicaState, ReplicaView } from '../common/types.js';
 import { refused } from './apply-context.js';
 
 /** It is to be there in the end. */

@@ -1,7 +1,7 @@
 import { asNodeId, asReplicaId } from '../../base/ids.js';
-import { metadataLimits } from '../limits.js';
-import { clusterSettings } from '../settings.js';
-import type { PartitionView, RefusedResult, ReplicaRole, ReplicaView } from '../types.js';
+import { metadataLimits } from '../common/limits.js';
+import { clusterSettings } from '../common/settings.js';
+import type { PartitionView, RefusedResult, ReplicaRole, ReplicaView } from '../common/types.js';
 import { acceptedPartition, partitionNotFound, refused, versionRefusal } from './apply-context.js';
 import type { ApplyContext, CommandDefinition } from './apply-context.js';
 import type { SetPlacementCommand } from './commands.js';

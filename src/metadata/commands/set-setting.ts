@@ -1,5 +1,5 @@
-import { clusterSettings, settingProblem } from '../settings.js';
-import type { RefusedResult } from '../types.js';
+import { clusterSettings, settingProblem } from '../common/settings.js';
+import type { RefusedResult } from '../common/types.js';
 import { accepted, refused, versionRefusal } from './apply-context.js';
 import type { ApplyContext, CommandDefinition } from './apply-context.js';
 import type { SetSettingCommand } from './commands.js';

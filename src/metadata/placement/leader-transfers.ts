@@ -1,8 +1,8 @@
 /** Which leaderships should move. Pure. */
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
-import { clusterSettings } from '../settings.js';
-import type { ClusterSettings } from '../settings.js';
-import type { ClusterState, PartitionView, ReplicaView } from '../types.js';
+import { clusterSettings } from '../common/settings.js';
+import type { ClusterSettings } from '../common/settings.js';
+import type { ClusterState, PartitionView, ReplicaView } from '../common/types.js';
 import { isEligible, isSteady } from './liveness.js';
 import type { Liveness } from './liveness.js';
 

@@ -1,7 +1,7 @@
 /** Which nodes can be counted on, as the leader of partition 0 sees them. */
 import type { NodeId } from '../../base/ids.js';
-import type { ClusterSettings } from '../settings.js';
-import type { NodeView } from '../types.js';
+import type { ClusterSettings } from '../common/settings.js';
+import type { NodeView } from '../common/types.js';
 
 export interface NodeLiveness {
   /** Monotonic time of the last sign of life. */

@@ -6,10 +6,10 @@
  */
 import type { NodeId } from '../../base/ids.js';
 import { isMissedWithout } from '../commands/replica-edits.js';
-import { metadataLimits, metadataPartitionId } from '../limits.js';
-import { clusterSettings } from '../settings.js';
-import type { ClusterSettings } from '../settings.js';
-import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../types.js';
+import { metadataLimits, metadataPartitionId } from '../common/limits.js';
+import { clusterSettings } from '../common/settings.js';
+import type { ClusterSettings } from '../common/settings.js';
+import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
 import { isAlive, isDead, isEligible } from './liveness.js';
 import type { Liveness } from './liveness.js';
 import type { Move, MoveReason } from './move.js';

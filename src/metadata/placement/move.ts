@@ -1,6 +1,6 @@
 /** A change of the placement of one partition, and why. */
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
-import type { ReplicaRole } from '../types.js';
+import type { ReplicaRole } from '../common/types.js';
 
 export type MoveReason =
   /** A replica that is on its way to a node that died, or is to be emptied, goes elsewhere. */

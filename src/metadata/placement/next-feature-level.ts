@@ -1,6 +1,6 @@
 /** When the cluster's feature level rises: as soon as every node supports more, up to what operators allow. */
-import { clusterSettings } from '../settings.js';
-import type { ClusterState } from '../types.js';
+import { clusterSettings } from '../common/settings.js';
+import type { ClusterState } from '../common/types.js';
 
 /**
  * The level to propose; undefined when the present one is to stay. Nodes that are down count with what they said last: one

@@ -1,10 +1,10 @@
 /** What to change next in the placement of replicas. Pure; the leader of partition 0 asks, and proposes what it is told. */
 import type { NodeId } from '../../base/ids.js';
-import { clusterSettings } from '../settings.js';
-import type { ClusterSettings } from '../settings.js';
-import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../types.js';
+import { clusterSettings } from '../common/settings.js';
+import type { ClusterSettings } from '../common/settings.js';
+import type { ClusterState, NodeView, PartitionView, ReplicaView } from '../common/types.js';
 import { nextLeaderSwap, preferring } from './leader-balance.js';
-import { metadataPartitionId } from '../limits.js';
+import { metadataPartitionId } from '../common/limits.js';
 import { mayLead, isAlive, isDead, isEligible } from './liveness.js';
 import type { Liveness } from './liveness.js';
 import { nextMetadataMove } from './metadata-group.js';

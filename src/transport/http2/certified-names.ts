@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { LogboomError } from '../../base/errors.js';
-import type { Hello } from '../identity.js';
-import type { LinkTls } from '../types.js';
+import type { Hello } from '../common/identity.js';
+import type { LinkTls } from '../common/types.js';
 
 /** Whether a certificate is one for a host name or IP address (RFC 6125: alternative names only, never the subject). */
 export function isCertifiedFor(certificate: X509Certificate, host: string): boolean {

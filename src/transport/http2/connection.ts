@@ -2,12 +2,19 @@ import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders, Incomi
 import { LogboomError } from '../../base/errors.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Timer } from '../../base/ports/clock.js';
-import { decodeError } from '../error-codec.js';
-import { linkFailure, unreachable } from '../failures.js';
-import { FrameAssembler, FrameKind } from '../frame.js';
-import { hellosDisagree, helloHeaders, isMember, processHeader, readHello, type MemberHello } from '../identity.js';
-import type { OutgoingQueue } from '../outgoing-queue.js';
-import type { LinkParts, NodeAddress } from '../types.js';
+import { decodeError } from '../common/error-codec.js';
+import { linkFailure, unreachable } from '../common/failures.js';
+import { FrameAssembler, FrameKind } from '../common/frame.js';
+import {
+  hellosDisagree,
+  helloHeaders,
+  isMember,
+  processHeader,
+  readHello,
+  type MemberHello,
+} from '../common/identity.js';
+import type { OutgoingQueue } from '../common/outgoing-queue.js';
+import type { LinkParts, NodeAddress } from '../common/types.js';
 import { MessageWriter } from './message-writer.js';
 import { SessionWatch } from './session-watch.js';
 import { formatAddress, messagesPath, openSession } from './sessions.js';

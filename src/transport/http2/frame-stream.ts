@@ -1,5 +1,5 @@
 import type { Http2Stream } from 'node:http2';
-import { LinkFormatError, type EncodedFrame, type Frame, type FrameAssembler } from '../frame.js';
+import { LinkFormatError, type EncodedFrame, type Frame, type FrameAssembler } from '../common/frame.js';
 
 /**
  * Writes frames in one go; calls back when the connection has taken them. Answers false when the caller should wait for

@@ -1,7 +1,7 @@
 import type { IncomingHttpHeaders, ServerHttp2Stream } from 'node:http2';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
-import { encodeError } from '../error-codec.js';
-import { linkFailure, tooLarge } from '../failures.js';
+import { encodeError } from '../common/error-codec.js';
+import { linkFailure, tooLarge } from '../common/failures.js';
 import {
   encodeFrame,
   FrameAssembler,
@@ -9,9 +9,9 @@ import {
   FrameKind,
   LinkFormatError,
   type EncodedFrame,
-} from '../frame.js';
-import type { Hello } from '../identity.js';
-import type { CallContext, CallMethod, LinkParts } from '../types.js';
+} from '../common/frame.js';
+import type { Hello } from '../common/identity.js';
+import type { CallContext, CallMethod, LinkParts } from '../common/types.js';
 import { readFirstFrame, roomIn, writeFrames } from './frame-stream.js';
 import { timeoutHeader } from './sessions.js';
 

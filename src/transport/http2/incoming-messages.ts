@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from 'node:http2';
-import { encodeError } from '../error-codec.js';
-import { linkFailure } from '../failures.js';
+import { encodeError } from '../common/error-codec.js';
+import { linkFailure } from '../common/failures.js';
 import {
   decodeMessages,
   decodePresence,
@@ -9,10 +9,10 @@ import {
   frameHeaderBytes,
   FrameKind,
   LinkFormatError,
-} from '../frame.js';
-import type { Frame } from '../frame.js';
-import type { MemberHello } from '../identity.js';
-import type { LinkParts } from '../types.js';
+} from '../common/frame.js';
+import type { Frame } from '../common/frame.js';
+import type { MemberHello } from '../common/identity.js';
+import type { LinkParts } from '../common/types.js';
 import { writeFrames } from './frame-stream.js';
 import { answersPing } from './session-watch.js';
 import { NGHTTP2_NO_ERROR } from './sessions.js';

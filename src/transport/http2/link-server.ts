@@ -9,12 +9,12 @@ import type {
 import { LogboomError } from '../../base/errors.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Timer } from '../../base/ports/clock.js';
-import { encodeError } from '../error-codec.js';
-import { linkFailure } from '../failures.js';
-import { encodeFrame, FrameKind } from '../frame.js';
-import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type MemberHello } from '../identity.js';
-import { LogRate } from '../log-rate.js';
-import type { CallMethod, LinkParts, NodeAddress } from '../types.js';
+import { encodeError } from '../common/error-codec.js';
+import { linkFailure } from '../common/failures.js';
+import { encodeFrame, FrameKind } from '../common/frame.js';
+import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type MemberHello } from '../common/identity.js';
+import { LogRate } from '../common/log-rate.js';
+import type { CallMethod, LinkParts, NodeAddress } from '../common/types.js';
 import { certificateRefusal, isCertifiedFor as isNameCertified } from './certified-names.js';
 import { IncomingCall } from './incoming-call.js';
 import { IncomingMessages } from './incoming-messages.js';

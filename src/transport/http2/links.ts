@@ -3,9 +3,9 @@ import type { NodeId, PartitionId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
 import { nextIdentity } from '../../base/ports/random.js';
 import type { WireMessage } from '../../raft/index.js';
-import { unreachable } from '../failures.js';
-import { linkMetrics } from '../metrics.js';
-import { resolveLinkOptions } from '../options.js';
+import { unreachable } from '../common/failures.js';
+import { linkMetrics } from '../common/metrics.js';
+import { resolveLinkOptions } from '../common/options.js';
 import type {
   CallMethod,
   CallOptions,
@@ -15,7 +15,7 @@ import type {
   NodeAddress,
   NodeLinks,
   PeerStatus,
-} from '../types.js';
+} from '../common/types.js';
 import { LinkServer } from './link-server.js';
 import { callOnce } from './outgoing-call.js';
 import { PeerLink } from './peer-link.js';

@@ -1,8 +1,8 @@
 import type { ClientHttp2Stream } from 'node:http2';
 import type { Crc32 } from '../../base/ports/environment.js';
-import { encodeMessages, encodePresence, type EncodedFrame } from '../frame.js';
-import type { LinkOptions } from '../options.js';
-import type { OutgoingQueue } from '../outgoing-queue.js';
+import { encodeMessages, encodePresence, type EncodedFrame } from '../common/frame.js';
+import type { LinkOptions } from '../common/options.js';
+import type { OutgoingQueue } from '../common/outgoing-queue.js';
 import { writeFrames } from './frame-stream.js';
 import type { Outflow } from './session-watch.js';
 

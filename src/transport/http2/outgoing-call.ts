@@ -1,11 +1,11 @@
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2';
 import { LogboomError } from '../../base/errors.js';
 import type { NodeId } from '../../base/ids.js';
-import { decodeError } from '../error-codec.js';
-import { linkFailure, tooLarge, type CallOutcome } from '../failures.js';
-import { encodeFrame, FrameAssembler, frameHeaderBytes, FrameKind, LinkFormatError } from '../frame.js';
-import { helloHeaders } from '../identity.js';
-import type { CallOptions, LinkParts } from '../types.js';
+import { decodeError } from '../common/error-codec.js';
+import { linkFailure, tooLarge, type CallOutcome } from '../common/failures.js';
+import { encodeFrame, FrameAssembler, frameHeaderBytes, FrameKind, LinkFormatError } from '../common/frame.js';
+import { helloHeaders } from '../common/identity.js';
+import type { CallOptions, LinkParts } from '../common/types.js';
 import { FrameReader, writeFrames } from './frame-stream.js';
 import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
 

@@ -1,6 +1,6 @@
 import type { Http2Session } from 'node:http2';
 import { untilNextRoundMs, type Clock, type Timer } from '../../base/ports/clock.js';
-import type { LinkOptions } from '../options.js';
+import type { LinkOptions } from '../common/options.js';
 
 export interface SessionEvents {
   onRoundTrip(roundTripMs: number): void;

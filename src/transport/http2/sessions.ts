@@ -1,8 +1,8 @@
 /** Settings of sessions, the same on both sides. */
 import { connect, constants, createSecureServer, createServer } from 'node:http2';
 import type { ClientHttp2Session, Http2SecureServer, Http2Server, Http2Session, Settings } from 'node:http2';
-import type { LinkOptions } from '../options.js';
-import type { LinkParts, LinkTls, NodeAddress } from '../types.js';
+import type { LinkOptions } from '../common/options.js';
+import type { LinkParts, LinkTls, NodeAddress } from '../common/types.js';
 
 /** MB, of one session: above its windows and what is written ahead. Node refuses streams beyond it. */
 const sessionMemoryMax = 256;

@@ -3,8 +3,8 @@ import { clusterFindings as diagnose } from '../../../src/api/diagnosis/cluster-
 import { metadataBlock } from '../../../src/api/diagnosis/quorum-findings.js';
 import { leaderOf, replicaLag } from '../../../src/api/diagnosis/reports.js';
 import { asReplicaId } from '../../../src/base/ids.js';
-import { findingsText } from '../../../src/cli/cluster-status.js';
-import { makePalette } from '../../../src/cli/format.js';
+import { findingsText } from '../../../src/cli/output/cluster-status.js';
+import { makePalette } from '../../../src/cli/common/format.js';
 import type { Cause, NodeInfo, PartitionInfo, ReplicaInfo } from '../../../src/client/index.js';
 import { holdsText, trimHolds, type TrimHold } from '../../../src/partition/common/trim-holds.js';
 

@@ -1,9 +1,9 @@
 /** A process that ends a session from within the event of a stream that its peer reset, while others have bytes to write. */
 import { constants, createServer, type ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
-import { resolveLinkOptions } from '../../../src/transport/options.js';
+import { resolveLinkOptions } from '../../../src/transport/common/options.js';
 import { openSession } from '../../../src/transport/http2/sessions.js';
-import type { LinkParts } from '../../../src/transport/types.js';
+import type { LinkParts } from '../../../src/transport/common/types.js';
 
 const server = createServer();
 const accepted: ServerHttp2Stream[] = [];

@@ -7,7 +7,7 @@
  *     0x13                          hash slots
  *     0x14 | name, UTF-8            setting
  */
-import { encodeUtf8, writeUint32 } from '../base/bytes.js';
+import { encodeUtf8, writeUint32 } from '../../base/bytes.js';
 
 export const Keyspace = { cluster: 0x10, node: 0x11, partition: 0x12, slots: 0x13, setting: 0x14 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];

@@ -1,7 +1,7 @@
 // Not through the client's index: a help text needs no gRPC.
-import { isLogboomError } from '../base/errors.js';
-import type { LogboomError } from '../base/errors.js';
-import { isClientError } from '../client/common/errors.js';
+import { isLogboomError } from '../../base/errors.js';
+import type { LogboomError } from '../../base/errors.js';
+import { isClientError } from '../../client/common/errors.js';
 
 /** The command line itself is wrong: exit code 2. */
 export class UsageError extends Error {

@@ -1,6 +1,6 @@
-import { isLogboomError } from '../base/errors.js';
-import type { Appender, AppenderOptions, LogboomClient } from '../client/index.js';
-import { CommandError } from './failure.js';
+import { isLogboomError } from '../../base/errors.js';
+import type { Appender, AppenderOptions, LogboomClient } from '../../client/index.js';
+import { CommandError } from '../common/failure.js';
 import { LineSplitter } from './lines.js';
 import type { Source } from './sources.js';
 

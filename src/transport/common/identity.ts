@@ -12,8 +12,8 @@
  * logboom-to-node-id     who the sender takes the receiver for; absent when it only knows an address
  * ```
  */
-import { LogboomError } from '../base/errors.js';
-import { asNodeId, type NodeId } from '../base/ids.js';
+import { LogboomError } from '../../base/errors.js';
+import { asNodeId, type NodeId } from '../../base/ids.js';
 
 /** What a node says of itself. */
 export interface LinkIdentity {

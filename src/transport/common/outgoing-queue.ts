@@ -1,5 +1,5 @@
-import type { PartitionId } from '../base/ids.js';
-import { messageBytes, type WireMessage } from '../raft/index.js';
+import type { PartitionId } from '../../base/ids.js';
+import { messageBytes, type WireMessage } from '../../raft/index.js';
 import { deliveryBytes, type Delivery } from './frame.js';
 
 export interface QueueLimits {

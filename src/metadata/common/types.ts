@@ -1,6 +1,6 @@
 /** The nouns of metadata: what the cluster's state consists of, and what apply answers. All values are immutable. */
-import type { ErrorFacts, Reason } from '../base/errors.js';
-import type { NodeId, PartitionId, ReplicaId } from '../base/ids.js';
+import type { ErrorFacts, Reason } from '../../base/errors.js';
+import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 
 /** `draining`: gets no new replicas, and those it has move away. `removed`: kept so that its data directory cannot come back. */
 export type NodeState = 'active' | 'draining' | 'removed';

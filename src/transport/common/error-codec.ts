@@ -7,7 +7,7 @@
  *
  * `retryAfterMs` may be absent. `retryable` is for receivers that do not know the reason: they are of an older build.
  */
-import { errorRegistry, LogboomError, type ErrorFacts, type Reason } from '../base/errors.js';
+import { errorRegistry, LogboomError, type ErrorFacts, type Reason } from '../../base/errors.js';
 
 const messageCharactersMax = 8192;
 const decoder = new TextDecoder('utf-8', { fatal: true });

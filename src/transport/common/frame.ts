@@ -17,11 +17,11 @@
  * presence  varint epoch: the sender lives; only to nodes whose hello says that they take it
  * ```
  */
-import { assert } from '../base/assert.js';
-import { asPartitionId, type PartitionId } from '../base/ids.js';
-import type { Crc32 } from '../base/ports/environment.js';
-import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../base/varint.js';
-import { decodeMessage, RaftDecodeError, writeMessage, type ByteSink, type WireMessage } from '../raft/index.js';
+import { assert } from '../../base/assert.js';
+import { asPartitionId, type PartitionId } from '../../base/ids.js';
+import type { Crc32 } from '../../base/ports/environment.js';
+import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../base/varint.js';
+import { decodeMessage, RaftDecodeError, writeMessage, type ByteSink, type WireMessage } from '../../raft/index.js';
 
 export const FrameKind = { messages: 1, payload: 2, end: 3, error: 4, presence: 5 } as const;
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];

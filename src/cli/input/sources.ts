@@ -1,7 +1,7 @@
 import { open, stat } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
-import { CommandError } from './failure.js';
+import { CommandError } from '../common/failure.js';
 
 /**
  * What a source tells besides bytes: `end-of-line` ends an incomplete line although no LF came; `end-for-now` says that all that is

@@ -1,6 +1,6 @@
 /** Which partition has which hash slot. */
-import { asPartitionId } from '../base/ids.js';
-import type { PartitionId } from '../base/ids.js';
+import { asPartitionId } from '../../base/ids.js';
+import type { PartitionId } from '../../base/ids.js';
 import { slotCount } from './limits.js';
 
 /** Slot s belongs to `pattern[s % pattern.length]`. */

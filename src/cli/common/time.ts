@@ -1,4 +1,4 @@
-import { parseDurationMs } from '../base/units.js';
+import { parseDurationMs } from '../../base/units.js';
 import { UsageError } from './failure.js';
 
 const isoDate = /^\d{4}-\d{2}-\d{2}$/;

@@ -2,9 +2,9 @@
  * The cluster's state in memory, twice: as apply has left it, and as readers may see it. Readers see a change only after
  * the next `publish`, because before it the effects are not in the store.
  */
-import { assert } from '../base/assert.js';
-import type { NodeId, PartitionId } from '../base/ids.js';
-import type { StateTransaction } from '../base/state-machine.js';
+import { assert } from '../../base/assert.js';
+import type { NodeId, PartitionId } from '../../base/ids.js';
+import type { StateTransaction } from '../../base/state-machine.js';
 import { clusterKey, nodeKey, partitionKey, settingKey, slotsKey } from './keys.js';
 import type { ClusterRecord, ClusterState, NodeView, PartitionView, SettingView } from './types.js';
 import { encodeClusterRecord, encodeNode, encodePartition, encodeSetting, encodeSlots } from './values.js';

@@ -1,7 +1,7 @@
 /** Values of the index database, which also make up the table that nodes and clients cache; drawings in docs/formats/metadata.md. */
-import { encodeUtf8 } from '../base/bytes.js';
-import { LayoutReader, LayoutWriter, textBytes } from '../base/fixed-layout.js';
-import { asNodeId, asPartitionId, asReplicaId } from '../base/ids.js';
+import { encodeUtf8 } from '../../base/bytes.js';
+import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';
+import { asNodeId, asPartitionId, asReplicaId } from '../../base/ids.js';
 import { slotCount } from './limits.js';
 import { patternOfSlots, slotsOfPattern } from './slots.js';
 import type {

@@ -1,8 +1,8 @@
 /** What links need of their node, and what they answer. */
-import type { LogboomError } from '../base/errors.js';
-import type { NodeId, PartitionId } from '../base/ids.js';
-import type { Environment } from '../base/ports/environment.js';
-import type { WireMessage } from '../raft/index.js';
+import type { LogboomError } from '../../base/errors.js';
+import type { NodeId, PartitionId } from '../../base/ids.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { WireMessage } from '../../raft/index.js';
 import type { Delivery } from './frame.js';
 import type { Hello, LinkIdentity, MemberHello } from './identity.js';
 import type { LinkMetrics } from './metrics.js';

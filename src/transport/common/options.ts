@@ -1,4 +1,4 @@
-import { LogboomError } from '../base/errors.js';
+import { LogboomError } from '../../base/errors.js';
 
 /** Sizes and times of links. Bytes and milliseconds. */
 export interface LinkOptions {

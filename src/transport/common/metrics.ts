@@ -1,5 +1,11 @@
 /** Every metric of the links between nodes; docs/metrics.md is made from the names and help texts. */
-import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram, type Metrics } from '../base/ports/metrics.js';
+import {
+  latencyBoundsSeconds,
+  type Counter,
+  type Gauge,
+  type Histogram,
+  type Metrics,
+} from '../../base/ports/metrics.js';
 
 export interface LinkMetrics {
   readonly sentMessages: Counter;

@@ -1,8 +1,8 @@
 /** The diagnosis that `status`, `cluster status` and `partition list` show. */
-import { diagnose } from '../api/diagnosis/diagnose.js';
-import { isLogboomError } from '../base/errors.js';
-import type { Diagnosis, Finding, LogboomClient } from '../client/index.js';
-import type { Palette } from './format.js';
+import { diagnose } from '../../api/diagnosis/diagnose.js';
+import { isLogboomError } from '../../base/errors.js';
+import type { Diagnosis, Finding, LogboomClient } from '../../client/index.js';
+import type { Palette } from '../common/format.js';
 
 export async function diagnoseCluster({ cluster }: LogboomClient, signal: AbortSignal): Promise<Diagnosis> {
   try {

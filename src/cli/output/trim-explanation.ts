@@ -1,7 +1,7 @@
 /** Where the log of a partition begins, and who holds it there: from what its replicas say of themselves. */
-import { isSilent, leaderOf } from '../api/diagnosis/reports.js';
-import { explainHolds, naming, type HeldReason } from '../api/diagnosis/trim-advice.js';
-import type { Cause, PartitionInfo, ReplicaInfo } from '../client/index.js';
+import { isSilent, leaderOf } from '../../api/diagnosis/reports.js';
+import { explainHolds, naming, type HeldReason } from '../../api/diagnosis/trim-advice.js';
+import type { Cause, PartitionInfo, ReplicaInfo } from '../../client/index.js';
 
 export interface TrimExplanation {
   readonly partition: number;

@@ -1,5 +1,5 @@
-import { formatBytes, formatCount, formatDuration } from './format.js';
-import type { CommandIo } from './io.js';
+import { formatBytes, formatCount, formatDuration } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
 
 export interface ProgressState {
   /** Undefined: they are not counted. */

@@ -1,7 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { parseBytes, parseDurationMs } from '../base/units.js';
-import type { ClientOptions, CredentialOptions, LogboomClient } from '../client/index.js';
+import { parseBytes, parseDurationMs } from '../../base/units.js';
+import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
 import { UsageError } from './failure.js';
@@ -114,7 +114,7 @@ export async function withClient<Result>(
   more: ClientOptions = {},
 ): Promise<Result> {
   // Loaded late: a help text needs no gRPC.
-  const { isLogboomError, LogboomClient } = await import('../client/index.js');
+  const { isLogboomError, LogboomClient } = await import('../../client/index.js');
   const open = (): LogboomClient => {
     try {
       return new LogboomClient({

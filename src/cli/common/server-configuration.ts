@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { describeFileProblem, UsageError } from './failure.js';
 import type { CommandIo } from './io.js';
-import type { Configuration } from '../node/index.js';
+import type { Configuration } from '../../node/index.js';
 
 /**
  * @param configPath undefined: no file
@@ -15,7 +15,7 @@ export async function readServerConfiguration(
 ): Promise<Configuration> {
   const file = configPath === undefined ? undefined : { path: configPath, text: await readConfiguration(configPath) };
   // Loaded late: client commands are to start without the server.
-  const { loadConfiguration } = await import('../node/index.js');
+  const { loadConfiguration } = await import('../../node/index.js');
   return loadConfiguration({ file, environment: io.env, flags }).configuration;
 }
 

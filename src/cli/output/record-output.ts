@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer';
-import type { LogRecord } from '../client/index.js';
-import { asData, toJsonLine } from './context.js';
-import type { CommandContext, OutputFormat } from './context.js';
-import { escapeControls, formatTime } from './format.js';
+import type { LogRecord } from '../../client/index.js';
+import { asData, toJsonLine } from '../common/context.js';
+import type { CommandContext, OutputFormat } from '../common/context.js';
+import { escapeControls, formatTime } from '../common/format.js';
 
 const lineFeed = Buffer.from('\n');
 

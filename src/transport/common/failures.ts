@@ -1,5 +1,5 @@
 /** What goes wrong on a link, as errors of this project. */
-import { isLogboomError, LogboomError, type Reason } from '../base/errors.js';
+import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';
 import { LinkFormatError } from './frame.js';
 
 /** `not-sent`: the request was certainly not carried out. */
