@@ -36,6 +36,19 @@ export function writeVarint(target: Uint8Array, position: number, value: number)
  * @param errorOf makes the error that is thrown for anything else
  */
 export function readVarint(bytes: Uint8Array, position: number, errorOf: (problem: string) => Error): number {
+  // Up to four bytes, integer arithmetic is enough, and the function stays small enough to be inlined.
+  let value = 0;
+  for (let at = position, shift = 0; shift < 28 && at < bytes.length; at += 1, shift += 7) {
+    const byte = bytes[at] ?? 0;
+    value |= (byte & 0x7f) << shift;
+    if (byte >= 0x80) continue;
+    if (byte > 0 || shift === 0) return value;
+    break;
+  }
+  return readAnyVarint(bytes, position, errorOf);
+}
+
+function readAnyVarint(bytes: Uint8Array, position: number, errorOf: (problem: string) => Error): number {
   let value = 0;
   for (let at = position, scale = 1; at < position + varintBytesMax; at += 1, scale *= 0x80) {
     const byte = bytes[at];

@@ -36,6 +36,7 @@ export class ByteWriter implements ByteSink {
   }
 
   varint(value: number): void {
+    if (value < 0x80) return this.byte(value);
     this.#at = writeVarint(this.bytes, this.#at, value);
   }
 
@@ -67,6 +68,9 @@ export class ByteReader {
   }
 
   varint(): number {
+    // Most numbers in a message take one byte.
+    const first = this.#bytes[this.#at];
+    if (first !== undefined && first < 0x80) return this.byte();
     const value = readVarint(this.#bytes, this.#at, decodeError);
     this.#at += varintBytes(value);
     return value;
