@@ -31,3 +31,17 @@ export function linkAbort(controller: AbortController, signal: AbortSignal | und
   else signal?.addEventListener('abort', onAbort, { once: true });
   return () => signal?.removeEventListener('abort', onAbort);
 }
+
+/** Runs `work` with a signal that aborts with the first of `sources`. */
+export async function withAnySignal<Value>(
+  sources: readonly AbortSignal[],
+  work: (signal: AbortSignal) => Promise<Value>,
+): Promise<Value> {
+  const controller = new AbortController();
+  const unlinks = sources.map((source) => linkAbort(controller, source));
+  try {
+    return await work(controller.signal);
+  } finally {
+    for (const unlink of unlinks) unlink();
+  }
+}

@@ -1,9 +1,10 @@
 /** Waits that end early enough for the caller to hear why, and to ask somebody else. */
 import type { Clock } from '../../base/ports/clock.js';
 import type { CallContext } from './context.js';
+import { linkAbort } from '../../base/abort.js';
 
 /** As long as for a leader. */
-const patienceMsMax = 3000;
+const waitMsMax = 3000;
 
 /**
  * Runs `work` with a signal that aborts after half of the time that the caller has left, three seconds at most, with what `onOver`
@@ -17,17 +18,14 @@ export async function withTimeout<Answer>(
   onOver: (waitedMs: number) => unknown,
   work: (signal: AbortSignal) => Promise<Answer>,
 ): Promise<Answer> {
-  const waitMs = Math.min(patienceMsMax, Math.max(0, deadlineUnixMs - clock.wallMs()) / 2);
-  // Not AbortSignal.any: its signals leave something behind in the sources in Node 20.
+  const waitMs = Math.min(waitMsMax, Math.max(0, deadlineUnixMs - clock.wallMs()) / 2);
   const either = new AbortController();
-  const onAbort = (): void => either.abort(signal.reason);
   const timer = clock.setTimer(waitMs, () => either.abort(onOver(waitMs)));
-  signal.addEventListener('abort', onAbort, { once: true });
-  if (signal.aborted) onAbort();
+  const unlink = linkAbort(either, signal);
   try {
     return await work(either.signal);
   } finally {
     timer.cancel();
-    signal.removeEventListener('abort', onAbort);
+    unlink();
   }
 }

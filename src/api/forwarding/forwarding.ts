@@ -16,6 +16,7 @@ import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { ForwardedCall, RemoteCalls } from './remote-calls.js';
 import type { CallContext, StreamMethod, UnaryMethod } from '../common/context.js';
 import { methods, type MethodName } from '../../proto/methods.js';
+import { withAnySignal } from '../../base/abort.js';
 
 export interface ForwardingParts {
   readonly leaders: Leaders;
@@ -87,7 +88,7 @@ export class Forwarding {
           return sink.write(message);
         },
       };
-      await this.#untilDrained(context.signal, async (signal) => {
+      await withAnySignal([context.signal, this.#parts.drain], async (signal) => {
         const method = { name: 'Tail', isIdempotent: true } as const;
         const forwarded = {
           ...forwardedCall(method, partitionId, context, signal),
@@ -193,21 +194,6 @@ export class Forwarding {
         },
       },
     );
-  }
-
-  /** Not AbortSignal.any: in Node 20 each of its signals leaves something behind in the sources, and `drain` lives long. */
-  async #untilDrained(signal: AbortSignal, carry: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    const { drain } = this.#parts;
-    const either = new AbortController();
-    const onAbort = (): void => either.abort(signal.aborted ? signal.reason : drain.reason);
-    const sources = [signal, drain];
-    for (const source of sources) source.addEventListener('abort', onAbort, { once: true });
-    if (sources.some(({ aborted }) => aborted)) onAbort();
-    try {
-      await carry(either.signal);
-    } finally {
-      for (const source of sources) source.removeEventListener('abort', onAbort);
-    }
   }
 }
 

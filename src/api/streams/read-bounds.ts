@@ -41,7 +41,7 @@ export class ReadBounds {
     const lsn = asLsn(minLsn);
     if (lsn <= replica.lsns.applied) return replica.awaitApplied(lsn, signal);
     const onOver = (waitedMs: number): LogboomError => lagging(replica, minLsn, waitedMs);
-    await withTimeout(this.#parts.clock, context, onOver, (patience) => replica.awaitApplied(lsn, patience));
+    await withTimeout(this.#parts.clock, context, onOver, (limited) => replica.awaitApplied(lsn, limited));
   }
 
   /**
@@ -72,7 +72,7 @@ export class ReadBounds {
       if (!mayBeLiftedByNews(error)) throw error;
       const { clock, confirm } = this.#parts;
       const onOver = (waitedMs: number): LogboomError => unconfirmed(replica, error, waitedMs);
-      await withTimeout(clock, context, onOver, (patience) => confirm(replica, patience));
+      await withTimeout(clock, context, onOver, (limited) => confirm(replica, limited));
       return read();
     }
   }

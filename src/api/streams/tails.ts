@@ -16,7 +16,7 @@ import type { Pages } from './reads.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
-import { orAborted } from '../../base/abort.js';
+import { orAborted, withAnySignal } from '../../base/abort.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 export interface TailsParts {
@@ -53,23 +53,9 @@ export class Tails {
     }
     this.#gauge.set(++this.#open);
     try {
-      await this.#untilDrained(context.signal, (signal) => this.#follow(bytes, sink, { ...context, signal }));
+      await withAnySignal([context.signal, drain], (signal) => this.#follow(bytes, sink, { ...context, signal }));
     } finally {
       this.#gauge.set(--this.#open);
-    }
-  }
-
-  /** Not AbortSignal.any: in Node 20 each of its signals leaves something behind in the sources, and `drain` lives long. */
-  async #untilDrained(signal: AbortSignal, follow: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    const { drain } = this.#parts;
-    const either = new AbortController();
-    const onAbort = (): void => either.abort(signal.aborted ? signal.reason : drain.reason);
-    const sources = [signal, drain];
-    for (const source of sources) source.addEventListener('abort', onAbort, { once: true });
-    try {
-      await follow(either.signal);
-    } finally {
-      for (const source of sources) source.removeEventListener('abort', onAbort);
     }
   }
 
