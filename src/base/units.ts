@@ -1,4 +1,17 @@
-/** Sizes and durations as people write them: `64MiB`, `10s`. Units may be in any case; fractions of a byte or millisecond are rounded. */
+/** Sizes and durations as people write them: `64MiB`, `10s`. */
+
+export interface UnitOptions {
+  /**
+   * Refuses what may be a misunderstanding: a fraction of a byte or millisecond (`0.1`, meant as a tenth of the disk), and a
+   * duration in upper case (`6M`, meant as months). Otherwise fractions are rounded, and case does not matter.
+   */
+  readonly exact?: boolean;
+}
+
+export interface DurationOptions extends UnitOptions {
+  /** The unit of a whole number that has none; without it, such a number is no duration. */
+  readonly bareUnit?: 'ms' | 's';
+}
 
 const byteUnits: Readonly<Record<string, number>> = {
   b: 1,
@@ -22,32 +35,31 @@ const durationUnits: Readonly<Record<string, number>> = {
 };
 
 /** Bytes of `64MiB`, `1.5 GB` or a plain number; undefined when it is none of these. */
-export function parseBytes(text: string | number): number | undefined {
+export function parseBytes(text: string | number, { exact = false }: UnitOptions = {}): number | undefined {
   const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(text).trim());
   if (!match) return undefined;
   const unit = match[2] === '' ? 1 : byteUnits[match[2]?.toLowerCase() ?? ''];
-  return unit === undefined ? undefined : rounded(Number(match[1]) * unit);
+  return unit === undefined ? undefined : whole(Number(match[1]) * unit, exact);
 }
 
-/**
- * Milliseconds of `500ms`, `10s`, `1h30m` or `2w`; undefined when it is no duration.
- *
- * @param bareUnit the unit of a whole number that has none; without it, such a number is no duration
- */
-export function parseDurationMs(text: string | number, bareUnit?: 'ms' | 's'): number | undefined {
-  const trimmed = String(text).trim().toLowerCase();
+/** Milliseconds of `500ms`, `10s`, `1h30m` or `2w`; undefined when it is no duration. */
+export function parseDurationMs(
+  text: string | number,
+  { exact = false, bareUnit }: DurationOptions = {},
+): number | undefined {
+  const trimmed = exact ? String(text).trim() : String(text).trim().toLowerCase();
   if (bareUnit !== undefined && /^\d+$/.test(trimmed)) return parseDurationMs(trimmed + bareUnit);
   if (!/^(\d+(\.\d+)?\s*(ms|s|m|h|d|w)\s*)+$/.test(trimmed)) return undefined;
   let totalMs = 0;
   for (const [, amount, unit] of trimmed.matchAll(/(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|w)/g)) {
     totalMs += Number(amount) * (durationUnits[unit ?? ''] ?? Number.NaN);
   }
-  return rounded(totalMs);
+  return whole(totalMs, exact);
 }
 
-function rounded(value: number): number | undefined {
-  const whole = Math.round(value);
-  return Number.isSafeInteger(whole) ? whole : undefined;
+function whole(value: number, exact: boolean): number | undefined {
+  const result = exact ? value : Math.round(value);
+  return Number.isSafeInteger(result) ? result : undefined;
 }
 
 /** The shortest exact form: `64MiB`, `1000` bytes as `1000B`. */

@@ -87,7 +87,8 @@ export function optionalInteger(
 
 export function bytes(options: Common<number> & { min: number; max: number; multipleOf?: number }): Setting<number> {
   const { multipleOf = 1 } = options;
-  const setting = quantity('size', 'a size such as 64MiB', parseBytes, formatBytes, options);
+  const parse = (raw: string | number): number | undefined => parseBytes(raw, { exact: true });
+  const setting = quantity('size', 'a size such as 64MiB', parse, formatBytes, options);
   if (multipleOf === 1) return setting;
   const schema = setting.schema.refine((value) => value % multipleOf === 0, {
     error: `is not a multiple of ${formatBytes(multipleOf)}`,
@@ -96,7 +97,7 @@ export function bytes(options: Common<number> & { min: number; max: number; mult
 }
 
 export function durationMs(options: Common<number> & { min: number; max: number }): Setting<number> {
-  const parse = (raw: string | number): number | undefined => parseDurationMs(raw, 'ms');
+  const parse = (raw: string | number): number | undefined => parseDurationMs(raw, { exact: true, bareUnit: 'ms' });
   return quantity('duration', 'a duration such as 10s', parse, formatDurationMs, options);
 }
 

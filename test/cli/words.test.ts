@@ -56,8 +56,10 @@ describe('times', () => {
       500, 10_000, 5_400_000, 1_209_600_000, 0,
     ]);
     expect(['', '10', 'm', '10 parsecs', '-1s'].map((text) => parseDurationMs(text))).toEqual(Array(5).fill(undefined));
-    expect(['0', '100', '64MiB', '1.5 GB', '1kb'].map(parseBytes)).toEqual([0, 100, 67_108_864, 1_500_000_000, 1000]);
-    expect(['', 'x', '10 MBit', '-1', '1e3'].map(parseBytes)).toEqual(Array(5).fill(undefined));
+    expect(['0', '100', '64MiB', '1.5 GB', '1kb'].map((text) => parseBytes(text))).toEqual([
+      0, 100, 67_108_864, 1_500_000_000, 1000,
+    ]);
+    expect(['', 'x', '10 MBit', '-1', '1e3'].map((text) => parseBytes(text))).toEqual(Array(5).fill(undefined));
   });
 });
 

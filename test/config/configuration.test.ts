@@ -371,12 +371,12 @@ describe('units', () => {
     ['3gb', 3e9],
     ['17', 17],
     ['0B', 0],
-    ['1.5B', 2],
+    ['1.5B', undefined],
     ['MiB', undefined],
     ['-1', undefined],
     ['1e3', undefined],
     ['9999999TiB', undefined],
-  ])('%s', (text, bytes) => expect(parseBytes(text)).toBe(bytes));
+  ])('%s', (text, bytes) => expect(parseBytes(text, { exact: true })).toBe(bytes));
 
   test.each([
     ['10s', 10_000],
@@ -386,12 +386,24 @@ describe('units', () => {
     ['7d', 604_800_000],
     ['s', undefined],
     ['10 parsecs', undefined],
-    ['1.0001s', 1000],
-    ['1.1s', 1100],
+    ['1.0001s', undefined],
     ['1w', 604_800_000],
-    ['10S', 10_000],
+    ['10S', undefined],
     ['2.5', undefined],
-  ])('%s', (text, durationMs) => expect(parseDurationMs(text, 'ms')).toBe(durationMs));
+  ])('%s', (text, durationMs) => expect(parseDurationMs(text, { exact: true, bareUnit: 'ms' })).toBe(durationMs));
+
+  test('arguments of commands may have fractions and upper case', () => {
+    expect([parseBytes('1.5B'), parseDurationMs('1.0001s'), parseDurationMs('10S')]).toEqual([2, 1000, 10_000]);
+  });
+
+  test.each([
+    ['--disk-low-water-mark-bytes=0.1', 'a size such as 64MiB'],
+    ['--snapshots-bytes-per-second=0.4', 'a size such as 64MiB'],
+    ['--producers-expiry-ms=6M', 'a duration such as 10s'],
+    ['--snapshots-collect-grace-ms=1M', 'a duration such as 10s'],
+  ])('%s is refused, and not taken for 0 or for minutes', (flag, expected) => {
+    expect(() => loadConfiguration({ flags: [flag] })).toThrow(expected);
+  });
 
   test('what is written is read', () => {
     fc.assert(
