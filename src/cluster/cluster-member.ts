@@ -153,6 +153,11 @@ export class ClusterMember {
     return this.#tables.isRemoved;
   }
 
+  /** No other node has confirmed since the start that this one is still a member. */
+  get isUnconfirmed(): boolean {
+    return this.#tables.isUnconfirmed;
+  }
+
   /** What the admin API reads and changes; it works on the metadata leader only. */
   get membership(): Membership {
     return {

@@ -53,6 +53,8 @@ export interface HealthParts {
   readonly silentNodes: () => readonly NodeId[];
   /** Whether the node was removed from the cluster: it ends in a moment, and is nobody's to ask. */
   readonly isRemoved?: () => boolean;
+  /** Whether no other node has confirmed since the start that this one is still a member. */
+  readonly isUnconfirmed?: () => boolean;
   /** Why appends are refused although the node serves; undefined when they are not. */
   readonly degraded: () => string | undefined;
   /** Called with every change of readiness. */
@@ -100,12 +102,18 @@ export class Health {
     const reasons: string[] = this.#phase === 'serving' ? [] : [`the node is ${this.#phase}`];
     if (this.#parts.isRemoved?.() === true) reasons.push('the node was removed from the cluster');
     let isLeaderless = false;
+    let hasReplica = false;
     for (const { partitionId, hasLeader, catchesUp, fault } of replicas) {
+      hasReplica = true;
       if (fault !== undefined) reasons.push(`partition ${partitionId} has stopped: ${fault}`);
       else if (!hasLeader) {
         reasons.push(`partition ${partitionId} has no leader`);
         isLeaderless = true;
       } else if (catchesUp) reasons.push(`partition ${partitionId} catches up`);
+    }
+    // A replica that has a leader shows that the cluster is there. A node without one, such as a drained node, has to ask.
+    if (this.#phase === 'serving' && !hasReplica && this.#parts.isUnconfirmed?.() === true) {
+      reasons.push('no other node has answered yet');
     }
     // Why there is none, most of the time: without them there is no majority.
     const silent = isLeaderless ? this.#parts.silentNodes() : [];

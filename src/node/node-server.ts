@@ -190,6 +190,7 @@ export class NodeServer {
       replicas: () => this.#observedReplicas(),
       silentNodes: () => this.#storage.member?.view.silentNodes ?? [],
       isRemoved: () => this.#storage.member?.isRemoved ?? false,
+      isUnconfirmed: () => this.#storage.member?.isUnconfirmed ?? false,
       degraded: () => this.#problem()?.message,
       onChange: (ready) => {
         this.#grpc?.setServing(ready);

@@ -68,6 +68,22 @@ describe('health', () => {
     expect(health.readiness.reasons).toEqual([]);
   });
 
+  test('a node without replicas is not ready before another has answered: it may have been removed', () => {
+    let isUnconfirmed = true;
+    const health = new Health({
+      clock: makeHealth(() => []).clock,
+      replicas: () => [],
+      silentNodes: () => [],
+      isUnconfirmed: () => isUnconfirmed,
+      degraded: () => undefined,
+      onChange: () => {},
+    });
+    health.setPhase('serving');
+    expect(health.readiness).toEqual({ healthy: false, reasons: ['no other node has answered yet'] });
+    isUnconfirmed = false;
+    expect(health.readiness).toEqual({ healthy: true, reasons: [] });
+  });
+
   test('follows phases, leaders, faults and stalls', async () => {
     let current = replica();
     const { health, clock, changes } = makeHealth(() => [current]);

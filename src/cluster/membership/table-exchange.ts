@@ -48,10 +48,16 @@ export class TableExchange {
   readonly #parts: TableExchangeParts;
   readonly #rounds: Rounds;
   #checks = 0;
+  #wasAnswered = false;
 
   constructor(parts: TableExchangeParts) {
     this.#parts = parts;
     this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, (signal) => this.#check(signal));
+  }
+
+  /** Whether any node has answered since the start. */
+  get wasAnswered(): boolean {
+    return this.#wasAnswered;
   }
 
   run(): void {
@@ -80,6 +86,7 @@ export class TableExchange {
     try {
       const answer = await ask(address, request);
       if (answer.length > 0 && !signal.aborted) onTable(decodePartitionTable(answer));
+      this.#wasAnswered = true;
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       if (error.reason === 'NODE_REMOVED') onRemoved(error);

@@ -61,6 +61,11 @@ export class TableFollower {
     return this.#isRemoved;
   }
 
+  /** The table is the one from before the start, and no other node has confirmed it: this node may have been removed since. */
+  get isUnconfirmed(): boolean {
+    return this.#parts.view.isStale && !this.#exchange.wasAnswered;
+  }
+
   /** Begins to ask other nodes for their tables. */
   run(): void {
     this.#exchange.run();
