@@ -79,7 +79,9 @@ test('every sub-folder of a layer has its place in the order of imports', () => 
 
 test(`no folder has more than ${folderFilesMax} files: about 25 is where one is split by role`, () => {
   const folders = all.map(({ name }) => path.dirname(name));
-  const crowded = [...new Set(folders)].filter((folder) => folders.filter((each) => each === folder).length > folderFilesMax);
+  const crowded = [...new Set(folders)].filter(
+    (folder) => folders.filter((each) => each === folder).length > folderFilesMax,
+  );
   expect(crowded).toEqual([]);
 });
 

@@ -6,7 +6,7 @@
  * comes twice is refused instead of merged: no encoder writes it, and a merged batch would not be the producer's bytes.
  */
 import { LogboomError } from '../../base/errors.js';
-import { ProtobufError, ProtobufReader, WireType } from '../../base/protobuf.js';
+import { ProtobufError, ProtobufReader, skipVarint, WireType } from '../../base/protobuf.js';
 import { decodeReadBound, readBoundField, type MinLsn } from './read-bound.js';
 import type { Direction, ProducerPosition, ReadStart } from '../../streams/index.js';
 
@@ -346,7 +346,7 @@ function readCodecs(reader: ProtobufReader, into: number[]): void {
   const packed = reader.bytes();
   // A packed list is varints one after another; a tag of field 1 before each makes it a message that the reader reads.
   for (let at = 0; at < packed.length;) {
-    const length = varintLength(packed, at);
+    const length = skipVarint(packed, at, packed.length) - at;
     const single = new Uint8Array(length + 1);
     single[0] = 8;
     single.set(packed.subarray(at, at + length), 1);
@@ -355,11 +355,6 @@ function readCodecs(reader: ProtobufReader, into: number[]): void {
     addCodec(element.int32(), into);
     at += length;
   }
-}
-
-function varintLength(bytes: Uint8Array, start: number): number {
-  for (let at = start; at < bytes.length; at++) if ((bytes[at] ?? 0) < 0x80) return at + 1 - start;
-  throw new ProtobufError('a packed list ends within a value');
 }
 
 function addCodec(codec: number, into: number[]): void {
