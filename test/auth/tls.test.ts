@@ -13,6 +13,7 @@ import { authorizationOf, RawClient, tokensFileOf } from '../support/secured-nod
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
 import type { TestNode } from '../support/test-node.js';
+import { patienceMs } from '../support/patience.js';
 
 const dayMs = 24 * 3600 * 1000;
 const authority = new TestAuthority('ours');
@@ -55,7 +56,7 @@ function clientOf(node: TestNode, options: ClientOptions): LogboomClient {
 /** `OK`, or the code or reason and the message of what went wrong. */
 async function outcomeOf(node: TestNode, options: ClientOptions): Promise<string> {
   try {
-    await clientOf(node, options).cluster.describe({ deadlineMs: 3000 });
+    await clientOf(node, options).cluster.describe({ deadlineMs: patienceMs });
     return 'OK';
   } catch (error) {
     if (error instanceof ClientError) return `${error.code}: ${error.message}`;

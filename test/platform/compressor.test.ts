@@ -1,5 +1,4 @@
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
 import { readFileSync, existsSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -8,6 +7,9 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { Codec, CompressionError } from '../../src/base/ports/compressor.js';
 import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
 import { contentOfStoredFrame, storedZstdFrame, zstdContentBytes } from '../../src/base/zstd-frame.js';
+import { SeededRandom, testSeed } from '../integration/support/random.js';
+
+const seeded = new SeededRandom(testSeed());
 
 const compressor = new ZstdCompressor();
 afterAll(() => compressor.stop());
@@ -25,7 +27,7 @@ describe('what is compressed comes back', () => {
   test.each([0, 1, 100, 8 * 1024, 8 * 1024 + 1, 64 * 1024, 64 * 1024 + 1, mib, 2 * mib])(
     '%d bytes of text and of noise',
     async (size) => {
-      for (const bytes of [text.subarray(0, size), randomBytes(size)]) {
+      for (const bytes of [text.subarray(0, size), seeded.bytes(size)]) {
         const frame = await compress(bytes);
         expect(zstdContentBytes(frame)).toBe(bytes.length);
         expect(Buffer.compare(await decompress(frame, bytes.length), bytes)).toBe(0);
@@ -56,19 +58,19 @@ describe('what is compressed comes back', () => {
   });
 
   test('noise is stored as it is, and what has text between noise is compressed', async () => {
-    const noise = randomBytes(mib);
+    const noise = seeded.bytes(mib);
     const frame = await compress(noise);
     expect(frame.length).toBeGreaterThan(mib);
     expect(frame.length).toBeLessThan(mib + 64);
     expect(Buffer.compare(frame, storedZstdFrame(noise))).toBe(0);
-    const half = Buffer.concat([randomBytes(mib / 2), text.subarray(0, mib / 2)]);
+    const half = Buffer.concat([seeded.bytes(mib / 2), text.subarray(0, mib / 2)]);
     expect((await compress(half)).length).toBeLessThan(0.6 * mib);
   });
 
   test.each([0, 1, 300, 128 * 1024 - 1, 128 * 1024, 128 * 1024 + 1, 256 * 1024, mib + 5])(
     'a frame that stores %d bytes is one that any decoder reads',
     async (size) => {
-      const bytes = randomBytes(size);
+      const bytes = seeded.bytes(size);
       const frame = storedZstdFrame(bytes);
       expect(zstdContentBytes(frame)).toBe(size);
       expect(Buffer.compare(await decompress(frame, size), bytes)).toBe(0);
@@ -135,7 +137,7 @@ describe('bombs', () => {
 
   test('that store their content and declare another size', async () => {
     for (const off of [-200_000, -1, 1, 200_000]) {
-      const frame = storedZstdFrame(randomBytes(300_000));
+      const frame = storedZstdFrame(seeded.bytes(300_000));
       frame.writeUInt32LE(300_000 + off, 5);
       await expect(decompress(frame), `${off} bytes off`).rejects.toThrow(CompressionError);
     }
@@ -147,7 +149,7 @@ describe('bombs', () => {
       header.writeUIntLE((content.length << 3) | (isLast ? 1 : 0), 0, 3);
       return Buffer.concat([header, content]);
     };
-    const content = randomBytes(300);
+    const content = seeded.bytes(300);
     const sizeField = Buffer.alloc(2);
     sizeField.writeUInt16LE(content.length - 256);
     const frameOf = (descriptorAndWindow: number[], blocks: Buffer[]): Buffer =>
@@ -282,7 +284,7 @@ test('small jobs here and large ones on threads do not get into each other', asy
   })();
   while (running) {
     for (let size = 1000; size < 8000; size += 500) {
-      const bytes = randomBytes(size).fill('x', 0, size / 2);
+      const bytes = seeded.bytes(size).fill('x', 0, size / 2);
       expect(Buffer.compare(await decompress(await compress(bytes)), bytes)).toBe(0);
     }
     await new Promise((resolve) => setImmediate(resolve));

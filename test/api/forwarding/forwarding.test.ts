@@ -18,6 +18,7 @@ import { RemoteCalls } from '../../../src/api/forwarding/remote-calls.js';
 import type { Carriers, Leaders } from '../../../src/cluster/leadership/leaders.js';
 import type { ForwardingParts } from '../../../src/api/forwarding/forwarding.js';
 import type { CallContext } from '../../../src/api/common/context.js';
+import { patienceMs } from '../../support/patience.js';
 
 test('an append that was passed on counted as in flight until its client took the answer', async () => {
   const held = new Set<string>();
@@ -56,7 +57,7 @@ test('a read that comes back to this node, which has come to lead, does not wait
   } as unknown as ForwardingParts);
   const releases: (() => void)[] = [];
   const context = {
-    signal: AbortSignal.timeout(1000),
+    signal: AbortSignal.timeout(patienceMs),
     isForwarded: false,
     deadlineUnixMs: Infinity,
     onFinished: (release: () => void) => releases.push(release),

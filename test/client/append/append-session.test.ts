@@ -11,6 +11,9 @@ import { nodePorts } from '../../../src/client/common/ports.js';
 import { SessionCalls } from '../../../src/client/append/session-calls.js';
 import { eventually } from '../../support/patience.js';
 import { FakeServer } from '../fake-server.js';
+import { SeededRandom, testSeed } from '../../integration/support/random.js';
+
+const seeded = new SeededRandom(testSeed());
 
 let server: FakeServer;
 let connection: Connection;
@@ -24,7 +27,7 @@ beforeEach(async () => {
     deadlineMs: 1000,
     retry: defaultRetry,
     logger: noLogger,
-    random: Math.random,
+    random: () => seeded.uint32() / 2 ** 32,
     ports: nodePorts,
   });
 });

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { getEventListeners } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,6 +7,9 @@ import { isClientError, isLogboomError, LogboomClient } from '../../../src/clien
 import type { Appender, ClientOptions } from '../../../src/client/index.js';
 import { Drop, FakeServer, Refusal } from '../fake-server.js';
 import { eventually } from '../../support/patience.js';
+import { SeededRandom, testSeed } from '../../integration/support/random.js';
+
+const seeded = new SeededRandom(testSeed());
 
 let server: FakeServer;
 let client: LogboomClient;
@@ -148,7 +150,7 @@ describe('batching', () => {
   ])('batches that wait anyway grow by what compression saves: %s, %o', async (kind, limits, expected) => {
     connect({ codec: 'zstd' });
     const appender = await client.appender('s', { batchBytesMax: 2100, inFlightBatchesMax: 2, ...limits });
-    const values = numbers(14).map((text) => (kind === 'text' ? Buffer.alloc(1000, text) : randomBytes(1000)));
+    const values = numbers(14).map((text) => (kind === 'text' ? Buffer.alloc(1000, text) : seeded.bytes(1000)));
     await Promise.all(values.map((value) => appender.append(value)));
     expect(server.stream('s').batches.map((batch) => batch.records.length)).toEqual(expected);
     expect(server.values('s')).toEqual(values.map(String));
@@ -160,7 +162,7 @@ describe('batching', () => {
     await appender.append('short');
     await appender.append('a log line that repeats itself '.repeat(50));
     await Promise.all(numbers(5000).map((value) => appender.append(`line ${value} of many that are alike`)));
-    const noise = Buffer.from(Array.from({ length: 2000 }, () => Math.floor(Math.random() * 256)));
+    const noise = seeded.bytes(2000);
     await appender.append(noise);
     expect(server.codecs[0]).toBe(0);
     expect(server.codecs[1]).toBe(1);

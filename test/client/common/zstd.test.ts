@@ -5,12 +5,14 @@ import { Codec } from '../../../src/base/ports/compressor.js';
 import { ZstdCompressor } from '../../../src/client/common/zstd.js';
 import { declareContentBytes, zstdContentBytes } from '../../../src/base/zstd-frame.js';
 import { rounds } from '../../support/rounds.js';
+import { SeededRandom, testSeed } from '../../integration/support/random.js';
+
+const seeded = new SeededRandom(testSeed());
 
 const compressor = new ZstdCompressor();
 const log = (count: number): Buffer =>
   Buffer.from(Array.from({ length: count }, (_, index) => `line ${index * 7919} of a log that is alike\n`).join(''));
-const noise = (bytes: number): Buffer =>
-  Buffer.from(Array.from({ length: bytes }, () => Math.floor(Math.random() * 256)));
+const noise = (bytes: number): Buffer => seeded.bytes(bytes);
 
 describe('frames', () => {
   test('declare their content size, and any decoder takes them', async () => {

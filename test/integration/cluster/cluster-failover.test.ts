@@ -169,7 +169,7 @@ test(`${leaderKills} leaders killed under load: nothing acknowledged is lost, no
     const leader = await cluster.leaderOf(partition, client);
     const others = cluster.hosts.filter((_, index) => index + 1 !== leader);
     const probe = random.pick(others).client({ retry: { attemptsMax: 1 } });
-    await probe.append(probes.get(partition) as string, [Buffer.from('warm')], { deadlineMs: 10_000 });
+    await probe.append(probes.get(partition) as string, [Buffer.from('warm')], { deadlineMs: patienceMs });
     void cluster.node(leader).process.kill();
     times.push(await recoveryMs(probe, probes.get(partition) as string, `after kill ${kill}`));
     await loaded.progress(100);

@@ -8,6 +8,7 @@ import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { StreamChecker } from '../support/stream-checker.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { Writer } from '../support/writers.js';
+import { patienceMs } from '../../support/patience.js';
 
 test('the process exits with code 1 under load, acknowledges nothing more, and starts again with everything acknowledged', async () => {
   const host = await ServerHost.make(restlessSettings);
@@ -56,7 +57,7 @@ test.each(['datasync', 'write'] as const)('no append is acknowledged at or after
   let failedAt = Number.POSITIVE_INFINITY;
   const append = async (index: number): Promise<void> => {
     try {
-      await client.append('fsync', [`record ${index}`], { deadlineMs: 2000 });
+      await client.append('fsync', [`record ${index}`], { deadlineMs: index < failedAt ? patienceMs : 2000 });
       acknowledged.push(`record ${index}`);
       if (index >= failedAt) throw new Error(`record ${index} was acknowledged after the failure`);
     } catch (error) {

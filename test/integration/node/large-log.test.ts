@@ -1,11 +1,12 @@
 /**
  * A start after kill -9 with a large log of which nothing is in the state stores: all of it is read and replayed.
  */
-import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { SeededRandom, testSeed } from '../support/random.js';
 import { ServerHost } from '../support/server-process.js';
 import { isSoak, rounds } from '../../support/rounds.js';
+import { SeededRandom, testSeed } from '../support/random.js';
+
+const seeded = new SeededRandom(testSeed());
 
 const mib = 2 ** 20;
 const logMib = rounds(64, 1024);
@@ -22,7 +23,7 @@ test(`a start after a crash with ${logMib} MiB of log takes seconds`, async () =
   await host.start();
   const client = host.client({ codec: 'none' });
   const random = new SeededRandom(testSeed());
-  const noise = randomBytes(recordBytes + 4096);
+  const noise = seeded.bytes(recordBytes + 4096);
   const perStream = Math.ceil((logMib * mib) / recordBytes / streams.length);
   const valueOf = (stream: string, number: number): Buffer => {
     const value = Buffer.from(noise.subarray(number % 4096, (number % 4096) + recordBytes));

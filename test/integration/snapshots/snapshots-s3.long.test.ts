@@ -1,5 +1,4 @@
 /** Snapshots of real processes in an S3 store that goes away: under load, while a replica fetches one; and two clusters in one place. */
-import { randomBytes } from 'node:crypto';
 import { expect, test } from 'vitest';
 import type { LogboomClient, PartitionInfo } from '../../../src/client/index.js';
 import { runHere } from '../../cli/command-runner.js';
@@ -9,6 +8,9 @@ import { ServerHost } from '../support/server-process.js';
 import type { Settings } from '../support/server-process.js';
 import { patienceMs } from '../../support/patience.js';
 import { isSoak, rounds } from '../../support/rounds.js';
+import { SeededRandom, testSeed } from '../support/random.js';
+
+const seeded = new SeededRandom(testSeed());
 
 const patient = { retry: { attemptsMax: 200, delayMsMax: 100 } };
 /** Each time that the store is away. */
@@ -49,7 +51,8 @@ test.skipIf(s3ServerBinary === undefined)(
     await client.streams.create('a');
     let next = 0;
     const append = async (records: number): Promise<void> => {
-      for (let at = 0; at < records; at++) await client.append('a', [`${next++} ${randomBytes(4000).toString('hex')}`]);
+      for (let at = 0; at < records; at++)
+        await client.append('a', [`${next++} ${seeded.bytes(4000).toString('hex')}`]);
     };
     await append(20);
     /** For as long as the store is away; answers how many records. */

@@ -15,7 +15,6 @@ import { leftovers, patient, replicaOn, settingsWith, until, WrittenCluster } fr
 import { isSoak, rounds } from '../../support/rounds.js';
 
 /** A node loses its disk so often. */
-const wipes = 10;
 
 /** The leader dies somewhere on the way of a snapshot; it is asked for again, of the next one. */
 async function killLeader(running: WrittenCluster, random: SeededRandom): Promise<void> {
@@ -74,15 +73,17 @@ test('three nodes with one repository trim their logs, and replicas that were aw
   for (const host of cluster.hosts) expect(await host.process.stop()).toEqual({ code: 0, signal: null });
 });
 
-test.runIf(isSoak)(
-  'a node that loses its disk again and again comes back each time, and leaves nothing behind',
-  async () => {
+test.runIf(isSoak).each([
+  { wipes: 2, pauseTimes: 1 },
+  // With slower writers, or the state would outgrow the imports.
+  { wipes: 10, pauseTimes: 10 },
+])(
+  'a node that loses its disk $wipes times comes back each time, and leaves nothing behind',
+  async ({ wipes, pauseTimes }) => {
     // In an S3 store where there is one: directories have the other tests.
     const repository =
       s3ServerBinary === undefined ? temporaryDirectory() : (await S3Server.start()).repositoryUrl('wipes');
-    const running = await WrittenCluster.start(settingsWith(repository), testSeed(), {
-      pauseTimes: 10,
-    });
+    const running = await WrittenCluster.start(settingsWith(repository), testSeed(), { pauseTimes });
     const { cluster, client } = running;
     await running.progress(200);
     for (let wipe = 0; wipe < wipes; wipe++) {

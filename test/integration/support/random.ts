@@ -27,6 +27,12 @@ export class SeededRandom {
     return from + this.below(to - from + 1);
   }
 
+  /** Incompressible. */
+  bytes(length: number): Buffer {
+    const words = Uint32Array.from({ length: Math.ceil(length / 4) }, () => this.uint32());
+    return Buffer.from(words.buffer, 0, length);
+  }
+
   pick<Item>(items: readonly Item[]): Item {
     return items[this.below(items.length)] as Item;
   }
