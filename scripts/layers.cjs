@@ -81,7 +81,7 @@ const confinedPackages = [
   {
     name: 'grpc',
     package: '(@grpc/[^/]+|grpc-health-check)',
-    importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-requests)|auth/|protocols/grpc/|client/)',
+    importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-)|auth/|protocols/grpc/|client/)',
   },
   { name: 'logging', package: 'pino', importers: '^src/platform/' },
   { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },

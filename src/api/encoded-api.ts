@@ -12,6 +12,7 @@ import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './m
 import type { Services } from './services.js';
 import type { SessionChannel } from './streams/append-session.js';
 import { decodeColdRequest } from './wire/cold-requests.js';
+import { encodeColdResponse } from './wire/cold-responses.js';
 import { streamNameOf } from './wire/stream-name.js';
 
 /** Every method rejects with nothing but LogboomErrors that the caller may see. */
@@ -72,8 +73,8 @@ function admitted(method: Method, requirement: Requirement, caller: Caller, byte
   return request;
 }
 
-const encoded = ({ response }: Method, message: unknown): Buffer =>
-  Buffer.isBuffer(message) ? message : response.encode(message as never);
+const encoded = (method: Method, message: unknown): Buffer =>
+  Buffer.isBuffer(message) ? message : encodeColdResponse(method, message as never);
 
 /** At most one message of a call is in memory here: a write resolves when the caller has taken it. */
 function sinkOf(method: Method, writer: MessageWriter, signal: AbortSignal): MessageSink<unknown> {

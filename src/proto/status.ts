@@ -12,7 +12,8 @@ export const statusTrailer = 'grpc-status-details-bin';
 const any = message({ typeUrl: field.string(1), value: field.bytes(2) });
 const rpcStatus = message({ code: field.int32(1), message: field.string(2), details: field.messages(3, any) });
 const errorInfo = message({ reason: field.string(1), domain: field.string(2), metadata: field.stringMap(3) });
-const duration = message({ seconds: field.int64(1), nanos: field.int32(2) });
+/** As optional fields, so that a zero is written: not every client fills in defaults. */
+const duration = message({ seconds: field.optionalInt64(1), nanos: field.optionalInt64(2) });
 const retryInfo = message({ retryDelay: field.message(1, duration) });
 
 /** Trailers travel in HTTP/2 headers, and many clients take no more than 8 KiB of them. */
@@ -74,7 +75,7 @@ export function decodeErrorInfo(bytes: unknown): ErrorInfo | undefined {
     if (info === undefined) return undefined;
     const [retry] = valuesOf('RetryInfo');
     const delay = retry && retryInfo.decode(retry).retryDelay;
-    const retryAfterMs = delay && delay.seconds * 1000 + Math.ceil(delay.nanos / 1e6);
+    const retryAfterMs = delay && (delay.seconds ?? 0) * 1000 + Math.ceil((delay.nanos ?? 0) / 1e6);
     return { reason: info.reason, facts: info.metadata, retryAfterMs };
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;

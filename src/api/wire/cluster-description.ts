@@ -3,8 +3,8 @@ import type { PartitionId } from '../../base/ids.js';
 import type { Init } from '../../proto/codec.js';
 import type { DescribeClusterResponse } from '../../proto/generated/logboom/v1/cluster.js';
 import { methods } from '../../proto/methods.js';
+import { encodeColdResponse } from './cold-responses.js';
 
-const { response } = methods.DescribeCluster;
 const encodedSlots = new WeakMap<readonly PartitionId[], Buffer>();
 
 /** @param rest all fields of DescribeClusterResponse but the slots */
@@ -12,8 +12,8 @@ export function encodeClusterDescription(
   rest: Init<DescribeClusterResponse>,
   slotPartitions: readonly PartitionId[],
 ): Buffer {
-  const slots = encodedSlots.get(slotPartitions) ?? response.encode({ slotPartitions });
+  const slots = encodedSlots.get(slotPartitions) ?? encodeColdResponse(methods.DescribeCluster, { slotPartitions });
   encodedSlots.set(slotPartitions, slots);
   // Two messages in a row are one with the fields of both.
-  return Buffer.concat([response.encode(rest), slots]);
+  return Buffer.concat([encodeColdResponse(methods.DescribeCluster, rest), slots]);
 }

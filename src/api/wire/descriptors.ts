@@ -1,4 +1,4 @@
-/** The descriptors of proto/logboom/v1, with field names as the files have them. */
+/** The descriptors of proto/logboom/v1. */
 import { fileURLToPath } from 'node:url';
 import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
 
@@ -7,7 +7,12 @@ const protoDirectory = fileURLToPath(new URL('../../../proto', import.meta.url))
 
 export const packageName = 'logboom.v1';
 
-export const descriptors: PackageDefinition = loadSync(['logboom/v1/streams.proto', 'logboom/v1/cluster.proto'], {
-  keepCase: true,
-  includeDirs: [protoDirectory],
-});
+export function loadDescriptors(options: { readonly keepCase: boolean }): PackageDefinition {
+  return loadSync(['logboom/v1/streams.proto', 'logboom/v1/cluster.proto'], {
+    ...options,
+    includeDirs: [protoDirectory],
+  });
+}
+
+/** With the names of fields as the files have them. */
+export const descriptors: PackageDefinition = loadDescriptors({ keepCase: true });
