@@ -11,8 +11,15 @@ import { descriptors, packageName } from './descriptors.js';
 
 /** What is used of a DescriptorProto (google/protobuf/descriptor.proto). */
 interface MessageType {
+  readonly name: string;
   readonly field: readonly FieldType[];
-  readonly nestedType: readonly (MessageType & { readonly name: string })[];
+  readonly nestedType: readonly MessageType[];
+}
+
+interface NamedType {
+  readonly type: MessageType;
+  /** With its package, and the messages that it is nested in. */
+  readonly fullName: string;
 }
 
 interface FieldType {
@@ -39,7 +46,8 @@ const numberChecks: Readonly<Record<string, FieldCheck>> = {
 export function decodeColdRequest<Request>(method: Method<Request, unknown>, bytes: Buffer): Request {
   const service = descriptors[method.service] as ServiceDefinition;
   try {
-    checkMessage(new ProtobufReader(bytes), service[method.name]?.requestType.type as MessageType, '');
+    const type = service[method.name]?.requestType.type as MessageType;
+    checkMessage(new ProtobufReader(bytes), { type, fullName: `${packageName}.${type.name}` }, '');
     return method.request.decode(bytes);
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
@@ -48,12 +56,13 @@ export function decodeColdRequest<Request>(method: Method<Request, unknown>, byt
 }
 
 /** Unknown fields only have to be well-formed. */
-function checkMessage(reader: ProtobufReader, type: MessageType, prefix: string): void {
+function checkMessage(reader: ProtobufReader, message: NamedType, prefix: string): void {
   while (reader.next()) {
-    const field = type.field.find(({ number }) => number === reader.field);
+    const field = message.type.field.find(({ number }) => number === reader.field);
     // Repeated numbers may be packed.
     const checkNumber = field?.label === 'LABEL_REPEATED' ? undefined : numberChecks[field?.type ?? ''];
-    if (field?.type === 'TYPE_MESSAGE') checkMessage(reader.message(), typeOf(field, type), `${prefix}${field.name}.`);
+    if (field?.type === 'TYPE_MESSAGE')
+      checkMessage(reader.message(), typeOf(field, message), `${prefix}${field.name}.`);
     else if (field?.type === 'TYPE_STRING') reader.string();
     else if (field?.type === 'TYPE_BYTES') reader.bytes();
     else if (field && checkNumber) checkNumber(reader, prefix + field.name);
@@ -61,11 +70,17 @@ function checkMessage(reader: ProtobufReader, type: MessageType, prefix: string)
   }
 }
 
-function typeOf({ typeName }: FieldType, parent: MessageType): MessageType {
-  const shared = descriptors[`${packageName}.${typeName}`] as { readonly type: MessageType } | undefined;
-  const type = parent.nestedType.find(({ name }) => name === typeName) ?? shared?.type;
-  assert(type !== undefined, () => `no message ${typeName} in the proto files`);
-  return type;
+/** As protobuf resolves a name: in the innermost scope that has it. */
+function typeOf({ typeName }: FieldType, parent: NamedType): NamedType {
+  // The entries of a map are listed only here.
+  const nested = parent.type.nestedType.find(({ name }) => name === typeName);
+  if (nested) return { type: nested, fullName: `${parent.fullName}.${typeName}` };
+  for (const scope = parent.fullName.split('.'); ; scope.pop()) {
+    const fullName = [...scope, typeName].join('.');
+    const found = descriptors[fullName] as { readonly type: MessageType } | undefined;
+    if (found) return { type: found.type, fullName };
+    assert(scope.length > 0, () => `no message ${typeName} in the proto files`);
+  }
 }
 
 function checkUint64(reader: ProtobufReader, field: string): void {
