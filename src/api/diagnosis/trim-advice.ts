@@ -54,7 +54,8 @@ const lacksCodes = (holds: readonly Cause[], text: string): boolean => holds.len
 /** @param text the same holds in words */
 export function explainHolds(holds: readonly Cause[], text: string): HeldReason[] {
   if (lacksCodes(holds, text)) {
-    const action = 'The node that leads runs an older release, which sends no code for this: see docs/snapshots.md.';
+    const action =
+      'The node that was asked, or the one that leads, runs an older release and sends no code for this: see docs/snapshots.md.';
     return [{ kind: 'OTHER', reason: text, action, details: {} }];
   }
   return holds.map(({ code, message, details }) => ({
