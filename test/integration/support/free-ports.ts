@@ -15,9 +15,9 @@ let nextPort = firstPort;
 let blockEnd = firstPort;
 let lastRequest: Promise<unknown> = Promise.resolve();
 
-/** The first of two free ports next to each other. */
-export function freePortPair(): Promise<number> {
-  return freePorts(2);
+/** The first of the three ports of a node: gRPC, HTTP, links. */
+export function freeNodePorts(): Promise<number> {
+  return freePorts(3);
 }
 
 /** The first of `count` free ports, one after another. */

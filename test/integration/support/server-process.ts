@@ -6,7 +6,7 @@ import path from 'node:path';
 import { onTestFinished } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { ClientOptions } from '../../../src/client/index.js';
-import { freePortPair } from './free-ports.js';
+import { freeNodePorts } from './free-ports.js';
 import { MetricsPage } from './metrics.js';
 import { temporaryDirectory } from './temporary-directory.js';
 import { patienceMs } from '../../support/patience.js';
@@ -188,7 +188,7 @@ export class ServerHost {
     const directory = temporaryDirectory();
     const host = new ServerHost(
       directory,
-      options.port ?? (await freePortPair()),
+      options.port ?? (await freeNodePorts()),
       settings,
       options.dataDirectory ?? path.join(directory, 'data'),
     );
