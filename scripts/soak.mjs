@@ -136,10 +136,12 @@ async function runPart(name) {
     if (isInterrupted) return;
     writeSync(log, `$ ${command}\n`);
     const [file, ...args] = command.split(' ');
-    const child = spawn(file, args, { cwd: root, env: environment, stdio: ['ignore', log, log] });
+    // In a process group of its own, so that an interruption also reaches the workers and the servers that it has started.
+    const child = spawn(file, args, { cwd: root, env: environment, stdio: ['ignore', log, log], detached: true });
     running.set(name, child);
     const [code, signal] = await once(child, 'exit').catch((error) => [error.message]);
     running.delete(name);
+    if (isInterrupted) return;
     if (code === 0) continue;
     const lastLines = linesOf(name).slice(-30);
     failures.push([`--- ${name}: \`${command}\` ended with ${code ?? signal}`, ...lastLines].join('\n'));
@@ -168,10 +170,10 @@ const services = new Set(names.flatMap((name) => parts[name].services ?? []));
 if (services.size > 0)
   spawnSync(process.execPath, ['scripts/ci-services.mjs', ...services], { cwd: root, stdio: 'inherit' });
 
-for (const signal of ['SIGINT', 'SIGTERM']) {
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
   process.on(signal, () => {
     isInterrupted = true;
-    for (const child of running.values()) child.kill(signal);
+    for (const child of running.values()) process.kill(-child.pid, signal);
   });
 }
 setInterval(() => {
