@@ -23,7 +23,8 @@ function filesWith(pattern: RegExp): string[] {
 const unit = [
   'test/{base,bench,config,metadata,partition,proto,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
 ];
-const mocked = filesWith(/\bvi\.(mock|doMock|resetModules)\(/);
+/** These need a process of their own: they replace modules, or look at V8, whose shapes of objects depend on all that ran before. */
+const mocked = filesWith(/\bvi\.(mock|doMock|resetModules)\(|'node:v8'/);
 const integration = ['test/{integration,released}/**/*.test.ts'];
 const long = ['test/integration/**/*.long.test.ts'];
 /** Apart from the other long tests, because in the soak it alone takes as long as they do. */
