@@ -23,8 +23,10 @@ function filesWith(pattern: RegExp): string[] {
 const unit = [
   'test/{base,bench,config,metadata,partition,proto,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
 ];
-/** These need a process of their own: they replace modules, or look at V8, whose shapes of objects depend on all that ran before. */
-const mocked = filesWith(/\bvi\.(mock|doMock|resetModules)\(|'node:v8'/);
+/** These need a process of their own: they replace modules, or look at state of the process that earlier files change. */
+const mocked = filesWith(
+  /\bvi\.(mock|doMock|resetModules)\(|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/,
+);
 const integration = ['test/{integration,released}/**/*.test.ts'];
 const long = ['test/integration/**/*.long.test.ts'];
 /** Apart from the other long tests, because in the soak it alone takes as long as they do. */
