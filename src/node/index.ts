@@ -6,6 +6,7 @@ export type { RunningNode, StartOptions } from './node-process.js';
 export { runNode } from './run-node.js';
 export { SwitchedLinks } from './link-switch.js';
 export { withRepository } from '../restore/offline.js';
+export { findRestoreRefusal } from '../restore/make-plan.js';
 export { planRestore, restoreNode } from '../restore/restore-node.js';
 export type { RestoredPartition } from '../restore/restore-node.js';
 export type { RestorePlan } from '../restore/plan.js';

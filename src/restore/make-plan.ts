@@ -33,18 +33,8 @@ export async function makePlan(
 ): Promise<RestorePlan> {
   const { signal } = options;
   const sourceClusterId = options.sourceClusterId ?? (await onlyCluster(repository, signal));
-  const found = await repository.partitions(sourceClusterId, { signal });
-  if (found.length === 0) throw nothing(repository, sourceClusterId);
-  const metadata = repository.partition(sourceClusterId, metadataPartition);
-  await checkPartitions(configuration, metadata, found, options);
-  const ids = Array.from({ length: configuration.partitions }, (_, index) => asPartitionId(1 + index));
-  const partitions: PlannedPartition[] = [];
-  for (const id of ids) {
-    const archive = repository.partition(sourceClusterId, id);
-    const { chosen, skipped } = await chooseSnapshot(archive, options);
-    partitions.push({ id, snapshot: chosen && factsOf(chosen), skipped: [...skipped] });
-  }
-  checkMissing(sourceClusterId, partitions, options);
+  const layout = await readLayout(repository, sourceClusterId, options);
+  const partitions = await planPartitions(repository, layout, configuration.partitions, options);
   const hex = (): string => nextIdentity(random).toString(16).padStart(14, '0');
   return {
     clusterId: hex(),
@@ -59,6 +49,68 @@ export async function makePlan(
       .toSorted((one, other) => one.id - other.id),
     partitions,
   };
+}
+
+/**
+ * The error with which a restore would refuse the snapshots of a cluster, or undefined when it would take them.
+ *
+ * @param configuredPartitions asked only when no snapshot of the metadata says how many partitions the cluster had
+ */
+export async function findRestoreRefusal(
+  repository: SnapshotRepository,
+  clusterId: string,
+  configuredPartitions: () => Promise<number>,
+  signal: AbortSignal,
+): Promise<{ readonly error: LogboomError; readonly assumedPartitions: number | undefined } | undefined> {
+  const options = { without: [], allowMissing: false, signal };
+  const layout = await readLayout(repository, clusterId, options);
+  const assumedPartitions =
+    layout.slots === undefined ? Math.max(layout.lastPartition, await configuredPartitions()) : undefined;
+  try {
+    await planPartitions(repository, layout, assumedPartitions ?? layout.lastPartition, options);
+    return undefined;
+  } catch (error) {
+    const refusals = ['SNAPSHOT_NOT_FOUND', 'CONFIGURATION_INVALID'];
+    if (!isLogboomError(error) || !refusals.includes(error.reason)) throw error;
+    return { error, assumedPartitions };
+  }
+}
+
+type ChoiceOptions = Omit<PlanOptions, 'sourceClusterId'>;
+
+/** What a repository says about the partitions of a cluster. */
+interface Layout {
+  readonly clusterId: string;
+  /** Without `slots` there may have been more partitions. */
+  readonly lastPartition: number;
+  /** The partition of each hash slot; undefined when the metadata has no usable snapshot. */
+  readonly slots: Uint16Array | undefined;
+}
+
+async function readLayout(repository: SnapshotRepository, clusterId: string, options: ChoiceOptions): Promise<Layout> {
+  const found = await repository.partitions(clusterId, { signal: options.signal });
+  if (found.length === 0) throw nothing(repository, clusterId);
+  const metadata = repository.partition(clusterId, metadataPartition);
+  const state = found.includes(metadataPartition) ? await newestClusterState(metadata, options) : undefined;
+  return { clusterId, lastPartition: Math.max(...(state?.partitions.keys() ?? []), ...found), slots: state?.slots };
+}
+
+/** The one decision whether a cluster can be restored, for `snapshot restore` and `snapshot verify` alike. */
+async function planPartitions(
+  repository: SnapshotRepository,
+  layout: Layout,
+  count: number,
+  options: ChoiceOptions,
+): Promise<PlannedPartition[]> {
+  checkPartitions(count, layout);
+  const partitions: PlannedPartition[] = [];
+  for (let number = 1; number <= count; number++) {
+    const id = asPartitionId(number);
+    const { chosen, skipped } = await chooseSnapshot(repository.partition(layout.clusterId, id), options);
+    partitions.push({ id, snapshot: chosen && factsOf(chosen), skipped: [...skipped] });
+  }
+  checkMissing(layout.clusterId, partitions, options);
+  return partitions;
 }
 
 /** Those of the new cluster: the list of the configuration, or this node alone. */
@@ -122,35 +174,30 @@ function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable
 }
 
 /** Streams are found by their hash slots: those must lie where they lay. */
-async function checkPartitions(
-  { partitions }: Configuration,
-  metadata: PartitionArchive,
-  found: readonly PartitionId[],
-  options: PlanOptions,
-): Promise<void> {
-  const state = found.includes(metadataPartition) ? await newestClusterState(metadata, options) : undefined;
-  const known = state === undefined ? found : [...state.partitions.keys(), ...found];
-  const last = Math.max(...known);
-  const isOther = state === undefined ? last > partitions : last !== partitions;
+function checkPartitions(partitions: number, { clusterId, lastPartition: last, slots }: Layout): void {
+  const isOther = slots === undefined ? last > partitions : last !== partitions;
   if (isOther) {
     throw new LogboomError(
       'CONFIGURATION_INVALID',
-      `partitions is ${partitions}, and cluster ${metadata.clusterId} had ${state === undefined ? 'at least ' : ''}${last}: set ` +
+      `partitions is ${partitions}, and cluster ${clusterId} had ${slots === undefined ? 'at least ' : ''}${last}: set ` +
         `partitions to ${last}`,
       { facts: { partitions, cluster_partitions: last } },
     );
   }
   const pattern = initialSlotPattern(partitions);
-  if (state === undefined || state.slots.every((id, slot) => id === pattern[slot % pattern.length])) return;
+  if (slots === undefined || slots.every((id, slot) => id === pattern[slot % pattern.length])) return;
   throw new LogboomError(
     'CONFIGURATION_INVALID',
-    `cluster ${metadata.clusterId} has dealt its hash slots to its partitions in a way that this build cannot restore`,
-    { facts: { cluster: metadata.clusterId } },
+    `cluster ${clusterId} has dealt its hash slots to its partitions in a way that this build cannot restore`,
+    { facts: { cluster: clusterId } },
   );
 }
 
 /** Of what can be read: a chunk may have rotted at its size. */
-async function newestClusterState(metadata: PartitionArchive, options: PlanOptions): Promise<MetadataMachine['state']> {
+async function newestClusterState(
+  metadata: PartitionArchive,
+  options: ChoiceOptions,
+): Promise<MetadataMachine['state']> {
   const without = [...options.without];
   for (;;) {
     const { chosen } = await chooseSnapshot(metadata, { ...options, without });
@@ -200,8 +247,8 @@ function checkMissing(
   });
   throw new LogboomError(
     'SNAPSHOT_NOT_FOUND',
-    `of cluster ${clusterId} there is no snapshot that can be used of partition ${which.join(', ')}. With --allow-missing they ` +
-      'begin empty, and their streams are lost',
+    `of cluster ${clusterId} there is no snapshot that can be used of partition ${which.join(', ')}. In a restore with ` +
+      '--allow-missing they begin empty, and their streams are lost',
     { facts: { cluster: clusterId, partitions: missing.map(({ id }) => id).join(' ') } },
   );
 }

@@ -63,16 +63,18 @@ export function addVerifyCommand(snapshot: Command, io: CommandIo): void {
     .description('read a whole repository and verify every checksum')
     .argument('[partition]', 'number of the partition; without it, all', countArgument)
     .option('--remove-damaged', 'delete objects that are damaged, so that no later snapshot uses them')
+    .option('--partitions <n>', 'how many there were, if no snapshot of partition 0 says so', countArgument)
     .addOption(new Option('--bytes-per-second <size>', 'read no faster').argParser(sizeArgument))
     .addHelpText(
       'after',
       `
 Reads manifests, confirmations and the content of every chunk that they name,
 from the repository itself: no node is asked, and a cluster may go on meanwhile.
-Ends with exit code 1 when something is damaged or missing, or a partition has
-no snapshot that could be used. Credentials come from the environment, as those
-of a node do. A damaged object that is removed is found missing within minutes
-by the cluster that owns it, which takes a snapshot without it.
+Ends with exit code 1 when something is damaged or missing, or when a restore
+would refuse the repository, as it does if a partition has no usable snapshot.
+Credentials come from the environment, as those of a node do. A damaged object
+that is removed is found missing within minutes by the cluster that owns it,
+which takes a snapshot without it.
 
 Examples:
   logboom snapshot verify --config /etc/logboom.yaml
@@ -87,6 +89,7 @@ Examples:
 interface VerifyOptions extends RepositoryOptions {
   readonly removeDamaged?: boolean;
   readonly bytesPerSecond?: number;
+  readonly partitions?: number;
 }
 
 async function verify(io: CommandIo, only: number | undefined, options: VerifyOptions): Promise<void> {
@@ -97,6 +100,7 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
     const { signal } = context;
     let verified = 0;
     const bad: string[] = [];
+    const refusals: CommandError[] = [];
     const clusters = options.cluster === undefined ? await repository.clusters({ signal }) : [options.cluster];
     for (const cluster of clusters) {
       const partitions = await repository.partitions(cluster, { signal });
@@ -105,15 +109,43 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
         const isWell = await verifyOne(context, repository, cluster, partition, options);
         if (!isWell) bad.push(`${partition} of cluster ${cluster}`);
       }
+      if (only !== undefined || partitions.length === 0) continue;
+      const refusal = await restoreRefusal(context, repository, cluster, options);
+      if (refusal !== undefined) refusals.push(refusal);
     }
     if (verified === 0) throw new CommandError('SNAPSHOT_NOT_FOUND', `there is no such snapshot in ${url}`);
-    if (bad.length === 0) return;
-    throw new CommandError(
-      'SNAPSHOT_CORRUPT',
-      `not all is well with partition ${bad.join(', ')}`,
-      'See "A snapshot is damaged" in docs/recovery.md.',
-    );
+    const refused = refusals.map(({ message }) => message);
+    if (bad.length > 0) {
+      throw new CommandError(
+        'SNAPSHOT_CORRUPT',
+        [`not all is well with partition ${bad.join(', ')}`, ...refused].join('; '),
+        'See "A snapshot is damaged" in docs/recovery.md.',
+      );
+    }
+    const [first] = refusals;
+    if (first !== undefined) throw new CommandError(first.reason, refused.join('; '), first.hint);
   });
+}
+
+async function restoreRefusal(
+  { io, signal }: CommandContext,
+  repository: SnapshotRepository,
+  cluster: string,
+  options: VerifyOptions,
+): Promise<CommandError | undefined> {
+  const { findRestoreRefusal } = await import('../../node/index.js');
+  const configuredPartitions = async (): Promise<number> =>
+    options.partitions ?? (await readServerConfiguration(io, configPathOf(io, options), [])).partitions;
+  const refusal = await findRestoreRefusal(repository, cluster, configuredPartitions, signal);
+  if (refusal === undefined) return undefined;
+  const { error, assumedPartitions } = refusal;
+  const assumed =
+    assumedPartitions === undefined
+      ? ''
+      : ` Partition 0 has no snapshot that says how many partitions there are; if it is not ${assumedPartitions}, give --partitions.`;
+  const hint = `Take the missing snapshots with \`logboom snapshot create --all\`.${assumed}`;
+  const isMissing = error.reason === 'SNAPSHOT_NOT_FOUND';
+  return new CommandError(error.reason, `a restore would fail: ${error.message}`, isMissing ? hint : undefined);
 }
 
 async function configuredRepository(io: CommandIo, options: RepositoryOptions): Promise<string> {
@@ -243,7 +275,10 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         await written;
       };
       const onPlan = (plan: RestorePlan, isResumed: boolean): Promise<void> =>
-        show(planText(plan, configuration.nodeId, url, isResumed), planFacts(plan, configuration.nodeId));
+        show(
+          planText(plan, configuration.nodeId, url, isResumed) + lossText(plan),
+          planFacts(plan, configuration.nodeId, options.dryRun === true),
+        );
       const onRestored = (partition: RestoredPartition): Promise<void> => show(partitionText(partition), partition);
       const request = {
         sourceClusterId: options.cluster,
@@ -257,7 +292,8 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
       };
       if (options.dryRun === true) {
         const plan = await planRestore(environment, repository, configuration, request);
-        await onPlan(plan, false);
+        // The restore itself draws another id, so this one would only mislead into a --join that fails.
+        await onPlan(options.join === undefined ? { ...plan, clusterId: '' } : plan, false);
         for (const partition of plan.partitions) await onRestored({ ...partition, streams: undefined });
         context.note('nothing was written: this was a dry run');
         return;
@@ -274,14 +310,25 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   });
 }
 
-function planFacts({ partitions: _, ...plan }: RestorePlan, nodeId: number): object {
-  return { nodeId, ...plan };
+function planFacts({ partitions: _, ...plan }: RestorePlan, nodeId: number, dryRun: boolean): object {
+  return { nodeId, ...plan, dryRun };
 }
 
 function planText(plan: RestorePlan, nodeId: number, url: string, isResumed: boolean): string {
   const { clusterId, sourceClusterId, nodes } = plan;
   const node = nodes.length === 1 ? 'a node alone' : `node ${nodeId} of ${nodes.map(({ id }) => id).join(', ')}`;
-  return `${isResumed ? 'going on with ' : ''}cluster ${clusterId} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}\n`;
+  const cluster = clusterId === '' ? 'a new cluster' : `cluster ${clusterId}`;
+  return `${isResumed ? 'going on with ' : ''}${cluster} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}\n`;
+}
+
+function lossText({ partitions }: RestorePlan): string {
+  const times = partitions.flatMap(({ snapshot }) => snapshot?.createdUnixMs ?? []);
+  const [oldest, newest] = [formatTime(Math.min(...times)), formatTime(Math.max(...times))];
+  const taken = oldest === newest ? `at ${oldest}` : `from ${oldest} to ${newest}`;
+  const lines = [`Everything written after these snapshots is lost. They were taken ${taken}.`];
+  const empty = partitions.filter(({ snapshot }) => snapshot === undefined).map(({ id }) => id);
+  if (empty.length > 0) lines.push(`All streams of partition ${empty.join(', ')} are lost: there is no snapshot.`);
+  return `${lines.join('\n')}\n`;
 }
 
 function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): string {

@@ -119,7 +119,7 @@ async function dying(repository: string, names: readonly string[]): Promise<void
   await expect.poll(left, { interval: 10 }).toEqual([]);
   await running.check();
   await cluster.killAll();
-  const verified = await runHere(['snapshot', 'verify', '--repository', repository]);
+  const verified = await runHere(['snapshot', 'verify', '--repository', repository, '--partitions', '2']);
   expect([verified.code, verified.errors], verified.text).toEqual([0, '']);
 }
 

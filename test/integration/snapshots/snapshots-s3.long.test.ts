@@ -121,7 +121,16 @@ test.runIf(isSoak && s3ServerBinary !== undefined)('two clusters on one bucket a
   expect(one.id).toBe(other.id);
   expect([one.manifests.length, other.manifests.length]).toEqual([1, 1]);
   expect(one.manifests).not.toEqual(other.manifests);
-  const verified = await runHere(['snapshot', 'verify', '--repository', repository, '--output', 'json']);
+  const verified = await runHere([
+    'snapshot',
+    'verify',
+    '--repository',
+    repository,
+    '--partitions',
+    '1',
+    '--output',
+    'json',
+  ]);
   expect([verified.code, verified.errors]).toEqual([0, '']);
   const clusters = verified.text
     .trim()

@@ -114,7 +114,7 @@ test.runIf(isSoak && s3ServerBinary !== undefined)(
 
     for (const id of [0, 1, 2]) await client.cluster.createSnapshot(id);
     await cluster.killAll();
-    const verified = await runHere(['snapshot', 'verify', '--repository', repository]);
+    const verified = await runHere(['snapshot', 'verify', '--repository', repository, '--partitions', '2']);
     expect([verified.code, verified.errors]).toEqual([0, '']);
     for (const id of [1, 2, 3]) cluster.wipe(id);
     const [first, ...others] = cluster.hosts as [ServerHost, ...ServerHost[]];

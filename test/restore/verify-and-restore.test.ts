@@ -1,0 +1,64 @@
+/** `snapshot verify` says beforehand what `snapshot restore` does with a repository. */
+import { rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { formatTime } from '../../src/cli/common/format.js';
+import { runHere, type CommandResult } from '../cli/command-runner.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { startTestNode } from '../support/test-node.js';
+
+test('verify fails as long as restore does, and restore says what is lost', async () => {
+  const directory = await temporaryDirectory();
+  const repository = `${directory}/repository`;
+  const node = await startTestNode({
+    flags: ['--partitions=3', `--snapshots-repository=${repository}`, '--snapshots-automatic=false'],
+  });
+  const snapshot = (...args: string[]): Promise<CommandResult> =>
+    runHere(['snapshot', ...args], { env: { LOGBOOM_ADDRESS: node.node.addresses.grpc } });
+  const create = async (partition: string): Promise<void> =>
+    expect(await snapshot('create', partition)).toMatchObject({ code: 0 });
+  const verify = (...args: string[]): Promise<CommandResult> => snapshot('verify', '--repository', repository, ...args);
+  const restore = (...args: string[]): Promise<CommandResult> =>
+    snapshot('restore', '--repository', repository, `--data-dir=${directory}/data`, '--partitions=3', ...args);
+  const expectMissing = async (partitions: string, verified: CommandResult): Promise<void> => {
+    for (const { code, errors } of [verified, await restore('--dry-run')]) {
+      expect(code).toBe(1);
+      expect(errors).toContain(`of partition ${partitions}. `);
+      expect(errors).toContain('(SNAPSHOT_NOT_FOUND)');
+    }
+  };
+
+  await create('1');
+  // Nothing in the repository says yet how many partitions there are.
+  const assumed = await verify();
+  expect([assumed.code, assumed.errors]).toEqual([1, expect.stringContaining('if it is not 8, give --partitions')]);
+  await expectMissing('2, 3', await verify('--partitions', '3'));
+  expect(await verify('1')).toMatchObject({ code: 0 });
+
+  await create('0');
+  await create('2');
+  await expectMissing('3', await verify());
+  const partly = await restore('--dry-run', '--allow-missing');
+  expect(partly.text).toContain('All streams of partition 3 are lost');
+
+  await create('3');
+  expect(await verify()).toMatchObject({ code: 0, errors: '' });
+  const [plan, ...partitions] = (await restore('--dry-run', '--output', 'json')).text
+    .trim()
+    .split('\n')
+    .map((line) => JSON.parse(line) as { source_cluster_id: string; snapshot: { created_unix_ms: number } });
+  expect(plan).toMatchObject({ cluster_id: '', dry_run: true });
+  const tried = await restore('--dry-run');
+  expect(tried.text).toMatch(/^a new cluster \(a node alone\), from snapshots/);
+  const restored = await restore();
+  expect(restored.text).toMatch(/^cluster [0-9a-f]{14} /);
+  for (const { text } of [tried, restored]) {
+    const loss = text.split('\n')[1];
+    expect(loss).toContain('Everything written after these snapshots is lost');
+    for (const at of [0, 2]) expect(loss).toContain(formatTime(partitions[at]!.snapshot.created_unix_ms));
+  }
+
+  // The restored cluster has left its plan and no snapshot: that is no fault.
+  expect(await verify()).toMatchObject({ code: 0, errors: '' });
+  await rm(`${repository}/${plan!.source_cluster_id}/2`, { recursive: true });
+  await expectMissing('2', await verify());
+});
