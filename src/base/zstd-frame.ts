@@ -133,14 +133,49 @@ function endOfBlocks(view: DataView, start: number, contentBytes: number): numbe
  * into it: four more bytes, and their flag in the descriptor. The encoder makes frames with a window, without a
  * dictionary and without a size; another one comes back as it is.
  */
-export function declareContentBytes(frame: Buffer, contentBytes: number): Buffer {
-  const descriptor = frame.readUInt8(4);
-  const isPlain = (descriptor & 0b1110_0011) === 0;
-  if (!isPlain) return frame;
+export function declareContentBytes(frame: Uint8Array, contentBytes: number): Uint8Array {
+  if (!hasWindow(frame) || ((frame[4] as number) & 0b1100_0011) !== 0) return frame;
   const declared = Buffer.allocUnsafe(frame.length + 4);
-  frame.copy(declared, 0, 0, 6);
-  declared.writeUInt8(descriptor | 0x80, 4);
-  declared.writeUInt32LE(contentBytes, 6);
-  frame.copy(declared, 10, 6);
+  declared.set(frame.subarray(0, windowEndsAt));
+  declared.writeUInt8((frame[4] as number) | 0x80, 4);
+  declared.writeUInt32LE(contentBytes, windowEndsAt);
+  declared.set(frame.subarray(windowEndsAt), windowEndsAt + 4);
   return declared;
+}
+
+const windowAt = 5;
+const windowEndsAt = windowAt + 1;
+/** What RFC 8878 asks every decoder to support. */
+const portableWindowBytes = 8 * 1024 * 1024;
+
+/** Whether the bytes begin like a frame that names its window. That of a single segment is its content. */
+function hasWindow(bytes: Uint8Array): boolean {
+  const isFrame = bytes[0] === 0x28 && bytes[1] === 0xb5 && bytes[2] === 0x2f && bytes[3] === 0xfd;
+  return isFrame && bytes.length > windowAt && ((bytes[4] as number) & 0x20) === 0;
+}
+
+/** The descriptor of the smallest power of two that holds so many bytes. A larger descriptor is a larger window. */
+const windowFor = (bytes: number): number => (32 - Math.clz32(Math.max(bytes, blockBytesMax) - 1) - 10) << 3;
+
+/**
+ * The frame with a window that every decoder accepts; whatever else comes back as it is. Encoders that do not know the
+ * size of their input ask for up to 2 GiB, which streaming decoders refuse, but no match reaches further back than the
+ * content is long. The checksum of a frame covers its content alone, and stays right.
+ */
+export function limitWindow(frame: Uint8Array, contentBytes: number): Uint8Array {
+  if (!hasWindow(frame)) return frame;
+  if ((frame[windowAt] as number) <= windowFor(Math.max(contentBytes, portableWindowBytes))) return frame;
+  const limited = Buffer.from(frame);
+  limited[windowAt] = windowFor(contentBytes);
+  return limited;
+}
+
+/**
+ * The frame in two parts, for a streaming decoder, with a window over all of its content. Such a decoder then reads whatever
+ * a one-call decoder has read, which ignores the window, and allocates no more than the content takes.
+ */
+export function splitWithWholeWindow(frame: Uint8Array, contentBytes: number): [head: Uint8Array, rest: Uint8Array] {
+  const head = Buffer.from(frame.subarray(0, windowEndsAt));
+  if (hasWindow(frame)) head[windowAt] = windowFor(contentBytes);
+  return [head, frame.subarray(windowEndsAt)];
 }

@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
-import { declareContentBytes, zstdContentBytes } from '../../base/zstd-frame.js';
+import { declareContentBytes, limitWindow, splitWithWholeWindow, zstdContentBytes } from '../../base/zstd-frame.js';
 
 /**
  * Up to this size compressing here (50 us) costs this thread little more than the two messages to a worker and back, and
@@ -47,7 +47,7 @@ interface Binding extends OneCallCodec {
 
 interface Job {
   readonly contentBytes: number;
-  readonly resolve: (bytes: Buffer) => void;
+  readonly resolve: (bytes: Uint8Array) => void;
   readonly reject: (error: Error) => void;
 }
 interface Answer {
@@ -129,7 +129,7 @@ export class ZstdCompressor implements Compressor {
       throw new CompressionError(`the frame declares ${declared} bytes, allowed are ${maxBytes}`);
     await this.load();
     if (declared > oneCallDecompressBytesMax) return this.#decompressInSteps(bytes, declared);
-    const content = inOneCall(() => (this.#binding as Binding).decompress(bytes));
+    const content = inOneCall(() => (this.#binding as Binding).decompress(limitWindow(bytes, declared)));
     if (content.length === declared) return content;
     throw new CompressionError(`the frame declares ${declared} bytes and holds ${content.length}`);
   }
@@ -154,8 +154,10 @@ export class ZstdCompressor implements Compressor {
       produced += part.length;
     };
     try {
-      for (let at = 0; at < bytes.length && produced <= declared; at += inputStepBytes)
-        decompressor.data(bytes.subarray(at, at + inputStepBytes), take);
+      const [head, rest] = splitWithWholeWindow(bytes, declared);
+      decompressor.data(head, take);
+      for (let at = 0; at < rest.length && produced <= declared; at += inputStepBytes)
+        decompressor.data(rest.subarray(at, at + inputStepBytes), take);
       // What the decoder still holds, when its last portion was a full one.
       if (produced < declared) decompressor.end(take);
     } catch (error) {
@@ -170,11 +172,11 @@ export class ZstdCompressor implements Compressor {
     return output;
   }
 
-  #compressThere(worker: Worker, input: Uint8Array): Promise<Buffer> {
+  #compressThere(worker: Worker, input: Uint8Array): Promise<Uint8Array> {
     this.#nextId += 1;
     const id = this.#nextId;
     const shared = input.buffer instanceof SharedArrayBuffer;
-    return new Promise<Buffer>((resolve, reject) => {
+    return new Promise<Uint8Array>((resolve, reject) => {
       if (this.#jobs.size === 0) worker.ref();
       this.#jobs.set(id, { contentBytes: input.length, resolve, reject });
       // A message carries the whole memory behind a view: copy the part that is meant, unless it is shared.

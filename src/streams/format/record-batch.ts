@@ -4,6 +4,7 @@ import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
+import { declareContentBytes, limitWindow } from '../../base/zstd-frame.js';
 import type { StreamsLimits } from '../common/limits.js';
 import { checkRecordSet } from './record-walk.js';
 
@@ -115,7 +116,11 @@ export async function verifyBatch(batch: RecordBatch, tools: BatchTools): Promis
   if (batch.uncompressedBytes === 0) throw malformed('a compressed batch must declare its uncompressed_bytes');
   requireBytes(batch.uncompressedBytes, limits);
   if (batch.recordCount > limits.batchRecordsMax) throw tooManyRecords(batch.recordCount, limits);
-  return verifyRecordSet(batch, await decompress(batch, tools.compressor), tools);
+  // Many encoders leave out the content size or ask for a huge window, and many decoders refuse either, those of 0.1.0
+  // among them. So the header is completed first, and what is checked is what is stored.
+  const { payload, uncompressedBytes } = batch;
+  const stored = { ...batch, payload: limitWindow(declareContentBytes(payload, uncompressedBytes), uncompressedBytes) };
+  return verifyRecordSet(stored, await decompress(stored, tools.compressor), tools);
 }
 
 function verifyRecordSet(batch: RecordBatch, recordSet: Uint8Array, { limits, crc32 }: BatchTools): VerifiedBatch {
@@ -140,7 +145,9 @@ async function decompress(batch: RecordBatch, compressor: Compressor): Promise<U
   try {
     return await compressor.decompress(batch.codec, batch.payload, batch.uncompressedBytes);
   } catch (error) {
-    throw error instanceof CompressionError ? malformed(`it cannot be decompressed: ${error.message}`, error) : error;
+    if (!(error instanceof CompressionError)) throw error;
+    const declared = `uncompressed_bytes says ${batch.uncompressedBytes}`;
+    throw malformed(`it cannot be decompressed: ${error.message} (${declared})`, error);
   }
 }
 

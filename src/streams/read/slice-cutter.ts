@@ -5,6 +5,7 @@ import type { Lsn } from '../../base/ids.js';
 import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { encodeUtf8 } from '../../base/bytes.js';
+import { limitWindow } from '../../base/zstd-frame.js';
 import { recordOffsets, sliceRecords } from '../format/record-walk.js';
 import type { StoredRecords } from '../format/stored-records.js';
 import type { PageSlice } from '../common/types.js';
@@ -137,7 +138,8 @@ export function compressedSlice({ lsn, records }: LoadedBatch, window: Window): 
     codec: records.codec,
     recordCount: records.recordCount,
     uncompressedBytes: records.uncompressedBytes,
-    payload: records.payload,
+    // Version 0.1.0 stored frames with any window.
+    payload: limitWindow(records.payload, records.uncompressedBytes),
     windowOffset: window.from,
     windowCount: window.to - window.from,
     producer: records.producer,

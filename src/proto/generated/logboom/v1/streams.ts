@@ -7,7 +7,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 /** How the records of a batch are encoded. */
 export const Codec = {
   CODEC_NONE: 0,
-  /** CODEC_ZSTD - One zstd frame that declares its content size. */
+  /** CODEC_ZSTD - One zstd frame without a dictionary. Those that the server sends declare their content size. */
   CODEC_ZSTD: 1,
 } as const;
 
