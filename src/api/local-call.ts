@@ -1,3 +1,4 @@
+import { timerMsMax } from '../base/deadlines.js';
 import { LogboomError } from '../base/errors.js';
 import type { Clock, Timer } from '../base/ports/clock.js';
 import { ProtobufError } from '../base/protobuf.js';
@@ -5,8 +6,6 @@ import type { Codec } from '../proto/codec.js';
 import { callerGaveUp, deadlinePassed, type IncomingCall } from './common/calls.js';
 import type { RequestContext } from './api.js';
 
-/** A timer of Node that is set for longer fires at once. */
-const timerMsMax = 2 ** 31 - 1;
 /** A deadline further away is none. gRPC cannot send every deadline to the leader, and grpc-js throws where nobody catches it. */
 const deadlineMsMax = 365 * 86_400_000;
 

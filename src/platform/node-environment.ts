@@ -1,14 +1,12 @@
 /** Time, randomness, checksums and disk of the real world. The server adds compressor, logger and metrics. */
 import { randomFillSync, webcrypto } from 'node:crypto';
 import { crc32 } from '@node-rs/crc32';
+import { timerMsMax } from '../base/deadlines.js';
 import type { Clock } from '../base/ports/clock.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Random } from '../base/ports/random.js';
 import { withShortCrc32 } from '../base/short-crc32.js';
 import { nodeDisk } from './node-disk.js';
-
-/** Node fires a timer at once when its delay does not fit into 31 bits. */
-const timeoutMsMax = 2 ** 31 - 1;
 
 export const nodeClock: Clock = {
   // Not performance.timeOrigin + now(): that never sees the system clock being set.
@@ -19,7 +17,7 @@ export const nodeClock: Clock = {
     let timeout: NodeJS.Timeout;
     const arm = (): void => {
       const restMs = Math.max(0, deadlineMs - performance.now());
-      if (restMs > timeoutMsMax) timeout = setTimeout(arm, timeoutMsMax);
+      if (restMs > timerMsMax) timeout = setTimeout(arm, timerMsMax);
       // Node rounds down to whole milliseconds; a timer must not fire early.
       else timeout = setTimeout(callback, Math.ceil(restMs));
       timeout.unref();

@@ -4,6 +4,7 @@
  */
 import type { EventEmitter } from 'node:events';
 import { Metadata, status } from '@grpc/grpc-js';
+import { grpcDeadline } from '../../base/deadlines.js';
 import { LogboomError } from '../../base/errors.js';
 import { neverSent } from '../../client/common/channels.js';
 import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
@@ -72,7 +73,7 @@ export class RemoteCalls {
     const ending = this.#ending(node, call);
     try {
       return await unaryCall(this.#client(node), call.path, request, this.headers(call.authorization), {
-        deadline: call.deadlineUnixMs,
+        deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()),
         signal: ending.signal,
       });
     } catch (error) {
@@ -104,7 +105,7 @@ export class RemoteCalls {
   /** Passes messages on, one at a time: the other node is not read from while this node's caller does not read. */
   async stream(node: RemoteNode, call: ForwardedCall, request: Buffer, sink: MessageSink<Buffer>): Promise<void> {
     const ending = this.#ending(node, call);
-    const options = { deadline: call.deadlineUnixMs };
+    const options = { deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()) };
     const headers = this.headers(call.authorization);
     const stream = this.lasting(node, (client) =>
       client.makeServerStreamRequest(call.path, passThrough, passThrough, request, headers, options),

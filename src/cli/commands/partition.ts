@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
+import { timerMsMax } from '../../base/deadlines.js';
 import { LogboomError } from '../../client/index.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
 import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
@@ -146,7 +147,7 @@ async function watchList(context: CommandContext, client: LogboomClient, { inter
       if (signal.aborted) return;
       io.stderr.write(context.format === 'json' ? failureJson(error) : failureText(error));
     }
-    await sleep(interval, undefined, { signal }).catch(() => {});
+    await sleep(Math.min(interval, timerMsMax), undefined, { signal }).catch(() => {});
   }
 }
 

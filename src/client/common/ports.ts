@@ -1,5 +1,6 @@
 /** What a client stands on besides its options: time, connections, compression. The simulator has its own. */
 import { randomBytes } from 'node:crypto';
+import { timerMsMax } from '../../base/deadlines.js';
 import type { Clock, Timer } from '../../base/ports/clock.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { makeGrpcClient } from './channels.js';
@@ -32,23 +33,21 @@ export interface ClientPorts {
   readonly makeId: () => string;
 }
 
-/** Node fires a timer at once when its delay does not fit into 31 bits. */
-const timeoutMsMax = 2 ** 31 - 1;
-
-const startTimer = (delayMs: number, callback: () => void): NodeJS.Timeout =>
-  setTimeout(callback, Math.min(delayMs, timeoutMsMax));
+function startTimer(delayMs: number, callback: () => void, isAwaited: boolean): Timer {
+  let timeout: NodeJS.Timeout;
+  const arm = (restMs: number): void => {
+    timeout = restMs > timerMsMax ? setTimeout(arm, timerMsMax, restMs - timerMsMax) : setTimeout(callback, restMs);
+    if (!isAwaited) timeout.unref();
+  };
+  arm(delayMs);
+  return { cancel: () => clearTimeout(timeout) };
+}
 
 const nodeClock: ClientClock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
-  setTimer(delayMs, callback) {
-    const timeout = startTimer(delayMs, callback).unref();
-    return { cancel: () => clearTimeout(timeout) };
-  },
-  setAwaitedTimer(delayMs, callback) {
-    const timeout = startTimer(delayMs, callback);
-    return { cancel: () => clearTimeout(timeout) };
-  },
+  setTimer: (delayMs, callback) => startTimer(delayMs, callback, false),
+  setAwaitedTimer: (delayMs, callback) => startTimer(delayMs, callback, true),
 };
 
 export const nodePorts: ClientPorts = {

@@ -1,4 +1,5 @@
 import type { ClientDuplexStream, ClientReadableStream, Metadata, ServiceError } from '@grpc/grpc-js';
+import { grpcDeadline } from '../../base/deadlines.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { Logger } from '../../base/ports/logger.js';
 import { Channels } from '../common/channels.js';
@@ -265,7 +266,8 @@ export class Connection {
     { address }: Route,
     deadlineMs?: number,
   ): ClientReadableStream<Buffer> {
-    const options = deadlineMs === undefined ? {} : { deadline: this.clock.wallMs() + deadlineMs };
+    const nowMs = this.clock.wallMs();
+    const options = deadlineMs === undefined ? {} : { deadline: grpcDeadline(nowMs + deadlineMs, nowMs) };
     const metadata = this.options.credentials.metadata(address);
     const call = this.#open.lasting(address, (channel) =>
       channel.makeServerStreamRequest(path, passThrough, passThrough, request, metadata, options),
@@ -388,9 +390,10 @@ export class Connection {
         else reject(abandoned ?? this.#errorOf(error, address, metadata));
       };
       const metadata = this.options.credentials.metadata(address);
+      const deadline = grpcDeadline(deadlineAtMs, this.clock.wallMs());
       const call = this.#open
         .to(address)
-        .makeUnaryRequest(path, passThrough, passThrough, request, metadata, { deadline: deadlineAtMs }, finish);
+        .makeUnaryRequest(path, passThrough, passThrough, request, metadata, { deadline }, finish);
       const abandon = (error: Error): void => {
         abandoned = error;
         call.cancel();

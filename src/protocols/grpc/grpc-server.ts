@@ -7,6 +7,7 @@ import { formatAddress, listenError } from '../../platform/listen.js';
 import { descriptors } from '../../api/wire/descriptors.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
 import { http2ServersOf, widenWindows } from './flow-control.js';
+import { dropLongTimeouts } from './long-timeouts.js';
 import type { ServerCredentials } from '@grpc/grpc-js';
 import type { Authenticator } from '../../auth/authenticator.js';
 import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
@@ -92,6 +93,7 @@ export class GrpcServer implements ServesGrpc {
         else {
           widenWindows(this.#server);
           for (const http2Server of http2ServersOf(this.#server)) {
+            dropLongTimeouts(http2Server);
             http2Server.on('session', pingAfterGoaway);
             // A connection that cannot be accepted, for lack of descriptors, is its client's loss alone.
             http2Server.on('error', () => {});
