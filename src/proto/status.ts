@@ -16,25 +16,37 @@ const errorInfo = message({ reason: field.string(1), domain: field.string(2), me
 const duration = message({ seconds: field.optionalInt64(1), nanos: field.optionalInt64(2) });
 const retryInfo = message({ retryDelay: field.message(1, duration) });
 
-/** Trailers travel in HTTP/2 headers, and many clients take no more than 8 KiB of them. */
-const messageCharactersMax = 1000;
-const factCharactersMax = 300;
+/**
+ * Trailers travel in HTTP/2 headers, and many clients take no more than 8 KiB of them. The message goes twice: percent-encoded
+ * in `grpc-message`, up to 3,000 bytes, and inside the status, which base64 makes a third larger.
+ */
+export const statusBytesMax = 3500;
+const messageBytesMax = 1000;
+/** Of all facts together, with their names. */
+const factsBytesMax = 2100;
+const factBytesMax = 300;
 const factsMax = 16;
 
 const domain = 'logboom';
+const ellipsis = '...';
 
-/** Text that is well-formed UTF-16 and not longer than it may be. */
-export function boundedText(text: string, charactersMax = messageCharactersMax): string {
-  const cut = text.length <= charactersMax ? text : `${text.slice(0, charactersMax - 3)}...`;
+/** Well-formed text of at most so many bytes of UTF-8, cut between two characters. */
+export function boundedText(text: string, bytesMax = messageBytesMax): string {
   // Through bytes: a lone surrogate becomes U+FFFD, where encodeURI of grpc-js would throw.
-  return Buffer.from(cut).toString();
+  const bytes = Buffer.from(text.slice(0, bytesMax + 1));
+  if (bytes.length <= bytesMax) return bytes.toString();
+  let end = bytesMax - ellipsis.length;
+  while (((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
+  return `${bytes.toString('utf8', 0, end)}${ellipsis}`;
 }
 
-/** Facts as text, with what is too many or too long cut off. */
+/** Facts as text, with what is too many or too long cut off. The longest give way, so that names and numbers stay whole. */
 export function boundedFacts(error: LogboomError): readonly (readonly [string, string])[] {
-  return Object.entries(error.facts)
-    .slice(0, factsMax)
-    .map(([name, value]) => [name, boundedText(String(value), factCharactersMax)]);
+  const facts = Object.entries(error.facts).slice(0, factsMax);
+  for (let bytesMax = factBytesMax; ; bytesMax -= 20) {
+    const cut = facts.map(([name, value]) => [name, boundedText(String(value), bytesMax)] as const);
+    if (bytesMax <= 20 || Buffer.byteLength(cut.flat().join('')) <= factsBytesMax) return cut;
+  }
 }
 
 /** An error with bounded message and facts: what a client is told of it. */

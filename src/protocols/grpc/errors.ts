@@ -1,6 +1,6 @@
 import { Metadata } from '@grpc/grpc-js';
 import { errorRegistry, type LogboomError } from '../../base/errors.js';
-import { boundedText, encodeStatus, statusTrailer } from '../../proto/status.js';
+import { boundedText, encodeStatus, statusBytesMax, statusTrailer } from '../../proto/status.js';
 import { ForwardedError } from '../../api/common/forwarded-error.js';
 import type { ServiceError } from '@grpc/grpc-js';
 
@@ -8,8 +8,10 @@ import type { ServiceError } from '@grpc/grpc-js';
 export function toServiceError(error: LogboomError): ServiceError {
   const metadata = new Metadata();
   if (error instanceof ForwardedError) {
-    const { code, message: details, details: encoded } = error.remoteStatus;
-    if (encoded) metadata.set(statusTrailer, encoded);
+    const { code, message, details: encoded } = error.remoteStatus;
+    // A node of 0.1.0 may send more than a client takes.
+    if (encoded) metadata.set(statusTrailer, encoded.length <= statusBytesMax ? encoded : encodeStatus(error));
+    const details = boundedText(message);
     return Object.assign(new Error(details), { code, details, metadata });
   }
   metadata.set(statusTrailer, encodeStatus(error));

@@ -8,6 +8,7 @@ import { decodeAppendSessionRequest } from '../../../src/api/wire/requests.js';
 import { encodeAppendSessionError } from '../../../src/api/wire/responses.js';
 import { encodeStatus } from '../../../src/proto/status.js';
 import { decodeStatusDetails, streamCodecs } from '../../support/proto-codecs.js';
+import { ForwardedError } from '../../../src/api/common/forwarded-error.js';
 import { ErrorReporter } from '../../../src/api/common/error-reporter.js';
 
 const reasons = Object.keys(errorRegistry) as Reason[];
@@ -73,6 +74,37 @@ test('text is cut to what trailers can carry, and lone surrogates do not break t
   expect((trailer as Buffer).length).toBeLessThan(8000);
   expect(Object.keys(decodeStatusDetails(trailer as Buffer).errorInfo.metadata)).toHaveLength(16);
 });
+
+test.each([' ', 'ä', '日', '😀', '\ud800'])(
+  'trailers full of %j stay within 8 KiB, also when forwarded',
+  (character) => {
+    const text = character.repeat(5000);
+    const long = Array.from({ length: 15 }, (_, index): [string, string] => [`a_fact_with_a_long_name_${index}`, text]);
+    const facts = { ...Object.fromEntries(long), leader_address: 'logboom-2.logboom.default.svc.cluster.local:7400' };
+    const own = new LogboomError('NOT_LEADER', text, { facts, retryAfterMs: 1500 });
+    const remote = { code: own.status, message: text, details: Buffer.alloc(15_000) };
+    for (const error of [own, new ForwardedError(remote, { reason: own.reason, facts })]) {
+      const { code, details, metadata } = toServiceError(error);
+      const status = metadata.get('grpc-status-details-bin')[0] as Buffer;
+      const headers = {
+        ':status': '200',
+        'content-type': 'application/grpc+proto',
+        date: new Date(0).toUTCString(),
+        'grpc-status': String(code),
+        'grpc-message': encodeURI(details),
+        'grpc-status-details-bin': status.toString('base64'),
+      };
+      // As HTTP/2 counts a header list (RFC 9113, 6.5.2).
+      const bytes = Object.entries(headers).reduce((sum, [name, value]) => sum + name.length + value.length + 32, 0);
+      expect(bytes).toBeLessThanOrEqual(8192);
+      expect(new Set(details.slice(0, -'...'.length))).toEqual(new Set(Buffer.from(character).toString()));
+      expect(decodeStatusDetails(status).errorInfo).toMatchObject({
+        reason: 'NOT_LEADER',
+        metadata: { leader_address: facts.leader_address },
+      });
+    }
+  },
+);
 
 describe('unexpected errors', () => {
   const logged: LogFields[] = [];
