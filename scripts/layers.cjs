@@ -36,6 +36,7 @@ const layers = {
   transport: ['base', 'raft'],
   proto: ['base'],
   client: ['base', 'proto'],
+  tailer: ['base'],
   config: ['base', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'partition'],
   platform: ['base'],
   auth: ['base', 'transport', 'config'],
@@ -44,7 +45,7 @@ const layers = {
   protocols: ['base', 'proto', 'client/common/pings.ts', 'platform', 'auth', 'api'],
   restore: [...core, 'config', 'platform', 'cluster'],
   node: [...core, ...nodeChannels, 'transport', 'config', 'platform', 'auth', 'cluster', 'api', 'protocols', 'restore'],
-  cli: ['base', 'client', 'api/diagnosis', 'config', 'auth', 'node'],
+  cli: ['base', 'client', 'tailer', 'api/diagnosis', 'config', 'auth', 'node'],
 };
 
 /**
@@ -61,6 +62,7 @@ const rooms = {
   transport: ['common', 'http2'],
   proto: ['generated'],
   client: ['common', 'wire', 'routing', 'read', 'admin', 'append'],
+  tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'admin'],
@@ -77,7 +79,7 @@ const rooms = {
 const confinedPackages = [
   { name: 'leveldb', package: 'classic-level', importers: '^src/(state-store/leveldb|platform/node-disk)' },
   { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/object-store/s3' },
-  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/(platform|client)/' },
+  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/(platform|client|tailer/content)/' },
   {
     name: 'grpc',
     package: '(@grpc/[^/]+|grpc-health-check)',

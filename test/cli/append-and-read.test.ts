@@ -4,6 +4,7 @@ import { appendFile, readFile, rename, truncate, writeFile } from 'node:fs/promi
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
+import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import type { CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
@@ -54,7 +55,7 @@ describe('append and read', () => {
       run(['append', 'written', ...files, '--producer', 'p']);
     const first = await append(log);
     expect([first.code, first.text]).toEqual([0, expect.stringMatching(/^appended 1 record,/)]);
-    expect(first.errors).toMatch(/^2 B without an LF .* left for the next run, .* add \/dev\/null as the last FILE\n$/);
+    expect(first.errors).toMatch(/^2 B without an LF .* left for the next run, .* give --complete\n$/);
     await appendFile(log, 'o\nthree');
     expect((await append(log)).code).toBe(0);
     expect((await raw('written')).toString()).toBe('one\ntwo\n');
@@ -94,6 +95,62 @@ describe('append and read', () => {
     expect((await raw('long')).toString()).toBe(lines(3));
     await run(['append', 'long', await file('most.log', 'y'.repeat(1_048_570))]);
     expect((await raw('long', '--last', '1')).length).toBe(1_048_571);
+  });
+
+  test('with a producer the end of an archive ends the last line, and so does --complete', async () => {
+    await run(['append', 'closed', '--producer', 'pipe', '--complete'], { stdin: 'a\nb' });
+    await run(['append', 'closed', await file('closed.gz', gzipSync('c\nd')), '--producer', 'archive']);
+    await run(['append', 'closed', await file('closed.log', 'e\nf'), '--producer', 'file', '--complete']);
+    expect((await raw('closed')).toString()).toBe('a\nb\nc\nd\ne\nf\n');
+  });
+
+  test('long lines are skipped or cut on request, and reported', async () => {
+    const log = await file('longer.log', `a\n${'x'.repeat(1_048_600)}\nb\n`);
+    const skip = ['append', 'skip', log, '--long-lines', 'skip', '--producer', 'p', '--output', 'json'];
+    const skipped = await run(skip);
+    expect(JSON.parse(skipped.text)).toMatchObject({
+      records: 2,
+      long_lines_skipped: 1,
+      long_lines: [{ file: log, line: 2, bytes: 1_048_600 }],
+    });
+    expect((await run(skip)).code).toBe(0);
+    expect((await raw('skip')).toString()).toBe('a\nb\n');
+    const cut = await run(['append', 'cut', log, '--long-lines', 'cut']);
+    expect(cut.errors).toBe(`line 2 of ${log} has 1048600 bytes, the limit is 1048570; it was cut\n`);
+    expect([cut.code, cut.text]).toEqual([0, expect.stringMatching(/, 1 long line cut\n$/)]);
+    expect((await raw('cut')).toString()).toBe(`a\n${'x'.repeat(1_048_570)}\nb\n`);
+  });
+
+  test('archives and other encodings become lines of UTF-8, unless --binary is given', async () => {
+    const utf16 = Buffer.from('\ufeffä\n日\n', 'utf16le');
+    await run(['append', 'text', await file('archive', gzipSync('a\nb\n')), '-'], { stdin: gzipSync(utf16) });
+    await run(['append', 'text', '--encoding', 'latin-1'], { stdin: Buffer.from('caf\xe9\n', 'latin1') });
+    expect((await raw('text')).toString()).toBe('a\nb\nä\n日\ncafé\n');
+    const bytes = Buffer.concat([gzipSync('a\n'), Buffer.from('\n'), utf16, Buffer.from('\n')]);
+    await run(['append', 'binary', await file('binary', bytes), '--binary']);
+    expect(await raw('binary')).toEqual(bytes);
+    const unknown = await run(['append', 'text', '--encoding', 'ebcdic']);
+    expect([unknown.code, unknown.errors]).toEqual([2, expect.stringContaining("'ebcdic' is not a known encoding")]);
+  });
+
+  test('a truncated archive fails after its whole lines, and a producer goes on with the intact one', async () => {
+    const archive = gzipSync(lines(5000));
+    const append = async (bytes: Buffer): Promise<CommandResult> =>
+      run(['append', 'truncated', await file('truncated.gz', bytes), '--producer', 'p']);
+    const { code, errors } = await append(archive.subarray(0, 5000));
+    const count = Number(
+      /ends in the middle of its gzip data; it was appended up to line (\d+) \(ARCHIVE_TRUNCATED/.exec(errors)?.[1],
+    );
+    expect([code, count > 1000]).toEqual([1, true]);
+    expect((await raw('truncated')).toString()).toBe(lines(count));
+    await append(archive);
+    expect((await raw('truncated')).toString()).toBe(lines(5000));
+  });
+
+  test('line ends of CR alone get a notice', async () => {
+    const { code, errors } = await run(['append', 'cr'], { stdin: 'a\rb\r' });
+    expect([code, errors]).toEqual([0, expect.stringMatching(/^standard input seems to end its lines with CR alone/)]);
+    expect((await raw('cr')).toString()).toBe('a\rb\r\n');
   });
 
   test('read: places to end', async () => {

@@ -70,7 +70,7 @@ async function tryOut(cluster: ComposeCluster, { directory: logs, files }: LogFi
     const names = files.slice(from, to).map(({ name }) => name);
     // In one container, which mounts what it reads.
     const script =
-      'for f; do logboom append "hub/$f" "/logs/$f" /dev/null --producer hub --deadline 60s || exit 1; done';
+      'for f; do logboom append "hub/$f" "/logs/$f" --complete --producer hub --deadline 60s || exit 1; done';
     const flags = ['--volume', `${logs}:/logs:ro`, '--entrypoint', 'sh'];
     await cluster.client(['-c', script, 'sh', ...names], { flags });
     return `${names.length} files`;

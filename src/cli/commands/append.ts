@@ -3,6 +3,8 @@ import type { Command } from 'commander';
 import { isLogboomError } from '../../base/errors.js';
 import type { LogboomClient } from '../../client/index.js';
 import { appendLines, AppendTotals } from '../input/append-lines.js';
+import { longLinePolicies, parseEncoding } from '../input/content.js';
+import type { LongLinePolicy } from '../input/content.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
@@ -17,6 +19,10 @@ interface AppendCommandOptions extends CommonOptions {
   readonly producer?: string;
   readonly fencingToken?: string;
   readonly codec: 'zstd' | 'none';
+  readonly encoding?: string;
+  readonly binary?: boolean;
+  readonly longLines: LongLinePolicy;
+  readonly complete?: boolean;
   readonly create: boolean;
   readonly progress: boolean;
 }
@@ -26,11 +32,13 @@ Each line is one record: its bytes without the final LF. A CR stays, and so do
 bytes that are no UTF-8; an empty line is a record, and so is a last line
 without LF. The stream is made when it is missing.
 
+gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
+to UTF-8. Both are recognized by the first bytes, not by the file name.
+
 With --producer the lines are numbered over all FILEs in their order, and the
 server remembers how far they came: the same command again, also after it was
 killed half-way, appends only what is missing. A last line without LF may still
-grow, and is left for the next run; where it is whole, let /dev/null be the
-last FILE.
+grow, and is left for the next run unless you give --complete.
 
 With --follow files are read on as they grow, until Ctrl-C; a file that is
 replaced (rename) or cut (copytruncate) is read from its beginning. With
@@ -40,7 +48,8 @@ with an error; docs/cli.md has a way that needs no old files.
 
 Examples:
   logboom append web access.log
-  logboom append web access.log.1 access.log --producer web-1
+  logboom append web access.log.2.gz access.log.1 access.log --producer web-1
+  logboom append old export.txt --encoding latin1 --long-lines cut
   journalctl -f | logboom append journal -
   logboom append app /var/log/app.log --follow --producer app@$(hostname)
 `;
@@ -53,6 +62,14 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .argument('[files...]', 'files; - or none: standard input')
     .option('-f, --follow', 'go on as the files grow, until interrupted')
     .option('-p, --producer <id>', 'append every line once, also over several runs')
+    .addOption(new Option('--complete', 'with --producer: append a last line without LF too').conflicts('follow'))
+    .option('--encoding <name>', 'convert from this encoding to UTF-8', parseEncoding)
+    .addOption(
+      new Option('--binary', 'split the bytes as they are: do not decompress or convert').conflicts('encoding'),
+    )
+    .addOption(
+      new Option('--long-lines <action>', 'for lines over the record limit').choices(longLinePolicies).default('fail'),
+    )
     .option('--fencing-token <token>', 'the fencing token of the stream')
     .addOption(new Option('--codec <name>', 'compression of batches').choices(['zstd', 'none']).default('zstd'))
     .option('--no-create', 'fail when the stream is missing')
@@ -75,7 +92,8 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
     await withClient(options, async (client) => {
       if (options.create) await createIfMissing(client, stream);
       if (options.progress && options.output === 'text') progress.start();
-      const { producer: producerId, fencingToken, codec, follow = false } = options;
+      const { producer: producerId, fencingToken, codec, encoding, longLines } = options;
+      const { follow = false, binary = false, complete = false } = options;
       const together = follow && producerId === undefined;
       const { messagePalette: palette } = context;
       await appendLines(
@@ -86,6 +104,11 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
           producerId,
           fencingToken,
           codec,
+          encoding,
+          binary,
+          longLines,
+          complete,
+          onNotice: notice,
           together,
           signal: io.interrupted,
           onInterruption: (error) => notice(palette.yellow(`${error.message}; trying again for a minute`)),
@@ -136,11 +159,12 @@ async function openSources(
   if (options.follow && names.includes('-'))
     throw new UsageError('--follow is for files; standard input is read to its end without it');
   const follow: FollowOptions | undefined = options.follow ? { pollMs: 200, onNotice: notice } : undefined;
+  const { binary = false } = options;
   const sources: Source[] = [];
   for (const [index, name] of names.entries()) {
     // Numbers go over all files in order: an earlier file must not grow any more.
     const grows = follow && (options.producer === undefined || index === names.length - 1) ? follow : undefined;
-    sources.push(name === '-' ? streamSource('standard input', stdin) : await fileSource(name, grows));
+    sources.push(name === '-' ? streamSource('standard input', stdin, binary) : await fileSource(name, grows, binary));
   }
   if (names.includes('-') && stdin.isTTY === true) context.note('reading lines from the terminal; Ctrl-D ends');
   return sources;
@@ -162,7 +186,8 @@ async function report(
   elapsedMs: number,
   options: AppendCommandOptions,
 ): Promise<void> {
-  const { records, bytes, skipped, firstSeq, lastSeq, leftBytes } = totals;
+  const { records, bytes, skipped, firstSeq, lastSeq, leftBytes, longLinesSkipped, longLinesCut, unconvertedLines } =
+    totals;
   const seconds = elapsedMs / 1000;
   if (context.format === 'json') {
     const producer = options.producer;
@@ -177,7 +202,11 @@ async function report(
       lastSeq,
       seconds: Math.round(seconds * 1e6) / 1e6,
     };
-    await context.output.write(toJsonLine({ ...summary, ...rates, leftBytes: leftBytes || undefined }));
+    const longLines = totals.longLines.length > 0 ? totals.longLines : undefined;
+    const unusual = Object.entries({ leftBytes, longLinesSkipped, longLinesCut, unconvertedLines }).filter(
+      ([, count]) => count > 0,
+    );
+    await context.output.write(toJsonLine({ ...summary, ...rates, ...Object.fromEntries(unusual), longLines }));
     return;
   }
   const { palette } = context;
@@ -189,10 +218,13 @@ async function report(
     parts.push(records === 1 ? `seq ${firstSeq}` : `seq ${firstSeq} to ${lastSeq}`);
   }
   if (skipped > 0) parts.push(`${plural(skipped, 'line')} skipped: appended before`);
+  if (longLinesSkipped > 0) parts.push(`${plural(longLinesSkipped, 'long line')} skipped`);
+  if (longLinesCut > 0) parts.push(`${plural(longLinesCut, 'long line')} cut`);
+  if (unconvertedLines > 0) parts.push(`${plural(unconvertedLines, 'line')} not converted`);
   await context.output.write(`${parts.join(', ')}\n`);
   if (leftBytes === 0) return;
   const left = `${formatBytes(leftBytes)} without an LF at the end were left for the next run`;
   if (options.follow) context.note(left);
   else if (!context.io.interrupted.aborted)
-    context.note(`${left}, as the line may still grow; if it is whole, add /dev/null as the last FILE`);
+    context.note(`${left}, as the line may still grow; if it is whole, give --complete`);
 }

@@ -1,13 +1,21 @@
 import { isLogboomError } from '../../base/errors.js';
 import type { Appender, AppenderOptions, LogboomClient } from '../../client/index.js';
+import { LineReader } from '../../tailer/content/line-reader.js';
 import { CommandError } from '../common/failure.js';
-import { LineSplitter } from './lines.js';
+import { contentFailure, warningText } from './content.js';
+import type { LongLinePolicy } from './content.js';
 import type { Source } from './sources.js';
 
 export interface AppendLinesOptions {
   readonly producerId: string | undefined;
   readonly fencingToken: string | undefined;
   readonly codec: 'zstd' | 'none';
+  readonly encoding: string | undefined;
+  readonly binary: boolean;
+  readonly longLines: LongLinePolicy;
+  /** The user says that the last line of the last source is whole, also without LF. */
+  readonly complete: boolean;
+  readonly onNotice: (message: string) => void;
   /** Read all sources at once, as they grow, rather than one after another. */
   readonly together: boolean;
   /** Aborts to end in good order: what was read is appended. */
@@ -25,6 +33,13 @@ export class AppendTotals {
   readBytes = 0;
   /** Bytes of last lines without LF that were left for the next run. */
   leftBytes = 0;
+  /** Lines over the limit that were left out, and that were cut. */
+  longLinesSkipped = 0;
+  longLinesCut = 0;
+  /** The first of them. */
+  readonly longLines: { file: string; line: number; bytes: number }[] = [];
+  /** Lines that are not valid in their encoding. */
+  unconvertedLines = 0;
   #appender: Appender | undefined;
 
   follow(appender: Appender): void {
@@ -48,6 +63,7 @@ export class AppendTotals {
 
 /** Encoding adds this much to a value at most: the field's tag and its length. */
 const encodingBytesMax = 6;
+const longLinesListedMax = 1000;
 
 /**
  * Appends every line of the sources as a record, in bounded memory. With a producer id the lines are its record numbers,
@@ -70,7 +86,8 @@ export async function appendLines(
     else
       for (const source of sources) {
         // What a later run finds longer would have another content under the same number.
-        const mayGrow = options.producerId !== undefined && source === sources.at(-1);
+        const mayGrow =
+          options.producerId !== undefined && source === sources.at(-1) && source.mayGrow && !options.complete;
         await run.appendSource(source, !mayGrow);
       }
     run.checkAllSkipped();
@@ -133,45 +150,48 @@ class LineAppend {
 
   /** @param toEnd whether an incomplete last line is a record once the source ends */
   async appendSource(source: Source, toEnd: boolean): Promise<void> {
-    const splitter = new LineSplitter(this.#lineBytesMax);
-    let lineOfSource = 0;
+    const { encoding, binary, signal } = this.#options;
+    const newReader = (): LineReader => new LineReader({ lineBytesMax: this.#lineBytesMax, encoding, binary });
+    let reader = newReader();
     const take = async (): Promise<void> => {
-      lineOfSource += 1;
-      if (splitter.oversizeBytes > 0)
-        throw tooLong(source.name, lineOfSource, splitter.oversizeBytes, this.#lineBytesMax);
+      if (!this.#admit(reader, source.name)) return;
       // Another source may take the room first.
       while (this.#appender.full) await this.#appender.ready();
-      this.#line(splitter, source.name, lineOfSource);
+      this.#line(reader, source.name);
     };
-    for await (const event of source.events(this.#options.signal)) {
-      if (event === 'end-of-line') {
-        if (splitter.finish()) await take();
-        lineOfSource = 0;
-        continue;
+    try {
+      for await (const event of source.events(signal)) {
+        if (event === 'end-of-line') {
+          if (reader.finish()) await take();
+          reader = newReader();
+          continue;
+        }
+        if (event === 'end-for-now') {
+          // Of a file that was rotated since, new lines would be taken for those that the server has.
+          this.checkAllSkipped(reader.incompleteBytes > 0 ? 1 : 0);
+          continue;
+        }
+        this.#totals.readBytes += event.length;
+        reader.push(event);
+        while (reader.next()) {
+          // The usual case without a promise a line.
+          if (this.#appender.full || reader.oversizeBytes > 0 || reader.warning !== undefined) await take();
+          else this.#line(reader, source.name);
+        }
       }
-      if (event === 'end-for-now') {
-        // Of a file that was rotated since, new lines would be taken for those that the server has.
-        this.checkAllSkipped(splitter.incompleteBytes > 0 ? 1 : 0);
-        continue;
-      }
-      this.#totals.readBytes += event.length;
-      splitter.push(event);
-      while (splitter.next()) {
-        // The usual case without a promise a line.
-        if (this.#appender.full || splitter.oversizeBytes > 0) await take();
-        else this.#line(splitter, source.name, (lineOfSource += 1));
-      }
+      // One that the server has is compared, not left.
+      const isRecord = toEnd || this.#lines < this.#storedLines;
+      if (isRecord && !signal.aborted) {
+        if (reader.finish()) await take();
+      } else this.#totals.leftBytes += reader.incompleteBytes;
+    } catch (error) {
+      throw contentFailure(error, source.name, reader.lineNumber);
     }
-    // One that the server has is compared, not left.
-    const isRecord = toEnd || this.#lines < this.#storedLines;
-    if (isRecord && !this.#options.signal.aborted) {
-      if (splitter.finish()) await take();
-    } else this.#totals.leftBytes += splitter.incompleteBytes;
   }
 
   /** All at once: each goes on for ever, so one after another would never come to the second. */
   async appendTogether(sources: readonly Source[]): Promise<void> {
-    await Promise.all(sources.map((source) => this.appendSource(source, false)));
+    await Promise.all(sources.map((source) => this.appendSource(source, !source.mayGrow)));
   }
 
   /**
@@ -197,8 +217,23 @@ class LineAppend {
     if (failure !== undefined) throw failure as Error;
   }
 
-  #line(splitter: LineSplitter, sourceName: string, lineOfSource: number): void {
-    const { buffer, start, end } = splitter;
+  /** Reports what is unusual about a line; false when it is to be left out. */
+  #admit({ warning, oversizeBytes, lineNumber }: LineReader, sourceName: string): boolean {
+    const { longLines, onNotice } = this.#options;
+    if (warning === 'invalid-encoding') this.#totals.unconvertedLines += 1;
+    if (warning !== undefined && (warning !== 'invalid-encoding' || this.#totals.unconvertedLines === 1))
+      onNotice(warningText(warning, sourceName, lineNumber));
+    if (oversizeBytes === 0) return true;
+    const problem = `line ${lineNumber} of ${sourceName} has ${oversizeBytes} bytes, the limit is ${this.#lineBytesMax}`;
+    if (longLines === 'fail') throw tooLong(problem);
+    onNotice(`${problem}; it was ${longLines === 'cut' ? 'cut' : 'skipped'}`);
+    this.#totals[longLines === 'cut' ? 'longLinesCut' : 'longLinesSkipped'] += 1;
+    if (this.#totals.longLines.length < longLinesListedMax)
+      this.#totals.longLines.push({ file: sourceName, line: lineNumber, bytes: oversizeBytes });
+    return longLines === 'cut';
+  }
+
+  #line({ buffer, start, end, lineNumber }: LineReader, sourceName: string): void {
     this.#lines += 1;
     if (this.#lines <= this.#storedLines) {
       this.#totals.skipped += 1;
@@ -206,7 +241,7 @@ class LineAppend {
       if (isLast && this.#lastStored && buffer.compare(this.#lastStored, 0, this.#lastStored.length, start, end) !== 0)
         throw mismatch(
           this.#options.producerId ?? '',
-          `line ${lineOfSource} of ${sourceName} differs from what it appended last`,
+          `line ${lineNumber} of ${sourceName} differs from what it appended last`,
         );
       return;
     }
@@ -247,11 +282,11 @@ async function storedValue(client: LogboomClient, stream: string, seq: number): 
   }
 }
 
-function tooLong(source: string, line: number, bytes: number, limit: number): CommandError {
+function tooLong(problem: string): CommandError {
   return new CommandError(
     'LINE_TOO_LONG',
-    `line ${line} of ${source} has ${bytes} bytes, the limit is ${limit}; everything before it was appended, nothing from it on`,
-    'Cut the line, or raise limits.recordBytes of the server.',
+    `${problem}; everything before it was appended, nothing from it on`,
+    'Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.',
   );
 }
 

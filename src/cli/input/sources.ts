@@ -1,6 +1,7 @@
-import { open, stat } from 'node:fs/promises';
+import { access, constants, open, stat } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
+import { compressionOf, decompressed, headBytes } from '../../tailer/content/compression.js';
 import { CommandError } from '../common/failure.js';
 
 /**
@@ -15,47 +16,76 @@ export interface Source {
   readonly name: string;
   /** Undefined when it is not known how much will come. */
   readonly totalBytes: number | undefined;
+  /** Whether a later run may find its last line longer: not of an archive, but of a pipe, as in `cat app.log |`. */
+  readonly mayGrow: boolean;
   /** A chunk is valid until the next one is asked for. */
   events(signal: AbortSignal): AsyncIterable<SourceEvent>;
 }
 
 const chunkBytes = 256 * 1024;
 
-/** Checks that a file can be read, before anything is appended. */
-export async function fileSource(path: string, options: FollowOptions | undefined): Promise<Source> {
+/**
+ * Checks that a file can be read, before anything is appended.
+ *
+ * @param binary do not decompress it
+ */
+export async function fileSource(path: string, follow: FollowOptions | undefined, binary: boolean): Promise<Source> {
   const facts = await stat(path);
   if (facts.isDirectory()) throw new CommandError('EISDIR', `${path} is a directory`, 'Give the files in it.');
-  await (await open(path, 'r')).close();
-  const totalBytes = facts.isFile() && !options ? facts.size : undefined;
+  // Opening and closing a named pipe would end its writer.
+  await access(path, constants.R_OK);
+  const isPlainFile = facts.isFile() && (binary || compressionOf(await headOf(path)) === undefined);
   return {
     name: path,
-    totalBytes,
-    events: (signal) => (options ? followFile(path, options, signal) : readFile(path, signal)),
+    totalBytes: isPlainFile && !follow ? facts.size : undefined,
+    mayGrow: isPlainFile || !facts.isFile(),
+    events: (signal) =>
+      follow && isPlainFile ? followFile(path, follow, signal) : contentOf(readFile(path, signal), binary, signal),
   };
 }
 
-export function streamSource(name: string, stream: Readable): Source {
+export function streamSource(name: string, stream: Readable, binary: boolean): Source {
   return {
     name,
     totalBytes: undefined,
-    async *events(signal) {
-      const onAbort = (): void => void stream.destroy();
-      signal.addEventListener('abort', onAbort, { once: true });
-      try {
-        for await (const chunk of stream) {
-          if (signal.aborted) return;
-          yield typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Buffer);
-        }
-      } catch (error) {
-        if (!signal.aborted) throw error;
-      } finally {
-        signal.removeEventListener('abort', onAbort);
-      }
-    },
+    mayGrow: true,
+    events: (signal) => contentOf(readStream(stream, signal), binary, signal),
   };
 }
 
-async function* readFile(path: string, signal: AbortSignal): AsyncGenerator<SourceEvent> {
+async function headOf(path: string): Promise<Buffer> {
+  const file = await open(path, 'r');
+  try {
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
+    return buffer.subarray(0, bytesRead);
+  } finally {
+    await file.close();
+  }
+}
+
+async function* contentOf(chunks: AsyncIterable<Buffer>, binary: boolean, signal: AbortSignal): AsyncGenerator<Buffer> {
+  try {
+    for await (const chunk of binary ? chunks : decompressed(chunks)) {
+      if (signal.aborted) return;
+      yield chunk;
+    }
+  } catch (error) {
+    // An interrupted read looks like a broken pipe or a truncated archive.
+    if (!signal.aborted) throw error;
+  }
+}
+
+async function* readStream(stream: Readable, signal: AbortSignal): AsyncGenerator<Buffer> {
+  const onAbort = (): void => void stream.destroy();
+  signal.addEventListener('abort', onAbort, { once: true });
+  try {
+    for await (const chunk of stream) yield typeof chunk === 'string' ? Buffer.from(chunk) : (chunk as Buffer);
+  } finally {
+    signal.removeEventListener('abort', onAbort);
+  }
+}
+
+async function* readFile(path: string, signal: AbortSignal): AsyncGenerator<Buffer> {
   const file = await open(path, 'r');
   try {
     const buffer = Buffer.allocUnsafeSlow(chunkBytes);

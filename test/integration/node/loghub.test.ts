@@ -65,7 +65,7 @@ test.skipIf(files.length === 0)(
         `hub/${file}`,
         path.join(logs, file),
         // Many of them have no LF at the end: this says that the last line is whole.
-        '/dev/null',
+        '--complete',
         '--producer',
         'loghub',
         '--output',

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { LineSplitter } from '../../src/cli/input/lines.js';
+import { LineSplitter } from '../../src/tailer/content/line-splitter.js';
 
 /** Lines of chunks that come one after another; oversize ones as their length. */
 function split(chunks: readonly Buffer[], lineBytesMax = 1000): (string | number)[] {

@@ -1,0 +1,45 @@
+/** What `append` tells the user about the content of its input. */
+import { ContentError } from '../../tailer/content/content-error.js';
+import type { LineWarning } from '../../tailer/content/line-reader.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { encodingNamed } from '../../tailer/content/encoding.js';
+
+export const longLinePolicies = ['fail', 'skip', 'cut'] as const;
+export type LongLinePolicy = (typeof longLinePolicies)[number];
+
+export function parseEncoding(label: string): string {
+  const name = encodingNamed(label);
+  if (name !== undefined) return name;
+  throw new UsageError(
+    `--encoding: '${label}' is not a known encoding`,
+    'Known are those of the WHATWG Encoding Standard, such as latin1, windows-1251, shift_jis, gbk and utf-16le.',
+  );
+}
+
+export function warningText(warning: LineWarning, source: string, line: number): string {
+  switch (warning) {
+    case 'invalid-encoding':
+      return `line ${line} of ${source} is not valid in its encoding; such lines are stored unconverted`;
+    case 'cr-line-ends':
+      return `${source} seems to end its lines with CR alone, but only LF ends a record; convert it with: tr '\\r' '\\n'`;
+    case 'utf-16-without-mark':
+      return `${source} looks like UTF-16 without a byte order mark; if it is, give --encoding utf-16le or utf-16be`;
+  }
+}
+
+/**
+ * A `ContentError` as a failure of the command; any other error as it is.
+ *
+ * @param lines how many lines of the source were read before it
+ */
+export function contentFailure(error: unknown, source: string, lines: number): unknown {
+  if (!(error instanceof ContentError)) return error;
+  const done = lines === 0 ? 'nothing of it was appended' : `it was appended up to line ${lines}`;
+  const hints = {
+    ARCHIVE_TRUNCATED: 'Is it still being written or copied? With --producer ID, a later run appends only the rest.',
+    ARCHIVE_DAMAGED: 'Check it with `gzip -t` or `zstd -t`, and use an intact copy.',
+    FORMAT_UNSUPPORTED:
+      'Convert it and pipe the text into `logboom append`, or give --binary to take its bytes as they are.',
+  };
+  return new CommandError(error.code, `${source} ${error.message}; ${done}`, hints[error.code]);
+}

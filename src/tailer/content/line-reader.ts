@@ -1,0 +1,155 @@
+import { encodingOf, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
+import { LineSplitter } from './line-splitter.js';
+
+export interface LineReaderOptions {
+  /** The limit of a line as it is stored, after conversion to UTF-8. */
+  readonly lineBytesMax: number;
+  /** A name from `encodingNamed`, for content without a byte order mark. Default: the bytes stay as they are. */
+  readonly encoding?: string | undefined;
+  /** Ignore a byte order mark too. */
+  readonly binary?: boolean | undefined;
+}
+
+/** Where reading resumes. */
+export interface LineReaderStart {
+  /** An earlier `offset` of a reader of the same content; the first chunk begins there. */
+  readonly offset: number;
+  /** The first bytes of the content, four or more where it has them: they hold the byte order mark. */
+  readonly head: Buffer;
+}
+
+/**
+ * What the user should be told about a line, which keeps its bytes in each case:
+ * - `invalid-encoding`: it is not valid in the encoding, and was not converted.
+ * - `cr-line-ends`: the content seems to end its lines with CR alone.
+ * - `utf-16-without-mark`: the content seems to be UTF-16, but has no byte order mark.
+ */
+export type LineWarning = 'invalid-encoding' | 'cr-line-ends' | 'utf-16-without-mark';
+
+/** No encoding takes more than this many bytes for each byte of UTF-8, escape sequences aside. */
+const encodedBytesPerByte = 4;
+
+/**
+ * Turns the content of one file or pipe, already decompressed, into lines:
+ *
+ *     reader.push(chunk);
+ *     while (reader.next()) use(reader.buffer, reader.start, reader.end, reader.offset);
+ *     if (reader.finish()) use(...); // once nothing can follow
+ *
+ * Content is split before it is converted, so `offset` is exact in every encoding.
+ */
+export class LineReader {
+  /** The current line, without its line feed: `[start, end)` of `buffer`, valid until the next call of any method. */
+  buffer: Buffer = Buffer.alloc(0);
+  start = 0;
+  end = 0;
+  /** The size of the current line if it is over the limit, otherwise 0. Such a line is cut, before a character of UTF-8. */
+  oversizeBytes = 0;
+  warning: LineWarning | undefined;
+  /** Of the current line, from 1, counted from where this reader began. */
+  lineNumber = 0;
+  readonly #options: LineReaderOptions;
+  #firstOffset: number;
+  /** Holds the first bytes until they show whether there is a byte order mark. */
+  #head: Buffer = Buffer.alloc(0);
+  #splitter: LineSplitter | undefined;
+  #decoder: LineDecoder | undefined;
+  readonly #beganAtStart: boolean;
+
+  /** @throws ContentError FORMAT_UNSUPPORTED, as do `push` and `finish` */
+  constructor(options: LineReaderOptions, start?: LineReaderStart) {
+    this.#options = options;
+    this.#firstOffset = start?.offset ?? 0;
+    this.#beganAtStart = this.#firstOffset === 0;
+    if (start && start.offset > 0) this.#open(start.head);
+  }
+
+  /** The position in the content behind the current line and its line feed. */
+  get offset(): number {
+    return this.#firstOffset + (this.#splitter?.consumedBytes ?? 0);
+  }
+
+  /** Bytes behind `offset` that wait for their line feed, once `next` has returned false. */
+  get incompleteBytes(): number {
+    return this.#splitter?.incompleteBytes ?? this.#head.length;
+  }
+
+  /** Gives the next bytes, which must stay unchanged until `next` has returned false. */
+  push(chunk: Buffer): void {
+    if (this.#splitter) return this.#splitter.push(chunk);
+    this.#head = Buffer.concat([this.#head, chunk]);
+    if (!mayBecomeMark(this.#head)) this.#openAtHead();
+  }
+
+  /** Moves to the next complete line; false when more bytes are needed. */
+  next(): boolean {
+    if (!this.#splitter?.next()) return false;
+    this.#take(this.#splitter, true);
+    return true;
+  }
+
+  /** Moves to what follows the last line feed; false when nothing does. */
+  finish(): boolean {
+    const splitter = this.#splitter ?? this.#openAtHead();
+    if (this.next()) return true;
+    if (!splitter.finish()) return false;
+    this.#take(splitter, false);
+    return true;
+  }
+
+  #openAtHead(): LineSplitter {
+    const { splitter, markBytes } = this.#open(this.#head);
+    this.#firstOffset = markBytes;
+    splitter.push(this.#head.subarray(markBytes));
+    this.#head = Buffer.alloc(0);
+    return splitter;
+  }
+
+  #open(head: Buffer): { splitter: LineSplitter; markBytes: number } {
+    const { lineBytesMax, encoding, binary } = this.#options;
+    const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
+    if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
+    this.#splitter = new LineSplitter(lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1), lineFeedOf(name));
+    return { splitter: this.#splitter, markBytes };
+  }
+
+  #take(splitter: LineSplitter, hasLineFeed: boolean): void {
+    this.buffer = splitter.buffer;
+    this.start = splitter.start;
+    this.end = splitter.end;
+    this.oversizeBytes = splitter.oversizeBytes;
+    this.warning = undefined;
+    this.lineNumber += 1;
+    if (this.#decoder) this.#convert(this.#decoder);
+    if (this.oversizeBytes > 0) this.#cut();
+    if (this.lineNumber === 1 && this.#beganAtStart && !this.#options.binary)
+      this.warning ??= this.#suspicion(hasLineFeed);
+  }
+
+  #convert(decoder: LineDecoder): void {
+    const text = decoder.toUtf8(this.buffer.subarray(this.start, this.end), this.oversizeBytes === 0);
+    if (text) [this.buffer, this.start, this.end] = [text, 0, text.length];
+    else this.warning = 'invalid-encoding';
+    if (this.end - this.start > this.#options.lineBytesMax) this.oversizeBytes ||= this.end - this.start;
+  }
+
+  #cut(): void {
+    const end = Math.min(this.end, this.start + this.#options.lineBytesMax);
+    this.end = end;
+    if (this.#options.binary) return;
+    for (let kept = 1; kept <= Math.min(3, end - this.start); kept += 1) {
+      const byte = this.buffer.readUInt8(end - kept);
+      if ((byte & 0xc0) === 0x80) continue;
+      // The leading ones of a character's first byte count its bytes.
+      if (Math.clz32(~(byte << 24)) > kept) this.end = end - kept;
+      return;
+    }
+  }
+
+  #suspicion(hasLineFeed: boolean): LineWarning | undefined {
+    const line = this.buffer.subarray(this.start, this.end);
+    if (/^(?:(?:[^\0]\0){3}|(?:\0[^\0]){3})/.test(line.toString('latin1', 0, 6))) return 'utf-16-without-mark';
+    const isOnlyLine = !hasLineFeed || this.oversizeBytes > 0;
+    return isOnlyLine && line.subarray(0, -1).includes(13) ? 'cr-line-ends' : undefined;
+  }
+}
