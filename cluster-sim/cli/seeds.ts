@@ -16,7 +16,7 @@ export function parseSeeds(text: string): number[] {
 
 /** `90s`, `10m`, `1h` or plain seconds, as milliseconds. */
 export function parseDuration(text: string): number {
-  const durationMs = parseDurationMs(text, { bareUnit: 's' });
-  if (durationMs === undefined) throw new Error(`${text} is no duration, as 90s, 10m or 1h`);
+  const durationMs = parseDurationMs(text, 's');
+  if (typeof durationMs !== 'number') throw new Error(`${text} is no duration, as 90s, 10m or 1h`);
   return durationMs;
 }

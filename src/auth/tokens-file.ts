@@ -15,6 +15,7 @@
  */
 import { parseDocument, stringify } from 'yaml';
 import { z } from 'zod';
+import { parseCalendarTime } from '../base/calendar-time.js';
 import { LogboomError } from '../base/errors.js';
 import { nearestName } from '../config/suggest.js';
 import { clusterPermissions, streamPermissions } from './permissions.js';
@@ -61,11 +62,12 @@ const grantSchema = z.strictObject({
 });
 
 const expirySchema = z.string().transform((text, context) => {
-  const atMs = parseExpiry(text);
-  if (atMs !== undefined) return atMs;
+  // Nodes may be in different time zones.
+  const atMs = parseCalendarTime(text, { needsZone: true });
+  if (typeof atMs === 'number') return atMs;
   context.addIssue({
     code: 'custom',
-    message: 'is not a time such as 2027-01-31 or 2027-01-31T12:00:00Z (UTC, or with an offset)',
+    message: atMs?.problem ?? 'is not a time such as 2027-01-31 or 2027-01-31T12:00:00Z (UTC, or with an offset)',
   });
   return z.NEVER;
 });
@@ -85,13 +87,6 @@ const fileSchema = z.strictObject({
   version: z.literal(formatVersion, `must be ${formatVersion}`),
   tokens: z.array(entrySchema).max(tokensMax),
 });
-
-/** Milliseconds since the Unix epoch; a date alone is its first moment in UTC. */
-export function parseExpiry(text: string): number | undefined {
-  if (!/^\d{4}-\d\d-\d\d(T\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d))?$/.test(text)) return undefined;
-  const atMs = Date.parse(text);
-  return Number.isNaN(atMs) ? undefined : atMs;
-}
 
 /** @throws LogboomError CONFIGURATION_INVALID naming the file and everything that is wrong with it */
 export function parseTokensFile(path: string, text: string): readonly TokenEntry[] {

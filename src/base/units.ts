@@ -1,71 +1,103 @@
-/** Sizes and durations as people write them: `64MiB`, `10s`. */
+/** Sizes, durations and booleans as people write them, the same in flags, variables and files (docs/values.md). */
 
-export interface UnitOptions {
-  /**
-   * Refuses what may be a misunderstanding: a fraction of a byte or millisecond (`0.1`, meant as a tenth of the disk), and a
-   * duration in upper case (`6M`, meant as months). Otherwise fractions are rounded, and case does not matter.
-   */
-  readonly exact?: boolean;
+/** A number, or why the text is none: the rest of a sentence that begins with the text, such as "is not a size". */
+export type Quantity = number | { readonly problem: string };
+
+function unitTable(rows: readonly (readonly [number, string])[]): ReadonlyMap<string, number> {
+  return new Map(rows.flatMap(([size, names]) => names.split(' ').map((name) => [name, size] as const)));
 }
 
-export interface DurationOptions extends UnitOptions {
-  /** The unit of a whole number that has none; without it, such a number is no duration. */
-  readonly bareUnit?: 'ms' | 's';
+// A letter alone is a power of 1024, as for Docker, systemd and the JVM.
+const byteUnits = unitTable([
+  [1, 'b byte bytes'],
+  [2 ** 10, 'k ki kib'],
+  [2 ** 20, 'm mi mib'],
+  [2 ** 30, 'g gi gib'],
+  [2 ** 40, 't ti tib'],
+  [1e3, 'kb'],
+  [1e6, 'mb'],
+  [1e9, 'gb'],
+  [1e12, 'tb'],
+]);
+
+const minuteMs = 60_000;
+const dayMs = 86_400_000;
+const durationUnits = unitTable([
+  [1, 'ms msec msecs millis millisecond milliseconds'],
+  [1000, 's sec secs second seconds'],
+  [minuteMs, 'm min mins minute minutes'],
+  [60 * minuteMs, 'h hr hrs hour hours'],
+  [dayMs, 'd day days'],
+  [7 * dayMs, 'w wk wks week weeks'],
+  [365 * dayMs, 'y yr yrs year years'],
+]);
+
+/** Bytes of `64MiB`, `512Mi`, `1g`, `1.5 GB` or a plain number. */
+export function parseBytes(text: string | number): Quantity {
+  const [, amount, name = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(text).trim()) ?? [];
+  const unit = name === '' ? 1 : byteUnits.get(name.toLowerCase());
+  // A fraction without a unit is rather meant as a share of the disk.
+  if (amount === undefined || unit === undefined || (unit === 1 && !Number.isInteger(Number(amount))))
+    return { problem: 'is not a size such as 64MiB, 1.5GB or a whole number of bytes' };
+  return rounded(Number(amount) * unit, 'a byte');
 }
 
-const byteUnits: Readonly<Record<string, number>> = {
-  b: 1,
-  kib: 2 ** 10,
-  mib: 2 ** 20,
-  gib: 2 ** 30,
-  tib: 2 ** 40,
-  kb: 1e3,
-  mb: 1e6,
-  gb: 1e9,
-  tb: 1e12,
-};
-
-const durationUnits: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-  w: 604_800_000,
-};
-
-/** Bytes of `64MiB`, `1.5 GB` or a plain number; undefined when it is none of these. */
-export function parseBytes(text: string | number, { exact = false }: UnitOptions = {}): number | undefined {
-  const match = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(text).trim());
-  if (!match) return undefined;
-  const unit = match[2] === '' ? 1 : byteUnits[match[2]?.toLowerCase() ?? ''];
-  return unit === undefined ? undefined : whole(Number(match[1]) * unit, exact);
-}
-
-/** Milliseconds of `500ms`, `10s`, `1h30m` or `2w`; undefined when it is no duration. */
-export function parseDurationMs(
-  text: string | number,
-  { exact = false, bareUnit }: DurationOptions = {},
-): number | undefined {
-  const trimmed = exact ? String(text).trim() : String(text).trim().toLowerCase();
-  if (bareUnit !== undefined && /^\d+$/.test(trimmed)) return parseDurationMs(trimmed + bareUnit);
-  if (!/^(\d+(\.\d+)?\s*(ms|s|m|h|d|w)\s*)+$/.test(trimmed)) return undefined;
-  let totalMs = 0;
-  for (const [, amount, unit] of trimmed.matchAll(/(\d+(?:\.\d+)?)\s*(ms|s|m|h|d|w)/g)) {
-    totalMs += Number(amount) * (durationUnits[unit ?? ''] ?? Number.NaN);
+/**
+ * Milliseconds of `500ms`, `10min`, `1h30m` or `2 weeks`.
+ *
+ * @param bareUnit the unit of a whole number that has none, where the name of a setting says it
+ */
+export function parseDurationMs(text: string | number, bareUnit?: 'ms' | 's'): Quantity {
+  const trimmed = String(text).trim();
+  if (/^\d+$/.test(trimmed)) {
+    if (bareUnit !== undefined || Number(trimmed) === 0) return parseDurationMs(trimmed + (bareUnit ?? 'ms'));
+    return {
+      problem: `is not a duration without a unit: write ${trimmed}s, ${trimmed}min, ${trimmed}h or ${trimmed}d`,
+    };
   }
-  return whole(totalMs, exact);
+  const unknown = { problem: 'is not a duration such as 10s, 500ms, 1h30m or 7d' };
+  if (!/^(\d+(\.\d+)?\s*[a-z]+\s*)+$/i.test(trimmed)) return unknown;
+  const parts = [...trimmed.matchAll(/([\d.]+)\s*([a-z]+)/gi)].map(([, amount, name = '']) => ({
+    amount: Number(amount),
+    name,
+    unitMs: durationUnits.get(name.toLowerCase()),
+  }));
+  let totalMs = 0;
+  for (const [index, { amount, name, unitMs }] of parts.entries()) {
+    const inDays = `${Math.ceil(amount * 31)}d`;
+    if (/^(mo|mos|mon|mth|months?)$/i.test(name))
+      return { problem: `is ambiguous: months differ in length; write days, such as ${inDays}` };
+    if (name === 'M' && !isMinutesBetween(parts[index - 1]?.unitMs, parts[index + 1]?.unitMs))
+      return { problem: `is ambiguous: M may be minutes or months; write ${amount}min, or days, such as ${inDays}` };
+    if (unitMs === undefined) return unknown;
+    totalMs += amount * unitMs;
+  }
+  return rounded(totalMs, 'a millisecond');
 }
 
-function whole(value: number, exact: boolean): number | undefined {
-  const result = exact ? value : Math.round(value);
-  return Number.isSafeInteger(result) ? result : undefined;
+/** The neighbors of an `M` can tell: `1H30M` and `5M30S` have no months. */
+function isMinutesBetween(beforeMs = 0, afterMs = Number.POSITIVE_INFINITY): boolean {
+  return (beforeMs > minuteMs && beforeMs <= 7 * dayMs) || afterMs < minuteMs;
+}
+
+function rounded(value: number, least: string): Quantity {
+  const result = Math.round(value);
+  // 0 often means "no limit", the opposite of a tiny one.
+  if (result === 0 && value > 0) return { problem: `is less than ${least}` };
+  return Number.isSafeInteger(result) ? result : { problem: 'is too large' };
+}
+
+/** Undefined when it is neither true nor false. */
+export function parseBoolean(text: string | number | boolean): boolean | undefined {
+  const word = String(text).trim().toLowerCase();
+  if (['true', 'yes', 'on', '1'].includes(word)) return true;
+  return ['false', 'no', 'off', '0'].includes(word) ? false : undefined;
 }
 
 /** The shortest exact form: `64MiB`, `1000` bytes as `1000B`. */
 export function formatBytes(bytes: number): string {
   for (const unit of ['TiB', 'GiB', 'MiB', 'KiB']) {
-    const size = byteUnits[unit.toLowerCase()] ?? 1;
+    const size = byteUnits.get(unit.toLowerCase()) ?? 1;
     if (bytes >= size && bytes % size === 0) return `${bytes / size}${unit}`;
   }
   return `${bytes}B`;
@@ -74,7 +106,7 @@ export function formatBytes(bytes: number): string {
 /** The shortest exact form: `10s`, `1500ms`. */
 export function formatDurationMs(durationMs: number): string {
   for (const unit of ['d', 'h', 'm', 's']) {
-    const size = durationUnits[unit] ?? 1;
+    const size = durationUnits.get(unit) ?? 1;
     if (durationMs >= size && durationMs % size === 0) return `${durationMs / size}${unit}`;
   }
   return `${durationMs}ms`;

@@ -22,8 +22,7 @@ wal:
   segmentBytes: 128MiB
 \`\`\`
 
-Sizes are bytes, or a number with \`KiB\`, \`MiB\`, \`GiB\`, \`TiB\` (powers of 1024) or \`KB\`, \`MB\`, \`GB\`, \`TB\` (powers of 1000).
-Durations are milliseconds, or numbers with \`ms\`, \`s\`, \`m\`, \`h\`, \`d\`, \`w\`, as in \`1h30m\`. Unknown settings, flags and
+[Values](values.md) says how sizes, durations, booleans and paths are written. Unknown settings, flags and
 \`LOGBOOM_\` variables are refused by name, and so are settings that contradict each other.
 `;
 

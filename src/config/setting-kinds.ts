@@ -1,6 +1,7 @@
 /** What one setting is made of, and the kinds of values there are. */
 import { z } from 'zod';
-import { formatBytes, formatDurationMs, parseBytes, parseDurationMs } from '../base/units.js';
+import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../base/units.js';
+import type { Quantity } from '../base/units.js';
 
 export interface Setting<Value> {
   /** Takes what a file, a flag or a variable gives; answers the value or issues that say what is wrong with it. */
@@ -42,16 +43,29 @@ function within(min: number, max: number, format: (value: number) => string): z.
   });
 }
 
+function numeric(
+  parse: (raw: string) => Quantity,
+  min: number,
+  max: number,
+  format: (value: number) => string,
+): z.ZodType<number> {
+  return scalar
+    .transform((raw, context): number => {
+      const value = parse(String(raw));
+      if (typeof value === 'number') return value;
+      context.addIssue({ code: 'custom', message: value.problem });
+      return z.NEVER;
+    })
+    .pipe(within(min, max, format));
+}
+
 function quantity(
   form: string,
-  expected: string,
-  parse: (raw: string | number) => number | undefined,
+  parse: (raw: string) => Quantity,
   format: (value: number) => string,
   options: Common<number> & { min: number; max: number },
 ): Setting<number> {
-  const schema = parsed((raw) => (typeof raw === 'boolean' ? undefined : parse(raw)), expected).pipe(
-    within(options.min, options.max, format),
-  );
+  const schema = numeric(parse, options.min, options.max, format);
   return make(form, schema, options, options.defaultText ?? format(options.default));
 }
 
@@ -65,30 +79,27 @@ function make<Value>(
   return { schema, description: options.description, default: options.default, form, defaultText, isSwitch };
 }
 
-const parseInteger = (raw: string | number): number | undefined => {
-  const text = String(raw).trim();
-  return /^\d{1,16}$/.test(text) && Number.isSafeInteger(Number(text)) ? Number(text) : undefined;
-};
+function parseInteger(raw: string): Quantity {
+  const isWhole = /^\d{1,16}$/.test(raw.trim()) && Number.isSafeInteger(Number(raw));
+  return isWhole ? Number(raw) : { problem: 'is not a whole number' };
+}
 
 /** A count or an id. */
 export function integer(options: Common<number> & { min: number; max: number }): Setting<number> {
-  return quantity('number', 'a whole number', parseInteger, String, options);
+  return quantity('number', parseInteger, String, options);
 }
 
 /** A count or a port that is worked out from other settings while it is not set. */
 export function optionalInteger(
   options: Common<number | undefined> & { min: number; max: number; defaultText: string },
 ): Setting<number | undefined> {
-  const schema = parsed((raw) => (typeof raw === 'boolean' ? undefined : parseInteger(raw)), 'a whole number').pipe(
-    within(options.min, options.max, String),
-  );
+  const schema = numeric(parseInteger, options.min, options.max, String);
   return make<number | undefined>('number', schema, options, options.defaultText);
 }
 
 export function bytes(options: Common<number> & { min: number; max: number; multipleOf?: number }): Setting<number> {
   const { multipleOf = 1 } = options;
-  const parse = (raw: string | number): number | undefined => parseBytes(raw, { exact: true });
-  const setting = quantity('size', 'a size such as 64MiB', parse, formatBytes, options);
+  const setting = quantity('size', parseBytes, formatBytes, options);
   if (multipleOf === 1) return setting;
   const schema = setting.schema.refine((value) => value % multipleOf === 0, {
     error: `is not a multiple of ${formatBytes(multipleOf)}`,
@@ -97,20 +108,20 @@ export function bytes(options: Common<number> & { min: number; max: number; mult
 }
 
 export function durationMs(options: Common<number> & { min: number; max: number }): Setting<number> {
-  const parse = (raw: string | number): number | undefined => parseDurationMs(raw, { exact: true, bareUnit: 'ms' });
-  return quantity('duration', 'a duration such as 10s', parse, formatDurationMs, options);
+  return quantity('duration', (raw) => parseDurationMs(raw, 'ms'), formatDurationMs, options);
 }
 
 export function flag(options: Common<boolean>): Setting<boolean> {
-  const parse = (raw: string | number | boolean): boolean | undefined => {
-    if (raw === true || raw === 'true') return true;
-    return raw === false || raw === 'false' ? false : undefined;
-  };
-  return make('true or false', parsed(parse, 'true or false'), options, String(options.default), true);
+  return make('true or false', parsed(parseBoolean, 'true or false'), options, String(options.default), true);
 }
 
-export function oneOf<const Value extends string>(values: readonly Value[], options: Common<Value>): Setting<Value> {
-  const parse = (raw: string | number | boolean): Value | undefined => values.find((value) => value === raw);
+/** A word, in any case; `synonyms` are what other programs call the same. */
+export function oneOf<const Value extends string>(
+  values: readonly Value[],
+  options: Common<Value> & { synonyms?: Readonly<Record<string, NoInfer<Value>>> },
+): Setting<Value> {
+  const words = new Map([...values.map((value) => [value, value] as const), ...Object.entries(options.synonyms ?? {})]);
+  const parse = (raw: string | number | boolean): Value | undefined => words.get(String(raw).trim().toLowerCase());
   const form = values.join(', ');
   return make(form, parsed(parse, `one of ${form}`), options, options.default);
 }
@@ -139,9 +150,9 @@ export function someOf<const Value extends string>(
   options: Common<readonly Value[]>,
 ): Setting<readonly Value[]> {
   const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly Value[] => {
-    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());
-    if (items.length === 1 && items[0] === 'true') return values;
-    if (items.length === 1 && (items[0] === 'false' || items[0] === '')) return [];
+    const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim().toLowerCase());
+    const all = items.length === 1 ? parseBoolean(items[0] || false) : undefined;
+    if (all !== undefined) return all ? values : [];
     const wrong = items.find((item) => !(values as readonly string[]).includes(item));
     if (wrong === undefined) return values.filter((value) => items.includes(value));
     const known = `${values.join(', ')}; true stands for all, false for none`;

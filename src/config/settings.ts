@@ -463,7 +463,11 @@ export const settings = {
     }),
   },
   log: {
-    level: oneOf(['debug', 'info', 'warn', 'error'], { default: 'info', description: 'Least level that is logged.' }),
+    level: oneOf(['debug', 'info', 'warn', 'error'], {
+      default: 'info',
+      synonyms: { trace: 'debug', information: 'info', warning: 'warn', err: 'error' },
+      description: 'Least level that is logged.',
+    }),
     format: oneOf(['json', 'text'], { default: 'json', description: 'One JSON object a line, or lines for people.' }),
   },
 } as const satisfies SettingTree;

@@ -1,7 +1,7 @@
 /** The other commands, wrong usage and help; and how commands end that run as processes of their own. */
 import { appendFile, open, readFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { exitOf, startProcess } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
@@ -36,6 +36,48 @@ describe('commands', () => {
     const withToken = await run(['stream', 'list', 'web/'], { env: { LOGBOOM_TOKEN: 'any' } });
     expect(withToken.errors).toBe('no streams with names that begin with "web/" that this token has a right on\n');
     expect((await run(['append', 'web/a', '-', '--no-create'], { stdin: 'x' })).errors).toMatch(/STREAM_NOT_FOUND/);
+  });
+
+  test('a change of retention says what it deletes; a dry run and an ambiguous unit change nothing', async () => {
+    await run(['append', 'kept', '-'], { stdin: 'a\nb\nc\n' });
+    const update = (...flags: string[]): ReturnType<typeof run> => run(['stream', 'update', 'kept', ...flags]);
+    const months = await update('--retention-age', '6M');
+    expect([months.code, months.errors]).toEqual([2, expect.stringContaining('M may be minutes or months')]);
+    expect((await update('--retention-bytes', '1', '--dry-run')).text).toContain('would delete about 3 of 3 records');
+
+    const [last] = await server.client.readPage('kept', { last: 1 });
+    const firstMs = last?.appendTimeMs ?? 0;
+    await eventually(() => expect(Date.now()).toBeGreaterThan(firstMs + 1));
+    await run(['append', 'kept', '-'], { stdin: 'd\ne\n' });
+    onTestFinished(() => void vi.useRealTimers());
+    vi.useFakeTimers({ toFake: ['Date'], now: firstMs + 1001 });
+    const some = await update('--retention-age', '1s', '--dry-run');
+    const json = await update('--retention-age', '1s', '--dry-run', '--output', 'json');
+    vi.useRealTimers();
+    expect(JSON.parse(json.text)).toMatchObject({
+      dry_run: true,
+      retention_deletes: { records: 3, is_estimate: false },
+    });
+    expect(some.text).toContain('would delete 3 of 5 records of kept: those appended before');
+    expect(await server.client.streams.get('kept')).toMatchObject({ retentionAgeMs: 0, retentionBytes: 0 });
+
+    expect((await update('--retention-age', '2w')).errors).toBe(
+      'retention will delete none of 5 records of kept now\n',
+    );
+    expect((await update('--retention-bytes', '1')).errors).toMatch(/^retention will delete about 5 of 5 records/);
+  });
+
+  test('an empty result says which instant was used', async () => {
+    await run(['append', 'timed', '-'], { stdin: 'a\n' });
+    const future = await run(['read', 'timed', '--since', '@4102444800', '--output', 'raw']);
+    expect([future.text, future.errors]).toEqual([
+      '',
+      'no records appended at or after 2100-01-01T00:00:00.000Z (--since)\n',
+    ]);
+    const past = await run(['read', 'timed', '--until', '2020-01-01', '--output', 'raw']);
+    expect([past.text, past.errors]).toEqual(['', 'no records appended before 2020-01-01T00:00:00.000Z (--until)\n']);
+    const found = await run(['read', 'timed', '--since', 'yesterday', '--output', 'raw']);
+    expect([found.text, found.errors]).toEqual(['a\n', '']);
   });
 
   test('context: around a record, in the stream and among those of its producer', async () => {
@@ -92,7 +134,7 @@ describe('commands', () => {
     [['read', 's', '--limit', '0']],
     [['read', 's', '--limit', 'x']],
     [['read', 's', '--from', '1', '--last', '2']],
-    [['read', 's', '--since', 'yesterday']],
+    [['read', 's', '--since', '2026-02-31']],
     [['read', 's', '--output', 'xml']],
     [['append', 's', '-', '-']],
     [['append', 's', '-', '--follow']],

@@ -36,30 +36,27 @@ describe('times', () => {
   ])('%s', (text, expected) => expect(parseTime(text, nowMs)).toBe(expected));
 
   test.each([
-    '',
-    'yesterday',
-    '10',
-    '1769860800',
-    '10x',
-    '2026-13-01',
-    '2026-01-31T25:00Z',
-    '31.01.2026',
-    '10m 2026',
-    '-5m',
-  ])('%j is refused, with an example of what is taken', (text) => {
-    expect(() => parseTime(text, nowMs)).toThrow(UsageError);
-    expect(() => parseTime(text, nowMs)).toThrow(/10m|milliseconds/);
+    ['', '10m'],
+    ['10', '10m'],
+    ['10x', '10m'],
+    ['2026-13-01', 'no month 13'],
+    ['2026-01-31T25:00Z', 'no such time of day'],
+    ['31.01.2026', '2026-01-31'],
+    ['10m 2026', '10m'],
+    ['-5m', '10m'],
+  ])('%j is refused, with the cause or an example of what is taken', (text, words) => {
+    expect(parseTime(text, nowMs)).toEqual({ problem: expect.stringContaining(words) as unknown });
   });
 
   test('durations and sizes', () => {
     expect(['500ms', '10s', '1h30m', '2w', '0s'].map((text) => parseDurationMs(text))).toEqual([
       500, 10_000, 5_400_000, 1_209_600_000, 0,
     ]);
-    expect(['', '10', 'm', '10 parsecs', '-1s'].map((text) => parseDurationMs(text))).toEqual(Array(5).fill(undefined));
+    for (const text of ['', '10', 'm', '10 parsecs', '-1s']) expect(parseDurationMs(text)).toHaveProperty('problem');
     expect(['0', '100', '64MiB', '1.5 GB', '1kb'].map((text) => parseBytes(text))).toEqual([
       0, 100, 67_108_864, 1_500_000_000, 1000,
     ]);
-    expect(['', 'x', '10 MBit', '-1', '1e3'].map((text) => parseBytes(text))).toEqual(Array(5).fill(undefined));
+    for (const text of ['', 'x', '10 MBit', '-1', '1e3']) expect(parseBytes(text)).toHaveProperty('problem');
   });
 });
 

@@ -365,6 +365,8 @@ describe('contradictions name both settings and where they come from', () => {
 });
 
 describe('units', () => {
+  const refused = { problem: expect.any(String) as unknown };
+
   test.each([
     ['64MiB', 64 * mib],
     ['1.5 KiB', 1536],
@@ -376,7 +378,7 @@ describe('units', () => {
     ['-1', undefined],
     ['1e3', undefined],
     ['9999999TiB', undefined],
-  ])('%s', (text, bytes) => expect(parseBytes(text, { exact: true })).toBe(bytes));
+  ])('%s', (text, bytes) => expect(parseBytes(text)).toEqual(bytes ?? refused));
 
   test.each([
     ['10s', 10_000],
@@ -386,21 +388,17 @@ describe('units', () => {
     ['7d', 604_800_000],
     ['s', undefined],
     ['10 parsecs', undefined],
-    ['1.0001s', undefined],
+    ['1.0001s', 1000],
     ['1w', 604_800_000],
-    ['10S', undefined],
+    ['10S', 10_000],
     ['2.5', undefined],
-  ])('%s', (text, durationMs) => expect(parseDurationMs(text, { exact: true, bareUnit: 'ms' })).toBe(durationMs));
-
-  test('arguments of commands may have fractions and upper case', () => {
-    expect([parseBytes('1.5B'), parseDurationMs('1.0001s'), parseDurationMs('10S')]).toEqual([2, 1000, 10_000]);
-  });
+  ])('%s', (text, durationMs) => expect(parseDurationMs(text, 'ms')).toEqual(durationMs ?? refused));
 
   test.each([
     ['--disk-low-water-mark-bytes=0.1', 'a size such as 64MiB'],
     ['--snapshots-bytes-per-second=0.4', 'a size such as 64MiB'],
-    ['--producers-expiry-ms=6M', 'a duration such as 10s'],
-    ['--snapshots-collect-grace-ms=1M', 'a duration such as 10s'],
+    ['--producers-expiry-ms=6M', 'M may be minutes or months'],
+    ['--snapshots-collect-grace-ms=1M', 'M may be minutes or months'],
   ])('%s is refused, and not taken for 0 or for minutes', (flag, expected) => {
     expect(() => loadConfiguration({ flags: [flag] })).toThrow(expected);
   });

@@ -12,6 +12,7 @@ import {
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
+import { formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { RecordPrinter } from '../output/record-output.js';
 
@@ -28,8 +29,9 @@ interface ReadCommandOptions extends CommonOptions, BoundOptions {
 
 const examples = `
 Without a place to begin it reads from the oldest record, or with --reverse
-from the newest, to the end. TIME is ISO 8601 (2026-01-31T12:00:00Z), how long
-ago (10m), or Unix milliseconds; it is compared with the time of the append.
+from the newest, to the end. TIME is ISO 8601 (2026-01-31T12:00:00Z), 18:00,
+yesterday, how long ago (10m), Unix time, or what date prints; it is compared
+with the time of the append.
 
 At its end it prints a page token, with which a later read goes on: on standard
 error, or with --output json as next_page_token in a last line of its own.
@@ -105,6 +107,15 @@ export function addReadCommand(program: Command, io: CommandIo): void {
   withCommonOptions(addBoundOptions(addStartOptions(command)), io, ['text', 'json', 'raw']);
 }
 
+/** A time that was understood otherwise than it was meant looks like an empty stream, unless the instant is shown. */
+export function noRecordsText({ since, until }: { readonly since?: number; readonly until?: number }): string {
+  const bounds = [
+    since === undefined ? [] : `at or after ${formatTime(since)} (--since)`,
+    until === undefined ? [] : `before ${formatTime(until)} (--until)`,
+  ];
+  return `no records appended ${bounds.flat().join(' and ')}`;
+}
+
 function whereItEnded({ end, nextPageToken, nextSeq }: Page, reverse = false): string {
   if (end === 'limit') return `more with --page-token ${nextPageToken}${reverse ? ' --reverse' : ''}`;
   if (reverse) return 'that was the oldest';
@@ -128,11 +139,13 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
     let end: Page | undefined;
     const isBeyond = boundOf(options);
     let beyond: LogRecord | undefined;
+    let isEmpty = true;
     try {
       for await (const page of client.readPages(stream, wanted)) {
         const records = isBeyond === undefined ? undefined : [...page];
         beyond = isBeyond && records?.find(isBeyond);
         await printer.print(records?.slice(0, beyond && records.indexOf(beyond)) ?? page);
+        isEmpty &&= page.recordCount === 0 || (beyond !== undefined && beyond === records?.[0]);
         end = page;
         context.signal.throwIfAborted();
         if (beyond) break;
@@ -143,6 +156,7 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
       if (!context.output.closed.aborted) throw error;
       return;
     }
+    if (isEmpty && (sinceMs !== undefined || options.until !== undefined)) context.note(noRecordsText(options));
     if (!end) return;
     const { nextPageToken, firstSeq, nextSeq, appliedLsn } = end;
     // The token of the page would leave out what is behind the bound.

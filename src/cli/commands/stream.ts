@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import type { StreamInfo } from '../../client/index.js';
+import type { LogboomClient, StreamInfo } from '../../client/index.js';
 import {
   durationArgument,
   makeContext,
@@ -13,6 +13,7 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { forecastRetention } from './stream-retention.js';
 
 interface RetentionOptions extends CommonOptions {
   readonly retentionAge?: number;
@@ -20,15 +21,16 @@ interface RetentionOptions extends CommonOptions {
   readonly fencingToken?: string;
 }
 
-function zeroOrDuration(text: string): number {
-  return text === '0' ? 0 : durationArgument(text);
+interface UpdateOptions extends RetentionOptions {
+  readonly expectedFencingToken?: string;
+  readonly dryRun?: boolean;
 }
 
 function withRetention(command: Command): Command {
   return command
     .addOption(
       new Option('--retention-age <duration>', 'delete records older than this; 0 keeps them').argParser(
-        zeroOrDuration,
+        durationArgument,
       ),
     )
     .addOption(
@@ -194,26 +196,52 @@ function addUpdate(stream: Command, io: CommandIo): void {
     .description('change retention or the fencing token of a stream')
     .argument('<name>', 'name of the stream')
     .option('--expected-fencing-token <token>', 'only when the stream carries this token now; empty: none')
+    .option('--dry-run', 'change nothing; say how many records retention would delete')
     .addHelpText(
       'after',
       `
+A change of retention says how many records it deletes. They are gone for good
+within seconds, so try a shorter retention with --dry-run first.
+
 Examples:
+  logboom stream update web --retention-age 30d --dry-run
   logboom stream update web --retention-age 30d
   logboom stream update web --fencing-token b --expected-fencing-token a
 `,
     )
-    .action((name: string, options: RetentionOptions & { expectedFencingToken?: string }) =>
-      withClient(options, async (client) => {
-        const context = makeContext(io, options.output);
-        const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = options;
-        if (retentionAgeMs === undefined && retentionBytes === undefined && fencingToken === undefined)
-          throw new UsageError('nothing to change: give --retention-age, --retention-bytes or --fencing-token');
-        const change = { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken, signal: context.signal };
-        const info = await client.streams.update(name, change);
-        await print(context, info, description(info));
-      }),
+    .action((name: string, options: UpdateOptions) =>
+      withClient(options, (client) => update(client, makeContext(io, options.output), name, options)),
     );
   withCommonOptions(withRetention(command), io, ['text', 'json']);
+}
+
+async function update(
+  client: LogboomClient,
+  context: CommandContext,
+  name: string,
+  options: UpdateOptions,
+): Promise<void> {
+  const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = options;
+  const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
+  if (!changesRetention && fencingToken === undefined)
+    throw new UsageError('nothing to change: give --retention-age, --retention-bytes or --fencing-token');
+  const { signal } = context;
+  const change = { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken, signal };
+  if (options.dryRun) {
+    const { stream, deletes, text } = await forecastRetention(client, name, change, signal);
+    const value = { ...stream, dryRun: true, retentionDeletes: deletes };
+    return print(context, value, `nothing was changed; retention would delete ${text}`);
+  }
+  // Whoever may change a stream but not read it must still get the change.
+  const forecast = changesRetention
+    ? await forecastRetention(client, name, change, signal).catch((error: unknown) => ({
+        deletes: undefined,
+        text: `an unknown number of records; they could not be counted: ${error instanceof Error ? error.message : String(error)}`,
+      }))
+    : undefined;
+  const info = await client.streams.update(name, change);
+  await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
+  if (forecast) context.note(`retention will delete ${forecast.text}`);
 }
 
 function addDelete(stream: Command, io: CommandIo): void {

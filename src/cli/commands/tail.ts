@@ -5,7 +5,7 @@ import { countArgument, makeContext, positiveArgument, withClient, withCommonOpt
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { RecordPrinter } from '../output/record-output.js';
-import { addBoundOptions, addStartOptions } from './read.js';
+import { addBoundOptions, addStartOptions, noRecordsText } from './read.js';
 import type { BoundOptions } from './read.js';
 
 interface TailCommandOptions extends CommonOptions, BoundOptions {
@@ -59,6 +59,13 @@ async function tail(io: CommandIo, stream: string, options: TailCommandOptions):
     let left = options.limit ?? Number.POSITIVE_INFINITY;
     let nextSeq: number | undefined;
     try {
+      // The tail itself says nothing until a record comes.
+      if (sinceMs !== undefined && options.output !== 'json') {
+        const first = { sinceMs, limit: 1, minLsn, stale, signal: context.signal };
+        // What is wrong with the stream or the server is for the tail to report, or to wait out.
+        const page = await client.readPage(stream, first).catch(() => undefined);
+        if (page?.recordCount === 0) context.note(`${noRecordsText(options)} so far; waiting`);
+      }
       const pages = client.tailPages(stream, {
         ...start,
         minLsn,

@@ -6,8 +6,7 @@ import type * as tokenTable from '../../auth/token-table.js';
 import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { StreamPermission } from '../../auth/permissions.js';
-import { parseDurationMs } from '../../base/units.js';
-import { makeContext, toJsonLine } from '../common/context.js';
+import { futureTimeArgument, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
 import { formatTable, formatTime } from '../common/format.js';
@@ -71,7 +70,7 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
           .default([], 'none'),
       )
       .option('--cluster <rights>', 'what it may do with the cluster: read, admin')
-      .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(expiryArgument))
+      .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))
       .option('--add-to <file>', 'tokens file to add the entry to; made when it is missing')
       .addHelpText('after', createHelp)
       .action((options: CreateOptions) => createToken(io, options)),
@@ -115,15 +114,6 @@ function grantArgument(text: string, before: readonly Grant[]): readonly Grant[]
 }
 
 const wordsOf = (text: string): string[] => text.split(',').map((word) => word.trim());
-
-function expiryArgument(text: string): number {
-  const durationMs = parseDurationMs(text);
-  if (durationMs !== undefined) return Date.now() + durationMs;
-  const atMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;
-  if (Number.isNaN(atMs))
-    throw new InvalidArgumentError('it is not a duration such as 90d, or a time such as 2027-01-31');
-  return atMs;
-}
 
 async function createToken(io: CommandIo, options: CreateOptions): Promise<void> {
   const { file, table } = await loadServer();

@@ -1,6 +1,7 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { parseBytes, parseDurationMs } from '../../base/units.js';
+import type { Quantity } from '../../base/units.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
@@ -174,23 +175,25 @@ export function positiveArgument(text: string): number {
   return value;
 }
 
-export function durationArgument(text: string): number {
-  const durationMs = parseDurationMs(text);
-  if (durationMs === undefined) throw new InvalidArgumentError('it is not a duration such as 500ms, 10s, 1h30m or 7d');
-  return durationMs;
+function accepted(quantity: Quantity): number {
+  if (typeof quantity !== 'number') throw new InvalidArgumentError(`it ${quantity.problem}`);
+  return quantity;
 }
 
-/** Milliseconds since the Unix epoch. */
+export function durationArgument(text: string): number {
+  return accepted(parseDurationMs(text));
+}
+
+/** Milliseconds since the Unix epoch; a duration is how long ago. */
 export function timeArgument(text: string): number {
-  try {
-    return parseTime(text, Date.now());
-  } catch (error) {
-    throw error instanceof UsageError ? new InvalidArgumentError(error.message) : error;
-  }
+  return accepted(parseTime(text, Date.now()));
+}
+
+/** Milliseconds since the Unix epoch; a duration is how long from now. */
+export function futureTimeArgument(text: string): number {
+  return accepted(parseTime(text, Date.now(), 'future'));
 }
 
 export function sizeArgument(text: string): number {
-  const bytes = parseBytes(text);
-  if (bytes === undefined) throw new InvalidArgumentError('it is not a size such as 1000000, 64MiB or 1.5GB');
-  return bytes;
+  return accepted(parseBytes(text));
 }

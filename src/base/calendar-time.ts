@@ -1,0 +1,137 @@
+/** Dates with or without a time of day, as standards and common programs write them (docs/values.md). */
+import type { Quantity } from './units.js';
+
+const minuteMs = 60_000;
+const hourMs = 3_600_000;
+const dayMs = 86_400_000;
+const months = 'january february march april may june july august september october november december'.split(' ');
+const weekdays = 'sunday monday tuesday wednesday thursday friday saturday'.split(' ');
+
+/** Hours ahead of UTC. Several: the abbreviation is in use for several zones. */
+const zoneHours: ReadonlyMap<string, readonly number[]> = new Map(
+  Object.entries({
+    ...{ z: [0], ut: [0], utc: [0], gmt: [0], wet: [0], west: [1], cet: [1], cest: [2], eet: [2], eest: [3], msk: [3] },
+    ...{ est: [-5], edt: [-4], mst: [-7], mdt: [-6], pdt: [-7], akst: [-9], akdt: [-8], hst: [-10] },
+    ...{ ast: [-4], adt: [-3], nst: [-3.5], ndt: [-2.5], wat: [1], cat: [2], sast: [2], eat: [3], idt: [3] },
+    ...{ pkt: [5], wib: [7], hkt: [8], jst: [9], kst: [9], nzst: [12], nzdt: [13] },
+    ...{ awst: [8], acst: [9.5], acdt: [10.5], aest: [10], aedt: [11] },
+    ...{ pst: [-8], cdt: [-5], cst: [-6, 8, -5], ist: [5.5, 2, 1], bst: [1, 6] },
+  }),
+);
+/** Meant only on a machine in Manila or Havana: RFC 5322 gives both names to North America. */
+const rareZoneHours: ReadonlyMap<string, readonly number[]> = new Map(Object.entries({ pst: [8], cdt: [-4] }));
+
+type Fields = Readonly<Record<string, string | undefined>>;
+
+const clock = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?(?: ?(?<half>[ap]m))?`;
+// Go and JavaScript print the name of the zone after its offset.
+const zone = String.raw`(?: ?(?:(?:gmt|utc)?(?<offset>[+-]\d\d?(?::?\d\d)?)(?: [a-z]{3,5}| [+-]\d+| \(.*\))?|(?<zone>[a-z]{1,5})))?`;
+const weekday = String.raw`(?:(?<weekday>(?:sun|mon|tue|wed|thu|fri|sat)[a-z]*),? )?`;
+const year = String.raw`(?<year>\d{4})`;
+const named = [String.raw`(?<month>[a-z]{3,9}) (?<day>\d\d?)`, String.raw`(?<day>\d\d?)[ /-](?<month>[a-z]{3,9})`];
+const layouts = [
+  // ISO 8601, journalctl, nginx
+  String.raw`${weekday}${year}[-/](?<month>\d\d?)[-/](?<day>\d\d?)(?:[t ]${clock})?${zone}`,
+  String.raw`(?<year>(?:19|20)\d\d)(?<month>\d\d)(?<day>\d\d)(?:t?(?<hour>\d\d)(?<minute>\d\d)(?<second>\d\d)?${zone})?`,
+  // date -R, HTTP, access logs
+  ...named.map((day) => `${weekday}${day},?[ /-]${year}(?:,?[ :]${clock})?${zone}`),
+  // date; git
+  ...named.map((day) => `${weekday}${day} ${clock}${zone} ${year}`),
+  `${weekday}${named[0]} ${clock} ${year}${zone}`,
+].map((layout) => new RegExp(`^${layout}$`));
+const clockAlone = new RegExp(`^${clock}${zone}$`);
+
+/**
+ * Milliseconds since the Unix epoch; undefined when the text does not look like a date. A date alone is its first
+ * moment in UTC, and a time without a zone is local time.
+ */
+export function parseCalendarTime(text: string, { needsZone = false } = {}): Quantity | undefined {
+  const plain = text.trim().toLowerCase().replaceAll(/\s+/g, ' ');
+  const fields = layouts.map((layout) => layout.exec(plain)?.groups).find((groups) => groups !== undefined);
+  if (needsZone && fields?.['hour'] !== undefined && (fields['offset'] ?? fields['zone']) === undefined)
+    return undefined;
+  if (fields !== undefined) return instantOf(fields);
+  if (/^\d\d?[./-]\d\d?[./-]\d{2,4}\b/.test(plain))
+    return { problem: 'is ambiguous: day and month may be in either order; write the year first, as in 2026-01-31' };
+  return undefined;
+}
+
+/** `18:00` or `6:00 pm UTC`, so many days after the day that `nowMs` is in that zone; undefined when it is no such time. */
+export function parseTimeOfDay(text: string, nowMs: number, days: number): Quantity | undefined {
+  const fields = clockAlone.exec(text.toLowerCase())?.groups;
+  if (fields === undefined) return undefined;
+  const offsetMs = givenOffsetMs(fields, nowMs) ?? localOffsetMs(nowMs);
+  if (typeof offsetMs !== 'number') return offsetMs;
+  const [year, month, day] = new Date(nowMs + offsetMs + days * dayMs).toISOString().split(/[-T]/);
+  return instantOf({ ...fields, year, month, day });
+}
+
+function instantOf(fields: Fields): Quantity {
+  const { year = '', month: monthText = '', day, weekday } = fields;
+  const month = /^\d/.test(monthText) ? Number(monthText) - 1 : months.findIndex((name) => name.startsWith(monthText));
+  if (months[month] === undefined) return { problem: `is impossible: there is no month ${monthText}` };
+  const date = new Date(0);
+  date.setUTCFullYear(Number(year), month, Number(day));
+  if (date.getUTCMonth() !== month)
+    return { problem: `is impossible: ${capital(months[month])} ${year} has no day ${day}` };
+  const trueWeekday = weekdays[date.getUTCDay()] ?? '';
+  if (weekday !== undefined && !trueWeekday.startsWith(weekday))
+    return { problem: `is impossible: that date is a ${capital(trueWeekday)}` };
+  const sinceMidnightMs = clockMs(fields);
+  if (sinceMidnightMs === undefined) return { problem: 'is impossible: there is no such time of day' };
+  const wallMs = date.getTime() + sinceMidnightMs;
+  const offsetMs = givenOffsetMs(fields, wallMs);
+  if (offsetMs === undefined) return fields['hour'] === undefined ? wallMs : localInstant(wallMs);
+  return typeof offsetMs === 'number' ? wallMs - offsetMs : offsetMs;
+}
+
+const capital = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
+
+function clockMs({ hour = '0', minute = '0', second = '0', fraction = '', half }: Fields): number | undefined {
+  if (Number(minute) > 59 || Number(second) > 59 || (half !== undefined && Number(hour) > 12)) return undefined;
+  const hours = half === undefined ? Number(hour) : (Number(hour) % 12) + (half === 'pm' ? 12 : 0);
+  const wholeMs = (hours * 60 + Number(minute)) * minuteMs + Number(second) * 1000;
+  const totalMs = wholeMs + Number(fraction.padEnd(3, '0').slice(0, 3));
+  // ISO 8601 has 24:00 for the end of a day.
+  return totalMs <= dayMs ? totalMs : undefined;
+}
+
+const localOffsetMs = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * minuteMs;
+
+/** `ist` for India Standard Time. */
+function localZoneInitials(atMs: number): string {
+  const parts = new Intl.DateTimeFormat('en-US', { timeZoneName: 'long' }).formatToParts(atMs);
+  const name = parts.find(({ type }) => type === 'timeZoneName')?.value ?? '';
+  return name.replaceAll(/[^A-Z]/g, '').toLowerCase();
+}
+
+/** Undefined when no zone is given. */
+function givenOffsetMs({ offset, zone }: Fields, aroundMs: number): Quantity | undefined {
+  if (offset !== undefined) {
+    const [, sign, hours, minutes = '0'] = /^([+-])(\d\d??):?(\d\d)?$/.exec(offset) ?? [];
+    if (Number(hours) > 23 || Number(minutes) > 59) return { problem: `is impossible: there is no offset ${offset}` };
+    return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * minuteMs;
+  }
+  if (zone === undefined) return undefined;
+  const hours = zoneHours.get(zone) ?? [];
+  // What `date` prints on this machine is in this machine's zone.
+  const localMs = localOffsetMs(aroundMs);
+  const meanings = [...hours, ...(rareZoneHours.get(zone) ?? [])];
+  if (meanings.includes(localMs / hourMs) && localZoneInitials(aroundMs) === zone) return localMs;
+  if (hours.length === 1) return Number(hours[0]) * hourMs;
+  const what = hours.length === 0 ? 'has an unknown time zone,' : 'is ambiguous: several time zones are called';
+  return { problem: `${what} ${zone.toUpperCase()}; write the offset, such as +05:30` };
+}
+
+/** When the local clock showed `wallMs`: never or twice where daylight saving time begins or ends. */
+function localInstant(wallMs: number): Quantity {
+  const offsetsMs = new Set([localOffsetMs(wallMs - dayMs), localOffsetMs(wallMs + dayMs)]);
+  const [first, second] = [...offsetsMs]
+    .map((offsetMs) => wallMs - offsetMs)
+    .filter((atMs) => atMs + localOffsetMs(atMs) === wallMs);
+  if (first === undefined)
+    return { problem: 'is impossible: local clocks skip that time; add an offset, such as +01:00' };
+  if (second === undefined) return first;
+  const both = [first, second].map((atMs) => new Date(atMs).toISOString()).join(' or ');
+  return { problem: `is ambiguous: local clocks show that time twice; write ${both}` };
+}
