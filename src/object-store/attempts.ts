@@ -1,6 +1,6 @@
 /** Trying again, within a time: for stores behind a network. */
 import { linkAbort, orAborted } from '../base/abort.js';
-import { backoffMs } from '../base/backoff.js';
+import { backoffMs, jitteredBackoffMs } from '../base/backoff.js';
 import { sleep, type Clock } from '../base/ports/clock.js';
 import { nextInteger, type Random } from '../base/ports/random.js';
 import { ObjectStoreError } from './types.js';
@@ -16,12 +16,16 @@ export interface AttemptLimits {
   /** The longest wait before the second attempt; it doubles from there. Every wait is drawn from 0 up to the longest. */
   readonly backoffMsMin: number;
   readonly backoffMsMax: number;
+  /** Attempts that the store answers with a demand to slow down are counted apart, and are further apart. */
+  readonly throttled: { readonly attemptsMax: number; readonly minMs: number; readonly maxMs: number };
 }
 
 export interface Failure {
   readonly error: ObjectStoreError;
   /** Whether the same request may succeed when it is sent again. */
   readonly passes: boolean;
+  /** The store asks for fewer requests. */
+  readonly isThrottled?: boolean;
   /** What may help where it does not pass: it is done once, and the request sent again. */
   readonly remedy?: () => Promise<unknown>;
 }
@@ -59,6 +63,7 @@ export class Attempts {
    */
   async run<Result>(send: Send<Result>, judge: (error: unknown) => Failure): Promise<Result> {
     let isRemedied = false;
+    let throttles = 0;
     for (let attempt = 1; ; attempt++) {
       this.#signal?.throwIfAborted();
       const failure = await this.#attempt(send, judge, attempt);
@@ -69,13 +74,26 @@ export class Attempts {
         await this.#attempt(failure.remedy, judge, attempt);
         continue;
       }
-      const { attemptsMax, backoffMsMin, backoffMsMax } = this.#limits;
-      if (!failure.passes || attempt >= attemptsMax) throw failure.error;
-      const longestMs = backoffMs({ minMs: backoffMsMin, maxMs: backoffMsMax }, attempt);
-      const waitMs = nextInteger(this.#random, Math.max(1, Math.ceil(longestMs)));
-      if (this.#clock.monotonicMs() + waitMs >= this.#deadlineMs) throw failure.error;
+      if (!failure.passes) throw failure.error;
+      const waitMs =
+        failure.isThrottled === true ? this.#throttledWaitMs(++throttles) : this.#waitMs(attempt - throttles);
+      if (waitMs === undefined || this.#clock.monotonicMs() + waitMs >= this.#deadlineMs) throw failure.error;
       await sleep(this.#clock, waitMs, this.#signal);
     }
+  }
+
+  /** Undefined: there is no further attempt. */
+  #waitMs(failures: number): number | undefined {
+    const { attemptsMax, backoffMsMin, backoffMsMax } = this.#limits;
+    if (failures >= attemptsMax) return undefined;
+    const longestMs = backoffMs({ minMs: backoffMsMin, maxMs: backoffMsMax }, failures);
+    return nextInteger(this.#random, Math.max(1, Math.ceil(longestMs)));
+  }
+
+  /** Never near zero, unlike the other waits: a store that throttles would refuse that attempt too. */
+  #throttledWaitMs(throttles: number): number | undefined {
+    const { throttled } = this.#limits;
+    return throttles >= throttled.attemptsMax ? undefined : jitteredBackoffMs(throttled, throttles, this.#random);
   }
 
   async #attempt<Result>(

@@ -16,7 +16,10 @@ export async function probePutIfAbsent(store: ObjectStore, random: Random, optio
   const contents = Array.from({ length: racers + 1 }, (_, index) => Uint8Array.of(1 + index));
   const put = (content: Uint8Array): Promise<'created' | 'exists'> => store.putIfAbsent(name, [content], options);
   try {
-    const outcomes = await Promise.all(contents.slice(0, racers).map(put));
+    const racing = contents.slice(0, racers).map(put);
+    // A store may take one write a second to a name, so that racers wait their turn. None must write after the deletion.
+    await Promise.allSettled(racing);
+    const outcomes = await Promise.all(racing);
     const created = outcomes.filter((outcome) => outcome === 'created').length;
     // None: the answer to the one that did was lost, and it was sent again.
     if (created > 1) throw lacking(store, `${created} of ${racers} puts of one name at once were told they created it`);
@@ -27,8 +30,9 @@ export async function probePutIfAbsent(store: ObjectStore, random: Random, optio
     if (before !== after) throw lacking(store, 'a second put of a name replaced the first');
     if (created === 1 && outcomes[before - 1] !== 'created')
       throw lacking(store, 'the content is that of a put which was told the name was taken');
-  } finally {
+  } catch (error) {
     await store.delete([name], options).catch(() => {});
+    throw error;
   }
   // Whoever may not delete cannot collect what retention lets go.
   await store.delete([name], options);

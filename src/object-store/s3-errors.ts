@@ -9,6 +9,8 @@ export interface S3ErrorMeaning {
   readonly advice?: string;
   /** The credentials may have been replaced since they were read. */
   readonly isOfCredentials?: true;
+  /** The store asks for fewer requests. */
+  readonly isThrottled?: true;
 }
 
 const clockAdvice =
@@ -18,11 +20,14 @@ const certificateAdvice = 'the certificate of the store is not trusted; NODE_EXT
 const credentialsAdvice =
   'no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile or role of the usual chain';
 const conditionAdvice = 'the store lacks put-if-absent (If-None-Match: *), which snapshots need';
+const checksumAdvice =
+  'set AWS_REQUEST_CHECKSUM_CALCULATION=WHEN_REQUIRED for a store that lacks the checksums of the SDK';
 
 const denied: S3ErrorMeaning = { code: 'DENIED', passes: false };
 const deniedCredentials: S3ErrorMeaning = { ...denied, isOfCredentials: true };
 const invalid: S3ErrorMeaning = { code: 'INVALID', passes: false };
 const unavailable: S3ErrorMeaning = { code: 'UNAVAILABLE', passes: true };
+const throttled: S3ErrorMeaning = { ...unavailable, isThrottled: true };
 const full: S3ErrorMeaning = { code: 'FULL', passes: false };
 
 /** By the code in the answer of the store, or of the SDK. */
@@ -48,11 +53,11 @@ const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
   AuthorizationHeaderMalformed: { ...invalid, advice: regionAdvice },
   PermanentRedirect: { ...invalid, advice: regionAdvice },
   IllegalLocationConstraintException: { ...invalid, advice: regionAdvice },
-  NotImplemented: { ...invalid, advice: conditionAdvice },
+  NotImplemented: invalid,
   // Others write, or delete, the same name at the same time.
   ConditionalRequestConflict: unavailable,
   OperationAborted: unavailable,
-  SlowDown: unavailable,
+  SlowDown: throttled,
   RequestTimeout: unavailable,
   RequestTimeoutException: unavailable,
   BadDigest: unavailable,
@@ -82,10 +87,34 @@ export function meaningOfS3Error(codes: readonly string[], status: number | unde
   }
   if (status === undefined || status < 300) return unavailable;
   if (status === 507) return full;
-  if (status >= 500 || status === 408 || status === 429) return unavailable;
+  if (status === 501) return invalid;
+  if (status === 429 || status === 503) return throttled;
+  if (status >= 500 || status === 408) return unavailable;
   if (status === 401 || status === 403) return denied;
   if (status === 301 || status === 307) return { ...invalid, advice: regionAdvice };
   return invalid;
+}
+
+/** What a request has beyond the plain protocol, and a store may therefore lack. */
+export interface RequestFeatures {
+  readonly condition?: boolean;
+  readonly checksum?: boolean;
+}
+
+/** For "not implemented": blames what the store names, or else lists what the request had. Undefined for other errors. */
+export function adviceOnLack(error: unknown, { condition, checksum }: RequestFeatures): string | undefined {
+  const { codes, status, message } = describeS3Error(error);
+  if (status !== 501 && !codes.includes('NotImplemented')) return undefined;
+  const { Header } = error as { readonly Header?: unknown };
+  const said = typeof Header === 'string' ? `${Header} ${message}` : message;
+  if (/if-none-match|conditional/i.test(said)) return conditionAdvice;
+  if (/checksum|crc32/i.test(said)) return checksumAdvice;
+  if (typeof Header === 'string') return `the store does not implement the header ${Header}`;
+  return [
+    'the store does not implement this request',
+    ...(checksum === true ? [checksumAdvice] : []),
+    ...(condition === true ? ['it may lack put-if-absent (If-None-Match: *), which snapshots need'] : []),
+  ].join('; ');
 }
 
 /**

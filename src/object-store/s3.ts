@@ -5,6 +5,7 @@
  * A put whose answer was lost is sent again and then finds its own object: it answers `exists`, which is true. The CRC-32
  * of the content travels as metadata of the object and is checked by every get; the SDK and the store check what is sent.
  */
+import { createHash, getFips } from 'node:crypto';
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
@@ -27,7 +28,13 @@ import { Attempts, type AttemptLimits, type Failure } from './attempts.js';
 import type { S3Location } from './location.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { joined, pieces, totalBytes } from './parts.js';
-import { describeS3Error, meaningOfS3Error, type S3ErrorMeaning } from './s3-errors.js';
+import {
+  adviceOnLack,
+  describeS3Error,
+  meaningOfS3Error,
+  type RequestFeatures,
+  type S3ErrorMeaning,
+} from './s3-errors.js';
 import {
   isObjectStoreError,
   ObjectStoreError,
@@ -59,6 +66,8 @@ export const defaultS3Limits: S3Limits = {
   attemptsMax: 5,
   backoffMsMin: 100,
   backoffMsMax: 5_000,
+  // 44 to 89 s in all. The first wait is a second or more: R2 takes one write a second to a name.
+  throttled: { attemptsMax: 9, minMs: 2_000, maxMs: 15_000 },
   partBytes: 8 * 1024 * 1024,
 };
 
@@ -172,12 +181,13 @@ export class S3ObjectStore implements ObjectStore {
       await attempts.run(
         async (abortSignal) => {
           const command = new DeleteObjectsCommand({ Bucket: this.#bucket, Delete: { Objects, Quiet: true } });
+          addContentMd5(command, await this.#sendsChecksums());
           const { Errors = [] } = await this.#client.send(command, { abortSignal });
           const failed = Errors.find(({ Code }) => Code !== 'NoSuchKey');
           if (failed === undefined) return;
           throw Object.assign(new Error(`${failed.Key}: ${failed.Message}`), { name: failed.Code ?? 'Error' });
         },
-        (error) => this.#judge(what, error),
+        (error) => this.#judge(what, error, { checksum: true }),
       );
     }
   }
@@ -190,6 +200,11 @@ export class S3ObjectStore implements ObjectStore {
   #begin(signal: AbortSignal | undefined): Attempts {
     signal?.throwIfAborted();
     return new Attempts({ ...this.#options, limits: this.#limits, signal });
+  }
+
+  /** The SDK's own setting: AWS_REQUEST_CHECKSUM_CALCULATION, or request_checksum_calculation of the profile. */
+  async #sendsChecksums(): Promise<boolean> {
+    return (await this.#client.config.requestChecksumCalculation()) === 'WHEN_SUPPORTED';
   }
 
   async #putWhole(
@@ -211,7 +226,7 @@ export class S3ObjectStore implements ObjectStore {
         });
         return unlessExists(this.#client.send(command, { abortSignal }));
       },
-      (error) => this.#judge(`put ${name}`, error),
+      (error) => this.#judge(`put ${name}`, error, { condition: true, checksum: true }),
     );
   }
 
@@ -286,14 +301,14 @@ export class S3ObjectStore implements ObjectStore {
         const command = new CreateMultipartUploadCommand({
           ...this.#object(name),
           ContentType: contentType,
-          ChecksumAlgorithm: 'CRC32',
+          ...((await this.#sendsChecksums()) ? crc32Checksum : {}),
           Metadata,
         });
         const { UploadId } = await this.#client.send(command, { abortSignal });
         if (UploadId === undefined) throw new Error('the store began an upload without a name for it');
         return UploadId;
       },
-      (error) => this.#judge(`begin the upload of ${name}`, error),
+      (error) => this.#judge(`begin the upload of ${name}`, error, { checksum: true }),
     );
   }
 
@@ -310,19 +325,24 @@ export class S3ObjectStore implements ObjectStore {
     return attempts.run(
       async (abortSignal, transfers) => {
         transfers(Body.length);
+        const hasChecksum = await this.#sendsChecksums();
         const command = new UploadPartCommand({
           ...this.#object(part.name),
           UploadId: part.uploadId,
           PartNumber: part.number,
-          ChecksumAlgorithm: 'CRC32',
+          ...(hasChecksum ? crc32Checksum : {}),
           Body,
           ContentLength: Body.length,
         });
         const { ETag, ChecksumCRC32 } = await this.#client.send(command, { abortSignal });
         if (ETag === undefined) throw new Error('the store took a part without a name for it');
-        return { PartNumber: part.number, ETag, ...(ChecksumCRC32 === undefined ? {} : { ChecksumCRC32 }) };
+        return {
+          PartNumber: part.number,
+          ETag,
+          ...(hasChecksum && ChecksumCRC32 !== undefined ? { ChecksumCRC32 } : {}),
+        };
       },
-      (error) => this.#judge(`upload part ${part.number} of ${part.name}`, error),
+      (error) => this.#judge(`upload part ${part.number} of ${part.name}`, error, { checksum: true }),
     );
   }
 
@@ -346,7 +366,7 @@ export class S3ObjectStore implements ObjectStore {
           throw error;
         }
       },
-      (error) => this.#judge(`complete the upload of ${upload.name}`, error),
+      (error) => this.#judge(`complete the upload of ${upload.name}`, error, { condition: true, checksum: true }),
     );
   }
 
@@ -417,17 +437,27 @@ export class S3ObjectStore implements ObjectStore {
     return { Bucket: this.#bucket, Key: this.#above + name };
   }
 
-  #judge(what: string, error: unknown): Failure {
+  #judge(what: string, error: unknown, features: RequestFeatures = {}): Failure {
     if (isObjectStoreError(error)) {
       const passes = error.code === 'UNAVAILABLE' || error.code === 'CORRUPT';
       if (!passes) return { error, passes };
       return { error: new ObjectStoreError(error.code, `${this.description}: ${what}: ${error.message}`), passes };
     }
     const { codes, status, message } = describeS3Error(error);
-    const { code, passes, advice, isOfCredentials } = meaningOf(error);
+    const {
+      code,
+      passes,
+      isOfCredentials,
+      isThrottled = false,
+      advice = adviceOnLack(error, features),
+    } = meaningOf(error);
     const said = [...codes, ...(status === undefined ? [] : [`HTTP ${status}`])].join(', ');
     const text = `${this.description}: ${what}: ${message}${said === '' ? '' : ` (${said})`}`;
-    const failure = { error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`), passes };
+    const failure = {
+      error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`),
+      passes,
+      isThrottled,
+    };
     if (isOfCredentials !== true) return failure;
     // Those without an expiry, as in a file that somebody rotates, the SDK would keep for ever.
     return { ...failure, remedy: () => this.#client.config.credentials({ forceRefresh: true }) };
@@ -435,6 +465,29 @@ export class S3ObjectStore implements ObjectStore {
 }
 
 const contentType = 'application/octet-stream';
+/** An upload in parts has to name the algorithm of its parts when it begins, which the SDK does not do by itself. */
+const crc32Checksum = { ChecksumAlgorithm: 'CRC32' } as const;
+
+/**
+ * A deletion must carry a checksum. The SDK sends a CRC-32 whatever its setting says, and many stores know Content-MD5 only.
+ * In FIPS mode there is no MD5, and the request stays as it is.
+ */
+function addContentMd5(command: DeleteObjectsCommand, keepsCrc32: boolean): void {
+  if (getFips() === 1) return;
+  command.middlewareStack.add(
+    (next) => (args) => {
+      const { headers, body } = args.request as { headers: Record<string, string>; body: string };
+      headers['content-md5'] = createHash('md5').update(body).digest('base64');
+      if (!keepsCrc32) {
+        delete headers['x-amz-checksum-crc32'];
+        delete headers['x-amz-sdk-checksum-algorithm'];
+      }
+      return next(args);
+    },
+    // After the SDK has added its checksum, and before the request is signed.
+    { step: 'build', priority: 'low' },
+  );
+}
 
 /** What the SDK hands out on Node: the readable stream of the answer. */
 interface SocketBody extends AsyncIterable<Uint8Array> {

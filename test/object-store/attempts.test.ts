@@ -13,6 +13,7 @@ const limits = {
   attemptsMax: 5,
   backoffMsMin: 100,
   backoffMsMax: 400,
+  throttled: { attemptsMax: 7, minMs: 1000, maxMs: 1000 },
 };
 
 const failed = new ObjectStoreError('UNAVAILABLE', 'it failed');
@@ -55,6 +56,19 @@ test('waits are drawn by lots up to a limit that doubles', async () => {
     expect(longest[index]).toBeLessThan(limitMs);
     expect(longest[index]).toBeGreaterThan(0.9 * limitMs);
   }
+});
+
+test('throttled attempts are counted apart from other failures, and never follow at once', async () => {
+  await simulated(1, async (attempts, world) => {
+    const at: number[] = [];
+    const run = attempts().run(
+      () => (at.push(world.nowMs), Promise.reject(failed)),
+      () => ({ error: failed, passes: true, isThrottled: at.length <= 6 }),
+    );
+    await expect(run).rejects.toBe(failed);
+    expect(at).toHaveLength(6 + 5);
+    for (let attempt = 1; attempt <= 6; attempt++) expect(at[attempt]! - at[attempt - 1]!).toBeGreaterThanOrEqual(500);
+  });
 });
 
 test('an attempt without an answer ends in time, and its signal tells it so', async () => {

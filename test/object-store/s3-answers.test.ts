@@ -19,7 +19,7 @@ interface Answer {
 }
 
 const options = {
-  limits: { attemptsMax: 3, backoffMsMin: 1, backoffMsMax: 5 },
+  limits: { attemptsMax: 3, backoffMsMin: 1, backoffMsMax: 5, throttled: { attemptsMax: 4, minMs: 1, maxMs: 5 } },
   client: { credentials: { accessKeyId: 'key', secretAccessKey: 'secret' } },
 };
 
@@ -85,9 +85,9 @@ test.each([
   [501, 'NotImplemented', 'INVALID', 1, 'If-None-Match'],
   [400, 'QuotaExceeded', 'FULL', 1, 'QuotaExceeded'],
   [507, 'Whatever', 'FULL', 1, 'HTTP 507'],
-  [503, 'SlowDown', 'UNAVAILABLE', 3, 'SlowDown'],
+  [503, 'SlowDown', 'UNAVAILABLE', 4, 'SlowDown'],
   [500, 'InternalError', 'UNAVAILABLE', 3, 'InternalError'],
-  [429, 'TooMany', 'UNAVAILABLE', 3, 'HTTP 429'],
+  [429, 'TooMany', 'UNAVAILABLE', 4, 'HTTP 429'],
   [409, 'ConditionalRequestConflict', 'UNAVAILABLE', 3, 'ConditionalRequestConflict'],
   [403, 'RequestTimeTooSkewed', 'DENIED', 3, 'the clock of this machine'],
 ] as const)('%i %s is %s after %i requests', async (status, code, meaning, attempts, words) => {
