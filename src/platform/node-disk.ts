@@ -11,8 +11,11 @@ import {
   type DiskLock,
   type WriteOptions,
 } from '../base/ports/disk.js';
+import { BlockSizes } from './block-size.js';
 import { reopen, SecondDescriptor } from './second-descriptor.js';
 import { openUncached, wholeBlocks, writeBlocks } from './uncached-writes.js';
+
+const blockSizes = new BlockSizes();
 
 export const nodeDisk: Disk = {
   open: openFile,
@@ -86,7 +89,7 @@ export const nodeDisk: Disk = {
 
   async freeBytes(path) {
     const statistics = await mapped(path, 'statfs', fsPromises.statfs(path));
-    return statistics.bavail * statistics.bsize;
+    return statistics.bavail * (await blockSizes.of(path, statistics));
   },
 
   lock: takeLock,
