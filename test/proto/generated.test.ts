@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { buildDescriptors } from '../../scripts/generate-descriptors.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
@@ -19,4 +20,8 @@ test('src/proto/generated is up to date (npm run generate)', async () => {
   const generated = filesIn(output);
   expect(Object.keys(generated)).toContain('logboom/v1/streams.ts');
   expect(filesIn(root)).toEqual(generated);
+});
+
+test('proto/descriptors.binpb is up to date (npm run generate)', () => {
+  expect(readFileSync(path.join(root, 'proto/descriptors.binpb')).equals(buildDescriptors())).toBe(true);
 });

@@ -1,16 +1,14 @@
 /** The gRPC server of a node: services, health, reflection. */
 import { Server, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
-import { ReflectionService } from '@grpc/reflection';
-import { HealthImplementation, protoPath as healthProtoPath } from 'grpc-health-check';
+import { HealthImplementation } from 'grpc-health-check';
 import { pingAfterGoaway } from '../../client/common/pings.js';
 import { formatAddress, listenError } from '../../platform/listen.js';
-import { descriptors } from '../../api/wire/descriptors.js';
 import { rejectUnauthenticated } from './auth-interceptor.js';
 import { http2ServersOf, widenWindows } from './flow-control.js';
 import { dropLongTimeouts } from './long-timeouts.js';
+import { addReflection } from './reflection.js';
 import type { ServerCredentials } from '@grpc/grpc-js';
 import type { Authenticator } from '../../auth/authenticator.js';
-import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
 import { allMethods } from '../../proto/methods.js';
 import type { GrpcHandler } from './handlers.js';
 
@@ -47,14 +45,6 @@ export type MakeGrpcServer = (parts: GrpcServerParts) => ServesGrpc;
 
 const healthServices = ['', ...new Set(allMethods.map(({ service }) => service))];
 
-const reflected = { ...oneTypeOf(descriptors), ...oneTypeOf(loadSync(healthProtoPath, { keepCase: true })) };
-
-/** Each type carries the descriptors of all files, and reflection would decode them for each: a tenth of the time that a start takes. */
-function oneTypeOf(definition: PackageDefinition): PackageDefinition {
-  const types = Object.entries(definition).filter(([, each]) => 'fileDescriptorProtos' in each);
-  return Object.fromEntries(types.slice(0, 1));
-}
-
 const asIs = (bytes: Buffer): Buffer => bytes;
 
 export class GrpcServer implements ServesGrpc {
@@ -80,7 +70,7 @@ export class GrpcServer implements ServesGrpc {
       Object.fromEntries(healthServices.map((service) => [service, 'NOT_SERVING' as const])),
     );
     this.#health.addToServer(this.#server);
-    new ReflectionService(reflected).addToServer(this.#server);
+    addReflection(this.#server);
   }
 
   run(): Promise<number> {
