@@ -42,6 +42,7 @@ seconds, and LSNs for positions in a partition's log. The persisted LSN of a par
 \`logboom_partition_lsn{kind="persisted"}\`: what it has below the applied LSN would be replayed after power loss.
 Of a partition that is quiet, gauges are up to thirty seconds old; when its replica has left the node, its series are gone.
 The delay of the event loop (\`nodejs_eventloop_lag_*\`) is measured every 100 ms, which is where its values begin.
+The three \`nodejs_active_*_total\` go up and down like gauges; they are \`untyped\` because of their suffix.
 
 On the same port \`/healthz\` tells whether the node lives (503 when a partition has applied nothing for 30 s although it has
 something to apply) and \`/readyz\` whether it serves, with reasons. \`grpc.health.v1.Health\` follows \`/readyz\`.
