@@ -1,21 +1,25 @@
-// Installs what tests need beside the project's own: an S3-compatible store, Python packages for the example client, a
-// container engine, tools for faults of networks and disks. All but Debian's packages goes into a cache directory outside of
-// the checkout; what is already done is not done again. A machine that cannot have one of them goes without, and is told why.
+// Installs what tests need beside the project's own: an S3-compatible store, Python packages for the example client, grpcurl,
+// promtool, a container engine, tools for faults of networks and disks. All but Debian's packages goes into a cache directory
+// outside of the checkout; what is already done is not done again. A machine that cannot have one goes without, and is told why.
 //
 //   node scripts/ci-services.mjs [SERVICE...]              installs these, or all; exit code 0 also when one was left out
 //   node scripts/ci-services.mjs --required [SERVICE...]   exit code 1 when one was left out
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
-//   SERVICE         s3, python, containers or faults
+//   SERVICE         s3, python, grpcurl, promtool, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
+import * as grpcurl from './services/grpcurl.mjs';
+import * as promtool from './services/promtool.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as s3Server from './services/s3-server.mjs';
 
 const services = new Map([
   ['s3', s3Server],
   ['python', pythonClient],
+  ['grpcurl', grpcurl],
+  ['promtool', promtool],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);
