@@ -26,7 +26,8 @@ function install() {
   if (existsSync(stampPath) && readFileSync(stampPath, 'utf8') === wanted) return;
 
   say('installing packages (npm ci)');
-  const args = ['ci', '--include=dev', '--include=optional', '--loglevel=error'];
+  // npm hands its flags down to scripts: those of `npm pack --dry-run` or `npm install --global` are not meant for this.
+  const args = ['ci', '--include=dev', '--include=optional', '--loglevel=error', '--no-dry-run', '--no-global'];
   const npm = process.env['npm_execpath'];
   if (npm && /npm-cli\.[cm]?js$/.test(npm)) run(process.execPath, [npm, ...args]);
   else run('npm', args, { shell: process.platform === 'win32' });

@@ -92,6 +92,11 @@ const parts = {
     lane: 'rest',
     commands: ['bash scripts/test-under-node24.sh'],
   },
+  install: {
+    about: 'the package, installed from a git URL and from `npm pack` in a fresh clone',
+    lane: 'rest',
+    commands: ['bash scripts/test-install.sh'],
+  },
   bench: {
     about: 'benchmarks, as ratios to what the machine can do; reported only',
     lane: 'alone',
