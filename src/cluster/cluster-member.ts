@@ -113,7 +113,10 @@ export class ClusterMember {
       view,
       links,
       joinAddresses: configuration.cluster.join,
-      onTable: (state) => this.#replicaReconciler?.follow(state),
+      onTable: (state) => {
+        this.#scaleOut.onTable();
+        this.#replicaReconciler?.follow(state);
+      },
       onFatal,
       signal,
     });

@@ -199,6 +199,8 @@ describe('trim', () => {
     expect(jsonLines((await run(['trim', 'explain', '1', '--output', 'json'])).text)).toMatchObject([
       { partition: 1, leader_node: 1, commit_lsn: 90, held: [{ kind: 'NO_REPOSITORY' }], behind: [] },
     ]);
+    server.partitions = [{ id: 3, replicas: [leader, { replicaId: 2, nodeId: 2, role: 'unreachable' }] }];
+    expect((await run(['trim', 'explain'])).text).toContain('the log on node 2 is not known: it does not answer');
     server.partitions = [{ id: 3, replicas: [{ ...leader, trimPoint: 90, groupTrimPoint: 90, archivedLsn: 90 }] }];
     expect((await run(['trim', 'explain', '3'])).text).toBe(
       'partition 3: nothing holds it; the log is empty, archived to 90; mode archived\n',

@@ -1,12 +1,12 @@
 /** Snapshots that fail or are taken, and logs that are not trimmed. */
 import { formatBytes } from '../../base/format.js';
-import type { Node, Partition, Replica } from '../../proto/generated/logboom/v1/cluster.js';
+import type { Cause, Node, Partition, Replica } from '../../proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { progressText } from './progress-text.js';
 import { idsOf, leaderOf, partitionsText } from './reports.js';
 import { explainHolds, naming, withoutRepository } from './trim-advice.js';
 
-/** A log of this size is worth a word when it could fill the rest of its disk. */
+/** A log that is trimmed stays about below this size. */
 const logBytesMin = 2 ** 30;
 
 export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
@@ -46,6 +46,40 @@ export function logFindings(nodes: readonly Node[], partitions: readonly Partiti
       }),
     );
 }
+
+/** These last until an operator acts. A failed snapshot has its own finding, and `trim.mode` none is a choice. */
+const lastingHolds = new Set([
+  'NO_REPOSITORY',
+  'SECOND_NODE',
+  'REPOSITORY_PROBLEM',
+  'REPOSITORY_NOT_PROVED',
+  'SNAPSHOT_NOT_READABLE',
+]);
+
+/** A log that nothing will trim, once its size matters: a cluster that is only being tried out needs no repository. */
+export function growthFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
+  return nodes.flatMap((node) => {
+    const { id, name, walBytes, diskFreeBytes } = node;
+    const matters = walBytes >= logBytesMin || walBytes > diskFreeBytes || node.problem?.code === 'DISK_FULL';
+    const held = partitions.filter(
+      (partition) => partition.replicas.some(({ nodeId }) => nodeId === id) && lastingHoldOf(partition) !== undefined,
+    );
+    const hold = held[0] && lastingHoldOf(held[0]);
+    if (!matters || hold === undefined) return [];
+    return finding({
+      code: 'LOG_GROWS_UNBOUNDED',
+      severity: 'degraded',
+      what: `node ${id} (${name}): its log has ${formatBytes(walBytes)} and grows until the disk is full: ${hold.message}`,
+      action: '`logboom trim explain` says what to do. Deleting streams or records frees none of the log.',
+      nodes: [id],
+      partitions: idsOf(held),
+      details: { wal_bytes: `${walBytes}`, hold: hold.code },
+    });
+  });
+}
+
+const lastingHoldOf = (partition: Partition): Cause | undefined =>
+  leaderOf(partition)?.trimHolds.find(({ code }) => lastingHolds.has(code));
 
 /** Snapshots have findings of their own, and the other two holds pass by themselves. */
 const unreportedHolds = new Set(['SNAPSHOT_FAILED', 'SNAPSHOT_UNDER_WAY', 'REPLICA_BEHIND', 'DELAY']);

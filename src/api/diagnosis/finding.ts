@@ -5,6 +5,7 @@ export type FindingCode =
   | 'NODE_UNREACHABLE'
   | 'NODE_REFUSES_APPENDS'
   | 'LOG_FILLS_DISK'
+  | 'LOG_GROWS_UNBOUNDED'
   | 'NO_MAJORITY'
   | 'NO_LEADER'
   | 'NO_RESERVE'

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { leaderOf, nameOf } from '../../api/diagnosis/reports.js';
+import { isSilent, leaderOf, nameOf } from '../../api/diagnosis/reports.js';
 import { withoutRepository, type HeldReason } from '../../api/diagnosis/trim-advice.js';
 import type { ClusterInfo, LogboomClient, PartitionInfo } from '../../client/index.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
@@ -73,7 +73,7 @@ async function runTrim(
     const begins = `${dryRun ? 'could begin' : 'begins'} at LSN ${formatCount(trimPoint + 1)}`;
     const archived = archivedLsn > 0 ? `archived LSN ${formatCount(archivedLsn)}` : 'nothing is archived';
     await context.output.write(`partition ${partition}: the log ${begins}; ${archived}; mode ${mode}\n`);
-    await context.output.write(`${heldText(held, context)}${behindText(behind, nodes)}`);
+    await context.output.write(`${heldText(held, context)}${behindText(behind, nodes, info)}`);
   });
 }
 
@@ -90,12 +90,17 @@ async function runExplain(io: CommandIo, only: number | undefined, options: Comm
     for (const partition of chosen) {
       const explanation = explainTrim(partition, lacking);
       if (context.format === 'json') await context.output.write(toJsonLine(explanation));
-      else await context.output.write(explanationText(explanation, cluster, context));
+      else await context.output.write(explanationText(explanation, partition, cluster, context));
     }
   });
 }
 
-function explanationText(explanation: TrimExplanation, { nodes }: ClusterInfo, context: CommandContext): string {
+function explanationText(
+  explanation: TrimExplanation,
+  info: PartitionInfo,
+  { nodes }: ClusterInfo,
+  context: CommandContext,
+): string {
   const { palette } = context;
   const { partition, mode, trimPoint, archivedLsn, commitLsn, held, behind } = explanation;
   const verdict = held.length === 0 ? palette.green('nothing holds it') : palette.yellow('held');
@@ -103,14 +108,19 @@ function explanationText(explanation: TrimExplanation, { nodes }: ClusterInfo, c
   const range = `has LSN ${formatCount(trimPoint + 1)} to ${formatCount(commitLsn)}`;
   const log = `the log ${trimPoint >= commitLsn ? 'is empty' : range}${archived}`;
   const what = explanation.leaderNode === undefined ? '' : `; ${log}; mode ${mode}`;
-  const others = behindText(behind, nodes);
+  const others = behindText(behind, nodes, info);
   return `${palette.bold(`partition ${partition}`)}: ${verdict}${what}\n${heldText(held, context)}${others}`;
 }
 
-function behindText(behind: readonly ReplicaBehind[], nodes: ClusterInfo['nodes']): string {
+function behindText(
+  behind: readonly ReplicaBehind[],
+  nodes: ClusterInfo['nodes'],
+  partition: PartitionInfo | undefined,
+): string {
+  const silent = new Set(partition?.replicas.filter(isSilent).map(({ nodeId }) => nodeId));
   const lines = behind.map(
     ({ node, trimPoint: own, why }) =>
-      `  the log on ${nameOf(nodes, node)} ${own > 0 ? `begins at LSN ${formatCount(own + 1)}` : 'begins earlier'}: ${why}\n`,
+      `  the log on ${nameOf(nodes, node)} ${silent.has(node) ? 'is not known' : `begins at LSN ${formatCount(own + 1)}`}: ${why}\n`,
   );
   return lines.join('');
 }

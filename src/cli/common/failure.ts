@@ -57,7 +57,8 @@ const hints: Readonly<Record<string, string>> = {
   REPLICA_BEHIND: 'See `logboom cluster status` for how far it is, and try again, or take another node.',
   TRANSFER_FAILED: 'Nothing is lost: see `logboom partition list` for who leads, and try again.',
   QUEUE_FULL: 'The server is busy; try again.',
-  DISK_FULL: 'Free space on the server’s disk, or delete streams; appends go on by themselves when there is room.',
+  DISK_FULL:
+    'Free space on the server’s disk; appends then go on by themselves. See `logboom status` first: if the log is not trimmed, follow `logboom trim explain`, because deleting streams frees no log.',
   DATA_CORRUPT: 'Run `logboom partition verify` to see what is damaged, and see the server’s log.',
   PARTITION_STOPPED: 'See `logboom status` and the server’s log for the fault.',
   NODE_NOT_FOUND: 'See `logboom cluster status` for the nodes, and for those that wait.',

@@ -56,6 +56,11 @@ export class ScaleOut {
     return Math.max(known, this.hasBegun ? 2 : 1);
   }
 
+  /** A node that is in the table holds the log by being there, and no longer once it is removed. */
+  onTable(): void {
+    if (!this.#parts.view.isSingleNode) this.#askedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** What a second node has to wait for; undefined: nothing. Begins what has to be done. */
   prepare(): string | undefined {
     const { replicas, view, hasRepository, clock } = this.#parts;

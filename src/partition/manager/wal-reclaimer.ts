@@ -28,9 +28,10 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   const { bytes, oldestSegmentHeldBy } = wal.stats;
   const isLong = bytes > targetBytes;
   flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isShortOfSpace && wal.space !== 'low';
-  if (!isLong || oldestSegmentHeldBy === undefined) return;
+  if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);
-  if (replica === undefined) return;
+  replica?.trimPersisted();
+  if (!isLong || replica === undefined) return;
   const { status } = replica;
   // A flush lets a segment go where trimming goes by what is persisted, or has gone further than that already.
   if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);

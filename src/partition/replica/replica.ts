@@ -337,7 +337,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     if (!this.isLeader) throw notLeader(this.partitionId, this.leader);
     const mode = this.#options.trimMode;
     // What is persisted goes with each flush.
-    if (!dryRun && mode === 'persisted') await this.flush();
+    if (!dryRun && mode === 'persisted') {
+      await this.flush();
+      this.trimPersisted();
+    }
     const proposal = mode === 'archived' ? await this.#snapshots.trim(dryRun) : undefined;
     const { trimPoint, holds } = this.#trimming.decide(proposal?.holds);
     const { archivedLsn } = this.#snapshots.archive;
@@ -405,6 +408,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   sampleMetrics({ all }: { readonly all: boolean }): void {
     this.#metrics.sample(() => this.status, this.#watermarks, this.#group.leadership, all);
+  }
+
+  /** Trims what was persisted while a second node held the log: an idle partition has no further flush that would. */
+  trimPersisted(): void {
+    if (this.#options.trimMode === 'persisted') this.#group.report(() => this.#trimming.trim());
   }
 
   /** Of what it leads: a snapshot soon, so that its part of the log can go. */

@@ -172,6 +172,7 @@ describe('what a cluster lacks', () => {
       "blocked: partition 2 on n2: at LSN 100 its content differs from the leader's",
       'degraded: partition 1 on n2: I/O',
       'degraded: partition 3 on n2 is 59,900 entries behind',
+      'degraded: node 1 (n1): its log has 64.0 MiB and grows until the disk is full: no repository',
       'note: partition 1: the log is not trimmed: no repository',
     ]);
     expect(findings.map(({ code, nodes, partitions, details }) => [code, nodes, partitions, details])).toEqual([
@@ -179,6 +180,7 @@ describe('what a cluster lacks', () => {
       ['REPLICA_DIVERGED', [2], [2], { applied_lsn: '100' }],
       ['REPLICA_FAULT', [2], [1], { cause: 'I/O' }],
       ['REPLICA_LAGGING', [2], [3], { lag_entries: '59900' }],
+      ['LOG_GROWS_UNBOUNDED', [1], [1], { hold: 'REPOSITORY_PROBLEM', wal_bytes: '67108864' }],
       ['TRIM_HELD', [1], [1], { hold: 'REPOSITORY_PROBLEM', cause: 'no repository' }],
     ]);
   });
@@ -278,6 +280,24 @@ describe('snapshots and trimming', () => {
         action: expect.stringMatching(/same place/) as string,
       },
     ]);
+  });
+
+  test('a log that nothing will trim needs attention once it is large, or its disk is full', () => {
+    const growing = (second: NodeInfo, hold: TrimHold): unknown[] =>
+      diagnose([node(1), second, node(3)], [led(1, heldBy(hold))]).filter(({ code }) => code === 'LOG_GROWS_UNBOUNDED');
+    const large = { ...node(2), walBytes: 2 ** 30 };
+    expect(growing(large, trimHolds.noRepository)).toMatchObject([
+      {
+        severity: 'degraded',
+        nodes: [2],
+        partitions: [1],
+        details: { hold: 'NO_REPOSITORY', wal_bytes: '1073741824' },
+      },
+    ]);
+    const full = node(2, { code: 'DISK_FULL', message: 'disk full', details: {} });
+    expect(growing(full, trimHolds.secondNode)).toHaveLength(1);
+    expect(growing(node(2), trimHolds.noRepository)).toEqual([]);
+    expect(growing(large, trimHolds.noSnapshot)).toEqual([]);
   });
 
   test('a log that is larger than what is free on its disk', () => {

@@ -92,3 +92,17 @@ test('a cluster of several has nothing to prepare', () => {
   expect(scaleOut.prepare()).toBeUndefined();
   expect(scaleOut.hasBegun).toBe(false);
 });
+
+test('a node that joined and was removed holds the log no longer', () => {
+  const view = { presentNodes: [], isSingleNode: true };
+  const clock = new ManualClock();
+  const scaleOut = new ScaleOut({ clock, logger: noLogger, replicas: { all: [] }, hasRepository: false, view });
+  scaleOut.prepare();
+  scaleOut.onTable();
+  expect(scaleOut.nodesKnown).toBe(2);
+  for (const isSingleNode of [false, true]) {
+    view.isSingleNode = isSingleNode;
+    scaleOut.onTable();
+  }
+  expect(scaleOut.nodesKnown).toBe(1);
+});

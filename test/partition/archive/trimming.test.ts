@@ -51,6 +51,19 @@ describe('the log of a replica', () => {
     });
   });
 
+  it.each(['by itself', 'on request'])('is trimmed again %s when the second node is gone, without an append', (how) => {
+    let nodesKnown = 2;
+    return singleNode(1, { nodesKnown: () => nodesKnown }, async (node, group) => {
+      for (let at = 0; at < 100; at += 1) await group.propose(node, `x${at}`.padEnd(2000, '.'));
+      const persistedLsn = await node.replica.flush();
+      expect(node.replica.status.firstLsn).toBe(1);
+      nodesKnown = 1;
+      if (how === 'on request') await node.replica.trim({ dryRun: false });
+      else await group.world.sleep(3000);
+      expect(node.replica.status.firstLsn).toBe(persistedLsn + 1);
+    });
+  });
+
   it('is trimmed no further once the group has another replica, whatever the list of nodes says', () =>
     singleNode(1, { nodesKnown: () => 1 }, async (node, group) => {
       await group.propose(node, 'a');
