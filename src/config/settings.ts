@@ -202,7 +202,7 @@ export const settings = {
       default: 100_000,
       min: 1,
       max: 10_000_000,
-      description: 'Producers of one stream whose position is remembered.',
+      description: 'Producers of one stream that have appended within producers.expiryMs.',
     }),
   },
   append: {
@@ -416,7 +416,8 @@ export const settings = {
       default: 7 * dayMs,
       min: minuteMs,
       max: 3650 * dayMs,
-      description: 'How long after its last append a producer is remembered when none of its records is retained.',
+      description:
+        'How long after its last append a producer counts against limits.producersPerStream, and is remembered when none of its records is retained.',
     }),
   },
   disk: {

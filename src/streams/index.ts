@@ -41,6 +41,6 @@ export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
 export { listStreams } from './read/list.js';
 export { getProducer } from './state/producer-table.js';
 
-export { expiredProducers, retentionCommand } from './retention/retention.js';
+export { countIdleProducers, expiredProducers, retentionCommand } from './retention/retention.js';
 export type { OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';

@@ -11,6 +11,7 @@ import {
 } from '../../streams/index.js';
 import { decodeAppendRequest } from '../wire/requests.js';
 import { fromNewestState } from './newest-state.js';
+import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter, Histogram } from '../../base/ports/metrics.js';
@@ -32,6 +33,7 @@ export class Appender {
   readonly #router: Router;
   readonly #admission: AppendAdmission;
   readonly #limits: StreamsLimits;
+  readonly #producerLimit: ProducerLimit;
   readonly #records: Counter;
   readonly #bytes: Counter;
   readonly #refused: Counter;
@@ -42,6 +44,7 @@ export class Appender {
     this.#router = parts.router;
     this.#admission = parts.admission;
     this.#limits = parts.limits;
+    this.#producerLimit = new ProducerLimit(parts.environment.clock, parts.limits);
     const { metrics } = parts.environment;
     this.#records = metrics.counter('logboom_append_records_total', 'Records appended through this node.');
     this.#bytes = metrics.counter(
@@ -107,7 +110,15 @@ export class Appender {
     const make = (): AppendCommand =>
       appendCommand(requireStream(replica.machine, request.stream), batch, request, this.#limits);
     const made = confirmed ? confirmed.then(make) : fromNewestState(replica, make, signal);
-    const command = made instanceof Promise ? await made : made;
+    let command = made instanceof Promise ? await made : made;
+    // Only a first record can be that of a new producer.
+    const stream = request.producer?.firstRecordNumber === 0 ? replica.machine.streamById(command.streamId) : undefined;
+    if (stream !== undefined && this.#producerLimit.isNear(stream.producerCount)) {
+      command = {
+        ...command,
+        producersMax: await orAborted(this.#producerLimit.producersMax(replica, stream), signal),
+      };
+    }
     const proposed = replica.propose(encodeCommand(command, { timeMs: Math.floor(clock.wallMs()) }));
     turn?.done();
     const { result } = await proposed;

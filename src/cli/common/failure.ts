@@ -44,7 +44,7 @@ const hints: Readonly<Record<string, string>> = {
   PRODUCER_OVERLAP: 'Another process appends with this producer id. Let one finish, then run this again.',
   PRODUCER_NOT_FOUND: 'Leave --same-producer out to see the records around it in the stream.',
   PRODUCER_LIMIT_REACHED:
-    'A run without --producer is a producer of its own, and is remembered as long as its records: give --producer ID, or a retention (`logboom stream update`), or raise limits.producersPerStream.',
+    'A run without --producer is a producer of its own, and counts for producers.expiryMs after its last append: give --producer ID, lower that setting, or raise limits.producersPerStream.',
   PRODUCER_FENCED: 'Another process took over this producer id. Only one at a time can append with it.',
   FENCING_TOKEN_MISMATCH:
     'Append with the stream’s token (--fencing-token), or change the one that it has (--expected-fencing-token); `logboom stream describe` shows it.',

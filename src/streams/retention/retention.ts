@@ -82,16 +82,40 @@ export async function expiredProducers(
   after?: string,
 ): Promise<ExpiredProducers> {
   const idleMs = limits.producerIdleMs;
-  const range = streamRange(Keyspace.producer, stream.id);
-  const from = after === undefined ? range.from : producerKey(stream.id, `${after}\0`);
-  const entries = await reader.scanIndex({ from, to: range.to, limit: producersPerRound });
+  const { entries, next } = await scanProducers(reader, stream, after);
   const producerIds = entries
     .filter(({ value }) => isExpired(decodeProducerValue(value), stream.firstSeq, nowMs, idleMs))
     .map(({ key }) => keyProducerId(key));
-  const last = entries.at(-1);
   return {
     command:
       producerIds.length === 0 ? undefined : { type: 'drop-producers', streamId: stream.id, producerIds, idleMs },
+    next,
+  };
+}
+
+/** How many producers of a stream have appended nothing after `sinceMs`, whether records of them are retained or not. */
+export async function countIdleProducers(reader: StateReader, stream: StreamView, sinceMs: number): Promise<number> {
+  let count = 0;
+  let after: string | undefined;
+  do {
+    const { entries, next } = await scanProducers(reader, stream, after);
+    count += entries.filter(({ value }) => decodeProducerValue(value).lastAppendMs <= sinceMs).length;
+    after = next;
+  } while (after !== undefined);
+  return count;
+}
+
+async function scanProducers(
+  reader: StateReader,
+  stream: StreamView,
+  after: string | undefined,
+): Promise<{ entries: Awaited<ReturnType<StateReader['scanIndex']>>; next: string | undefined }> {
+  const range = streamRange(Keyspace.producer, stream.id);
+  const from = after === undefined ? range.from : producerKey(stream.id, `${after}\0`);
+  const entries = await reader.scanIndex({ from, to: range.to, limit: producersPerRound });
+  const last = entries.at(-1);
+  return {
+    entries,
     next: last === undefined || entries.length < producersPerRound ? undefined : keyProducerId(last.key),
   };
 }
