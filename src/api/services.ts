@@ -151,7 +151,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     inFlightItemsMax: append.sessionInFlightItems,
     drain,
   };
-  const pages = new Pages(environment);
+  const pages = new Pages(environment, Math.max(1, Math.floor(read.inFlightBytes / limits.batchBytes)));
   const pageLimits = { pageRecordsMax: limits.pageRecords, recordBytesMax: limits.recordBytes };
   const tailLimits = { tailsMax: read.tails, messageBytesMax: read.tailBytes, keepaliveMs: read.tailKeepaliveMs };
   return {
@@ -168,7 +168,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
       return runAppendSession(channel, context, appends, sessionOptions);
     },
     reads: new Reads({ environment, router, budget, bounds, ...pageLimits }, pages),
-    tails: new Tails({ clock, metrics, router, pages, bounds, drain, ...tailLimits }),
+    tails: new Tails({ clock, metrics, router, pages, budget, bounds, drain, ...tailLimits }),
   };
 }
 

@@ -237,7 +237,8 @@ export const settings = {
       default: 96 * mib,
       min: kib,
       max: 16 * gib,
-      description: 'Bytes of pages being read or on their way to clients, by their max_bytes. Further reads wait.',
+      description:
+        'Bytes of pages being read or on their way to clients, by their max_bytes. Further reads wait. As much again may hold the stored batches that pages are cut from.',
     }),
     waitingItems: integer({
       default: 1000,
@@ -257,7 +258,7 @@ export const settings = {
       min: kib,
       max: 64 * mib,
       description:
-        'Largest message of a tail, and so the memory that a slow reader costs. One larger record still passes, alone.',
+        'Largest message of a tail, and so the memory that a slow reader costs. One larger record still passes, alone, and counts against read.inFlightBytes.',
     }),
     tails: integer({
       default: 1000,

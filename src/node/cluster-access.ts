@@ -1,5 +1,5 @@
 /** What the services of a node use of the cluster around it: its members, and calls to them over gRPC. */
-import { makeNodeChannels } from '../api/forwarding/node-channels.js';
+import { makeNodeChannels, makeStreamChannels } from '../api/forwarding/node-channels.js';
 import { RemoteCalls } from '../api/forwarding/remote-calls.js';
 import { ClusterNodes } from '../api/admin/cluster-nodes.js';
 import type { NodeId } from '../base/ids.js';
@@ -23,9 +23,11 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   close(): void;
 } {
   const channels = makeNodeChannels(() => security.channelCredentials(), { clock, makeGrpcClient });
-  security.onGrpcRenewal(() => channels.renew());
+  const streamChannels = makeStreamChannels(() => security.channelCredentials(), { clock, makeGrpcClient });
+  const all = [channels, streamChannels];
+  security.onGrpcRenewal(() => all.forEach((each) => each.renew()));
   const { leaders, membership } = member;
-  const remote = new RemoteCalls({ nodeId, channels, leaders, clock });
+  const remote = new RemoteCalls({ nodeId, channels, streamChannels, leaders, clock });
   const nodes = new ClusterNodes({
     nodeId,
     remote,
@@ -34,6 +36,6 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
   });
   return {
     access: { leaders, remote, nodes, membership, featureLevel: () => member.view.featureLevel },
-    close: () => channels.close(),
+    close: () => all.forEach((each) => each.close()),
   };
 }

@@ -128,12 +128,14 @@ export class ReadBudget {
   /**
    * Resolves with a function that gives the bytes back. One page larger than the whole budget is let through alone.
    *
+   * @param options `alwaysWaits` is for callers whose number has a limit of its own
    * @throws LogboomError QUEUE_FULL; the signal's reason when it aborts first
    */
-  acquire(bytes: number, signal: AbortSignal): Promise<() => void> {
+  acquire(bytes: number, signal: AbortSignal, { alwaysWaits = false } = {}): Promise<() => void> {
     if (signal.aborted) return Promise.reject(signal.reason as Error);
-    if (this.#waiters.length === 0 && this.#fits(bytes)) return Promise.resolve(this.#take(bytes));
-    if (this.#waiters.length >= this.#waitersMax) {
+    const release = this.tryAcquire(bytes);
+    if (release !== undefined) return Promise.resolve(release);
+    if (!alwaysWaits && this.#waiters.length >= this.#waitersMax) {
       return Promise.reject(
         new LogboomError(
           'QUEUE_FULL',
@@ -156,6 +158,11 @@ export class ReadBudget {
       this.#waiters.push(waiter);
       signal.addEventListener('abort', onAbort, { once: true });
     });
+  }
+
+  /** As `acquire`; undefined where that would wait. */
+  tryAcquire(bytes: number): (() => void) | undefined {
+    return this.#waiters.length === 0 && this.#fits(bytes) ? this.#take(bytes) : undefined;
   }
 
   #fits(bytes: number): boolean {

@@ -75,7 +75,8 @@ export class Calls {
       const { authorization, isForwarded, deadlineUnixMs } = call;
       caller = this.#parts.authenticator.enter(name, authorization, (error) => controller.abort(error));
       const { signal } = controller;
-      return await method({ signal, onFinished, caller, authorization, isForwarded, deadlineUnixMs });
+      const limitSending = (): (() => void) => this.#limitSending(call);
+      return await method({ signal, onFinished, limitSending, caller, authorization, isForwarded, deadlineUnixMs });
     } catch (error) {
       throw this.#parts.errors.publicError(error, name);
     } finally {

@@ -9,6 +9,8 @@ export interface CallContext {
    * answer at hand: from then on the caller has a limited time to take it while others wait for the memory.
    */
   readonly onFinished: (callback: () => void) => void;
+  /** The same limited time for one message of a stream; the answered function is called when the message has left. */
+  readonly limitSending: () => () => void;
   /** Milliseconds since the Unix epoch; Infinity when the caller gave none. */
   readonly deadlineUnixMs: number;
   /** `Bearer TOKEN`, as the caller sent it; it is shown to the node that the call is forwarded to. */

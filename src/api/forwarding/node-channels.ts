@@ -1,6 +1,6 @@
 /** gRPC connections to other nodes of the cluster. */
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import { Channels } from '../../client/common/channels.js';
+import { Channels, connectionWindowOption } from '../../client/common/channels.js';
 import type { ChannelPorts } from '../../client/common/channels.js';
 
 const channelOptions = {
@@ -24,3 +24,11 @@ const channelOptions = {
 
 export const makeNodeChannels = (credentials: () => ChannelCredentials, ports: ChannelPorts): Channels =>
   new Channels(channelOptions, credentials, ports);
+
+/** For streams of answers. A forwarded tail whose client does not read makes this node hold its window, so that is one message. */
+export const makeStreamChannels = (credentials: () => ChannelCredentials, ports: ChannelPorts): Channels =>
+  new Channels(
+    { ...channelOptions, 'grpc-node.flow_control_window': 256 * 1024, [connectionWindowOption]: 4 * 1024 * 1024 },
+    credentials,
+    ports,
+  );

@@ -40,6 +40,8 @@ export interface ForwardedCall {
 export interface RemoteCallsParts {
   readonly nodeId: number;
   readonly channels: Channels;
+  /** For `stream`. */
+  readonly streamChannels: Channels;
   readonly leaders: Leaders;
   readonly clock: Clock;
 }
@@ -107,7 +109,7 @@ export class RemoteCalls {
     const ending = this.#ending(node, call);
     const options = { deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()) };
     const headers = this.headers(call.authorization);
-    const stream = this.lasting(node, (client) =>
+    const stream = this.#parts.streamChannels.lasting(node.address, (client) =>
       client.makeServerStreamRequest(call.path, passThrough, passThrough, request, headers, options),
     );
     limitReadAhead(stream);

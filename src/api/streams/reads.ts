@@ -5,7 +5,7 @@ import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter } from '../../base/ports/metrics.js';
 import type { PageSlice } from '../../streams/index.js';
-import type { ReadBudget } from '../common/admission.js';
+import { ReadBudget } from '../common/admission.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
@@ -24,6 +24,22 @@ export interface ReaderParts {
   readonly recordBytesMax: number;
 }
 
+export interface PageSize {
+  readonly records: number;
+  /** Of payloads. */
+  readonly bytes: number;
+}
+
+export function sizeOf(slices: readonly PageSlice[]): PageSize {
+  let records = 0;
+  let bytes = 0;
+  for (const slice of slices) {
+    records += slice.windowCount;
+    bytes += slice.payload.length;
+  }
+  return { records, bytes };
+}
+
 /** Pages of a node: one reader a replica, and the counters that reads and tails share. */
 export class Pages {
   readonly #environment: Environment;
@@ -31,12 +47,29 @@ export class Pages {
   readonly #readers = new WeakMap<StreamsReplica, PageReader>();
   readonly #records: Counter;
   readonly #bytes: Counter;
+  readonly #loads: ReadBudget;
 
-  constructor(environment: Environment) {
+  /** @param loadsMax pages that are read from stores at a time */
+  constructor(environment: Environment, loadsMax: number) {
+    // Whoever waits here has a share of the read budget or is a tail, and both are limited.
+    this.#loads = new ReadBudget({ inFlightBytesMax: loadsMax, waitingItemsMax: Number.POSITIVE_INFINITY });
     this.#environment = environment;
     const { metrics } = environment;
     this.#records = metrics.counter('logboom_read_records_total', 'Records sent to readers.');
     this.#bytes = metrics.counter('logboom_read_bytes_total', 'Payload bytes sent to readers, as stored.');
+  }
+
+  /**
+   * Runs `load` when it is its turn. However small a page is, it holds whole stored batches until it is encoded, so `load` must
+   * answer the encoded message and keep no page. It must not wait for a client: turns are few.
+   */
+  async load<Message>(signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
+    const release = await this.#loads.acquire(1, signal);
+    try {
+      return await load();
+    } finally {
+      release();
+    }
   }
 
   readerOf(replica: StreamsReplica): PageReader {
@@ -49,13 +82,7 @@ export class Pages {
     return reader;
   }
 
-  count(replica: StreamsReplica, slices: readonly PageSlice[]): void {
-    let records = 0;
-    let bytes = 0;
-    for (const slice of slices) {
-      records += slice.windowCount;
-      bytes += slice.payload.length;
-    }
+  count(replica: StreamsReplica, { records, bytes }: PageSize): void {
     this.#records.add(records);
     this.#bytes.add(bytes);
     replica.served(bytes);
@@ -99,7 +126,7 @@ export class Reads {
     };
     return this.#answer(replica, request, context, async (appliedLsn) => {
       const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
-      this.#pages.count(replica, page.slices);
+      this.#pages.count(replica, sizeOf(page.slices));
       return encodeReadResponse(page, appliedLsn);
     });
   }
@@ -109,7 +136,7 @@ export class Reads {
     const replica = await this.#replicaFor(request, context);
     return this.#answer(replica, request, context, async (appliedLsn) => {
       const page = await this.#pages.readerOf(replica).getContext(replica.reader, request.stream, request);
-      this.#pages.count(replica, page.slices);
+      this.#pages.count(replica, sizeOf(page.slices));
       return encodeGetContextResponse(page, appliedLsn);
     });
   }
@@ -149,7 +176,7 @@ export class Reads {
     read: () => Promise<Buffer>,
   ): Promise<Buffer> {
     const release = await this.reserve(maxBytes, signal);
-    const page = read();
+    const page = this.#pages.load(signal, read);
     page.then(() => onFinished(release), release);
     return orAborted(page, signal);
   }

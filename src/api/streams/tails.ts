@@ -1,9 +1,12 @@
 /**
  * Tail: pages from a position on, and then what is appended, as it is appended.
  *
- * A reader costs one page of memory at most: the next page is read when the one before has left for the network, so that
+ * A reader costs one encoded message of memory: the next page is read when the one before has left for the network, so that
  * HTTP/2 flow control paces a slow reader. What it misses meanwhile waits in the store, not in a queue; when retention
  * overtakes it, the read answers RECORD_TRIMMED, and when the stream is deleted, STREAM_NOT_FOUND.
+ *
+ * Messages up to `messageBytesMax` are limited by the number of tails and take nothing from other readers, so a tail may stall for
+ * as long as it likes. A larger one, of a single record, takes a share of the read budget under the rules of a page.
  */
 import { LogboomError } from '../../base/errors.js';
 import { readLimits } from '../../streams/index.js';
@@ -12,7 +15,8 @@ import { encodeTailResponse } from '../wire/responses.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Gauge, Metrics } from '../../base/ports/metrics.js';
 import type { Page } from '../../streams/index.js';
-import type { Pages } from './reads.js';
+import { sizeOf, type Pages, type PageSize } from './reads.js';
+import type { ReadBudget } from '../common/admission.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
@@ -24,12 +28,19 @@ export interface TailsParts {
   readonly metrics: Metrics;
   readonly router: Router;
   readonly pages: Pages;
+  readonly budget: ReadBudget;
   readonly bounds: ReadBounds;
   readonly tailsMax: number;
   readonly messageBytesMax: number;
   readonly keepaliveMs: number;
   /** Aborts when the node drains; the reason ends the tails. */
   readonly drain: AbortSignal;
+}
+
+/** Of a page, what does not keep its stored batches in memory. */
+interface TailMessage extends Pick<Page, 'stream' | 'next' | 'end'> {
+  readonly size: PageSize;
+  readonly encoded: Buffer;
 }
 
 export class Tails {
@@ -60,7 +71,7 @@ export class Tails {
   }
 
   async #follow(bytes: Buffer, sink: MessageSink<Buffer>, context: CallContext): Promise<void> {
-    const { router, pages, bounds, messageBytesMax, clock } = this.#parts;
+    const { router, pages, budget, bounds, messageBytesMax, keepaliveMs, clock } = this.#parts;
     const { signal } = context;
     const request = decodeTailRequest(bytes);
     const replica = router.replicaOfStream(request.stream);
@@ -76,29 +87,49 @@ export class Tails {
     };
     // The start is looked up with the first page: when retention is faster, a time or a count stands for what is left.
     const first = { ...options, start, expectedEpoch, direction: 'forward' } as const;
-    let read = (): Promise<Page> =>
-      bounds.look(replica, minLsn, context, () => reader.readPage(replica.reader, request.stream, first));
+    const load = (readPage: () => Promise<Page>): Promise<TailMessage> =>
+      pages.load(signal, async () => {
+        const appliedLsn = replica.lsns.applied;
+        const page = await readPage();
+        const { stream, next, end, slices } = page;
+        return { stream, next, end, size: sizeOf(slices), encoded: encodeTailResponse(page, appliedLsn) };
+      });
+    let read = (): Promise<TailMessage> =>
+      bounds.look(replica, minLsn, context, () => load(() => reader.readPage(replica.reader, request.stream, first)));
     let news: News | undefined;
+    let writtenMs = Number.NEGATIVE_INFINITY;
+    /** Of the read budget. */
+    let release: (() => void) | undefined;
+    // A function of its own, so that no message is held while the loop below waits.
+    const sendNext = async (): Promise<Page['end'] | { readonly lacksBytes: number }> => {
+      const { stream, next, end, size, encoded } = await read();
+      const isLarge = size.bytes > messageBytesMax;
+      if (isLarge) release ??= budget.tryAcquire(size.bytes);
+      if (isLarge && release === undefined) return { lacksBytes: size.bytes };
+      read = readerAt(stream.id, next);
+      news ??= new News(replica, stream.id);
+      if (size.records === 0 && clock.monotonicMs() - writtenMs < keepaliveMs) return end;
+      if (size.records === 0) await bounds.stillFollows(replica, signal);
+      pages.count(replica, size);
+      const sent = release && context.limitSending();
+      await orAborted(sink.write(encoded), signal).finally(sent);
+      writtenMs = clock.monotonicMs();
+      return end;
+    };
+    const readerAt = (streamId: number, next: Page['next']) => (): Promise<TailMessage> =>
+      load(() => reader.readPageAt(replica.reader, streamId, next, options));
     try {
-      let writtenMs = Number.NEGATIVE_INFINITY;
       for (;;) {
         if (signal.aborted) throw signal.reason;
         news?.clear();
-        const appliedLsn = replica.lsns.applied;
-        const page = await read();
-        const { stream, next } = page;
-        read = () => reader.readPageAt(replica.reader, stream.id, next, options);
-        news ??= new News(replica, stream.id);
-        const quietMs = clock.monotonicMs() - writtenMs;
-        if (page.recordCount > 0 || quietMs >= this.#parts.keepaliveMs) {
-          if (page.recordCount === 0) await bounds.stillFollows(replica, signal);
-          pages.count(replica, page.slices);
-          await orAborted(sink.write(encodeTailResponse(page, appliedLsn)), signal);
-          writtenMs = clock.monotonicMs();
-        }
-        if (page.end === 'stream') await news.wait(clock, writtenMs + this.#parts.keepaliveMs, signal);
+        const outcome = await sendNext();
+        release?.();
+        release = undefined;
+        if (outcome === 'stream') await news?.wait(clock, writtenMs + keepaliveMs, signal);
+        else if (outcome !== 'limit') release = await budget.acquire(outcome.lacksBytes, signal, { alwaysWaits: true });
       }
     } finally {
+      release?.();
       news?.close();
     }
   }

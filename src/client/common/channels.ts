@@ -51,10 +51,17 @@ const stateOf = ({ client }: Channel): connectivityState => client.getChannel().
 /** Makes what calls to one address go through; it connects with the first of them. */
 export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
+/** Bytes of the connection's window; grpc-js has one option for this and for the window of each call. */
+export const connectionWindowOption = 'logboom.connection_window';
+
 export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) => {
   // Connections belong to this client and are gone when it is closed.
   const client = new Client(address, credentials, { ...options, 'grpc.use_local_subchannel_pool': 1 });
-  watchSessions(client, pingAfterGoaway);
+  const windowBytes = options[connectionWindowOption] as number | undefined;
+  watchSessions(client, (session) => {
+    pingAfterGoaway(session);
+    if (windowBytes !== undefined && !session.destroyed) session.setLocalWindowSize(windowBytes);
+  });
   return client;
 };
 

@@ -9,6 +9,8 @@ import type { Client } from '@grpc/grpc-js';
 
 /** What is needed of Node's. */
 interface Http2Session {
+  readonly destroyed: boolean;
+  setLocalWindowSize(bytes: number): void;
   ping(onAnswer: (error: Error | null) => void): boolean;
 }
 

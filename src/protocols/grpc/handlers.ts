@@ -1,4 +1,5 @@
 /** The gRPC adapter of the API: grpc-js handlers that pass messages on as bytes, and count calls. */
+import type { Http2Stream } from 'node:http2';
 import type {
   ServerDuplexStream,
   ServerUnaryCall,
@@ -117,21 +118,26 @@ class CallMetrics {
 
 function incoming(call: AnyCall, clock: Clock): IncomingCall {
   const deadlineUnixMs = Number(call.getDeadline());
+  const isForwarded = call.metadata.get(forwardedHeader).length > 0;
   return {
     authorization: call.metadata.get('authorization')[0]?.toString(),
-    isForwarded: call.metadata.get(forwardedHeader).length > 0,
+    isForwarded,
     deadlineUnixMs,
     // grpc-js emits it at the end of every call, whether it was cancelled, answered or cut off.
     onEnded: (callback) =>
       void call.once('cancelled', () => callback(deadlineUnixMs <= clock.wallMs() ? deadlinePassed : callerGaveUp)),
-    disconnect: () => closeConnection(call),
+    disconnect: () => disconnect(call, isForwarded),
   };
 }
 
-/** The whole connection: its other calls may be the next in the queue for the memory. grpc-js has no public way to it. */
-function closeConnection(call: object): void {
-  const { stream } = (call as { readonly call: { readonly stream: { readonly session?: { destroy(): void } } } }).call;
-  stream.session?.destroy();
+/**
+ * Closes the whole connection of a client: its other calls may be the next in the queue for the memory. That of a forwarding node
+ * carries the calls of many clients, so only the one call is ended. grpc-js has no public way to either.
+ */
+function disconnect(call: object, isForwarded: boolean): void {
+  const { stream } = (call as { readonly call: { readonly stream: Http2Stream } }).call;
+  if (isForwarded) stream.destroy();
+  else stream.session?.destroy();
 }
 
 export function channelOf(call: SessionCall): SessionChannel {

@@ -116,7 +116,7 @@ interface PageMessage {
 function servicesOf(replica: Follower, pageRecordsMax = 1000) {
   const router = { replicaOfStream: () => replica } as unknown as Router;
   const bounds = new ReadBounds({ clock, confirm: (_replica, signal) => replica.awaitLinearizable(signal) });
-  const pages = new Pages(environment);
+  const pages = new Pages(environment, 2);
   // Of one page.
   const budget = new ReadBudget({ inFlightBytesMax: 1 << 20, waitingItemsMax: 10 });
   const reads = new Reads({ environment, router, budget, bounds, pageRecordsMax, recordBytesMax: 1024 }, pages);
@@ -129,6 +129,7 @@ function servicesOf(replica: Follower, pageRecordsMax = 1000) {
     metrics: noMetrics,
     router,
     pages,
+    budget,
     bounds,
     tailsMax: 10,
     messageBytesMax: 1 << 20,

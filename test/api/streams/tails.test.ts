@@ -1,7 +1,13 @@
-/** Where a tail begins when retention is at work. */
-import { beforeEach, expect, test } from 'vitest';
+/** Where a tail begins when retention is at work, and what tails that stall hold. */
+import { setImmediate as settle } from 'node:timers/promises';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { isLogboomError, LogboomError } from '../../../src/base/errors.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
+import { ReadBudget } from '../../../src/api/common/admission.js';
+import { Calls } from '../../../src/api/common/calls.js';
+import { LocalCall } from '../../../src/api/local-call.js';
 import { Pages } from '../../../src/api/streams/reads.js';
 import { ReadBounds } from '../../../src/api/streams/read-bounds.js';
 import { Tails } from '../../../src/api/streams/tails.js';
@@ -20,6 +26,7 @@ const { encodeRequest, decodeResponse } = streamCodecs('Tail');
 
 let partition: TestPartition;
 let tails: Tails;
+let budget: ReadBudget;
 let hearsLeader: boolean;
 
 beforeEach(async () => {
@@ -41,17 +48,19 @@ beforeEach(async () => {
     watch: () => () => {},
     awaitLinearizable: async () => {},
   } as unknown as StreamsReplica;
+  budget = new ReadBudget({ inFlightBytesMax: 10_000, waitingItemsMax: 0 });
   tails = new Tails({
     clock,
     metrics: noMetrics,
     router: { replicaOfStream: () => replica } as unknown as Router,
-    pages: new Pages(environment),
+    pages: new Pages(environment, 2),
+    budget,
     bounds: new ReadBounds({
       clock,
       confirm: () => Promise.reject(new LogboomError('NOT_LEADER', 'nobody leads')),
     }),
     tailsMax: 10,
-    messageBytesMax: 1 << 20,
+    messageBytesMax: 2048,
     keepaliveMs: 60_000,
     drain: new AbortController().signal,
   });
@@ -112,4 +121,69 @@ test('a tail of a node that was cut off from the others brought nothing for ever
   await clock.advance(60_000);
   expect(await ended).toMatchObject({ reason: 'NOT_LEADER' });
   expect(messages).toBe(3);
+});
+
+const sendTimeoutMs = 30_000;
+
+/** A tail from seq 3 whose reader takes every message, or none. */
+function follow(reader: 'live' | 'stalled') {
+  const calls = new Calls({
+    clock,
+    errors: { publicError: (error: unknown) => error } as never,
+    authenticator: { enter: () => ({ leave: () => {} }) } as never,
+    sendTimeoutMs,
+    isMemoryAwaited: () => budget.isAwaited,
+  });
+  const call = new LocalCall(clock, {});
+  onTestFinished(call.end);
+  const seen = { messages: 0, hasEnded: false };
+  const write = (): Promise<void> => {
+    seen.messages += 1;
+    return reader === 'live' ? Promise.resolve() : new Promise(() => {});
+  };
+  calls
+    .run('Tail', call, (context) => tails.tail(encodeRequest({ stream: 's', fromSeq: 3 }), { write }, context))
+    .catch(() => (seen.hasEnded = true));
+  return seen;
+}
+
+test('stalled tails hold no stored batch, load few at a time, and keep no other reader waiting', async () => {
+  await partition.mustAppend('s', Array<string>(20).fill('x'.repeat(1500)));
+  const { store } = partition;
+  const getRecords = store.getRecords.bind(store);
+  const loaded: WeakRef<ArrayBufferLike>[] = [];
+  const loads = { now: 0, most: 0 };
+  store.getRecords = async (lsns) => {
+    loads.most = Math.max(loads.most, ++loads.now);
+    await settle();
+    const copies = (await getRecords(lsns)).map((value) => Uint8Array.from(value!));
+    loaded.push(...copies.map(({ buffer }) => new WeakRef(buffer)));
+    loads.now -= 1;
+    return copies;
+  };
+  const stalled = Array.from({ length: 9 }, () => follow('stalled'));
+  const live = follow('live');
+  await expect.poll(() => live.messages).toBe(20);
+  await clock.advance(sendTimeoutMs);
+  expect(stalled).toEqual(Array(9).fill({ messages: 1, hasEnded: false }));
+  expect(loads.most).toBe(2);
+  setFlagsFromString('--expose-gc');
+  await settle();
+  (runInNewContext('gc') as () => void)();
+  expect(loaded.filter((batch) => batch.deref() !== undefined)).toHaveLength(0);
+});
+
+test('records larger than a message count against the read budget, and who stalls on one makes way in time', async () => {
+  await partition.mustAppend('s', ['x'.repeat(6000)]);
+  const stalled = follow('stalled');
+  await expect.poll(() => stalled.messages).toBe(1);
+  await clock.advance(sendTimeoutMs);
+  expect(stalled.hasEnded).toBe(false);
+  const live = follow('live');
+  await expect.poll(() => budget.isAwaited).toBe(true);
+  expect(live.messages).toBe(0);
+  await clock.advance(sendTimeoutMs);
+  await expect.poll(() => live.messages).toBe(1);
+  expect(stalled.hasEnded).toBe(true);
+  expect(budget.usedBytes).toBe(0);
 });
