@@ -7,6 +7,7 @@ import { rejectUnauthenticated } from './auth-interceptor.js';
 import { http2ServersOf, widenWindows } from './flow-control.js';
 import { dropLongTimeouts } from './long-timeouts.js';
 import { addReflection } from './reflection.js';
+import { retireAfterManyResets } from './stream-resets.js';
 import type { ServerCredentials } from '@grpc/grpc-js';
 import type { Authenticator } from '../../auth/authenticator.js';
 import { allMethods } from '../../proto/methods.js';
@@ -85,6 +86,7 @@ export class GrpcServer implements ServesGrpc {
           for (const http2Server of http2ServersOf(this.#server)) {
             dropLongTimeouts(http2Server);
             http2Server.on('session', pingAfterGoaway);
+            http2Server.on('session', retireAfterManyResets);
             // A connection that cannot be accepted, for lack of descriptors, is its client's loss alone.
             http2Server.on('error', () => {});
           }

@@ -23,7 +23,7 @@ async function startServer(keepaliveMs = neverMs) {
     host: '127.0.0.1',
     port: 0,
     messageBytesMax: 1 << 24,
-    maxConcurrentStreams: 100,
+    maxConcurrentStreams: 4096,
     keepaliveMs,
     keepaliveTimeoutMs: neverMs,
     credentials: ServerCredentials.createInsecure(),
@@ -101,4 +101,25 @@ test.each(['close', 'destroy'] as const)('so is one whose connection ends before
   const cutOff: unknown = expect.objectContaining({ code: 'CONNECTION_LOST' });
   expect(await begun).toBeOneOf(end === 'close' ? [answer, cutOff] : [cutOff]);
   expect(waiting).toHaveLength(1);
+});
+
+test.each([100, 1500])('1,500 calls that are cancelled, %i at a time, cut off no other call', async (atOnce) => {
+  const { waiting, port } = await startServer();
+  const client = makeGrpcClient(`127.0.0.1:${port}`, credentials.createInsecure(), {});
+  onTestFinished(() => client.close());
+  const append = (signal = new AbortController().signal): Promise<unknown> =>
+    unaryCall(client, methods.Append.path, answer, new Metadata(), { signal }).catch((error: unknown) => error);
+  const arrived = (count: number) => expect.poll(() => waiting.length, { interval: 5, timeout: 20_000 }).toBe(count);
+  const bystander = append();
+  await arrived(1);
+  for (let made = atOnce; made <= 1500; made += atOnce) {
+    const callers = Array.from({ length: atOnce }, () => new AbortController());
+    for (const { signal } of callers) void append(signal);
+    await arrived(1 + made);
+    for (const caller of callers) caller.abort();
+  }
+  const later = append();
+  await arrived(1502);
+  for (const index of [0, 1501]) waiting[index]?.(null, answer);
+  expect(await Promise.all([bystander, later])).toEqual([answer, answer]);
 });
