@@ -1,5 +1,4 @@
 /** The gRPC adapter of the API: grpc-js handlers that pass messages on as bytes, and count calls. */
-import type { Http2Stream } from 'node:http2';
 import type {
   ServerDuplexStream,
   ServerUnaryCall,
@@ -135,6 +134,7 @@ function incoming(call: AnyCall, clock: Clock): IncomingCall {
  * carries the calls of many clients, so only the one call is ended. grpc-js has no public way to either.
  */
 function disconnect(call: object, isForwarded: boolean): void {
+  type Http2Stream = { destroy(): void; readonly session?: { destroy(): void } };
   const { stream } = (call as { readonly call: { readonly stream: Http2Stream } }).call;
   if (isForwarded) stream.destroy();
   else stream.session?.destroy();
