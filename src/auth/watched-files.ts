@@ -1,5 +1,6 @@
 /** Files that may be replaced while the node runs. */
 import { LogboomError } from '../base/errors.js';
+import { decodeTextFile } from '../base/text-file.js';
 import { isDiskError } from '../base/ports/disk.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Counter } from '../base/ports/metrics.js';
@@ -111,7 +112,7 @@ export class WatchedFiles<Content> {
         { facts: { setting, file: path } },
       );
     }
-    return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    return Buffer.from(decodeTextFile(bytes));
   }
 }
 

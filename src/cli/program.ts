@@ -14,6 +14,7 @@ import { addTailCommand } from './commands/tail.js';
 import { addTokenCommands } from './commands/token.js';
 import { addTrimCommands } from './commands/trim.js';
 import { exitCode, failureJson, failureText, UsageError } from './common/failure.js';
+import { expandHomeInOptions } from './common/home-paths.js';
 import { watchOutput } from './common/io.js';
 import type { CommandIo } from './common/io.js';
 import { helpHint, usageErrorOf } from './common/usage.js';
@@ -60,6 +61,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   program.hook('preAction', (_, command) => {
     chosen = command;
     checkOutputVariable(command, io);
+    expandHomeInOptions(command, io);
   });
   const outputWritten = watchOutput(io.stdout);
   try {

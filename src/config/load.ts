@@ -2,6 +2,7 @@
 import { parseDocument } from 'yaml';
 import { LogboomError } from '../base/errors.js';
 import { findViolations } from './validation.js';
+import { isServiceLink } from './service-links.js';
 import { settingEntries } from './settings.js';
 import { nearestName } from './suggest.js';
 import type { Configuration, SettingEntry } from './settings.js';
@@ -13,6 +14,8 @@ export interface ConfigurationSources {
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** Arguments, `--port=1` or `--port 1`. */
   readonly flags?: readonly string[] | undefined;
+  /** Applied to every path that is given, for `~`. */
+  readonly expandPath?: ((path: string) => string) | undefined;
 }
 
 export interface LoadedConfiguration {
@@ -57,7 +60,11 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
   readFlags(sources.flags ?? [], given, problems);
 
   const values = new Map<string, unknown>();
-  for (const entry of settingEntries) values.set(entry.key, valueOf(entry, given.get(entry.key), problems));
+  for (const entry of settingEntries) {
+    const value = valueOf(entry, given.get(entry.key), problems);
+    const isPath = entry.setting.isPath && typeof value === 'string';
+    values.set(entry.key, isPath && sources.expandPath ? sources.expandPath(value) : value);
+  }
   refuse(problems);
   const configuration = nest(values);
   refuse(
@@ -110,7 +117,9 @@ function unknownName(kind: string, written: string, known: Iterable<string>): st
 function readFile({ path, text }: { path: string; text: string }, given: Map<string, Given>, problems: string[]): void {
   let content: unknown;
   try {
-    const document = parseDocument(text, { uniqueKeys: true });
+    // Text copied from a web page has no-break spaces, which look like the spaces that YAML needs around a name.
+    const plain = text.replaceAll(/^[ \u00a0]*[\w.]+:\u00a0*/gm, (start) => start.replaceAll('\u00a0', ' '));
+    const document = parseDocument(plain, { uniqueKeys: true });
     const error = document.errors[0];
     if (error) throw error;
     content = document.toJS({ maxAliasCount: 10 });
@@ -138,7 +147,15 @@ function collect(
     const key = `${prefix}${name}`;
     if (byKey.has(key)) {
       if (given.has(key)) problems.push(`${key} is set twice in ${path}`);
-      given.set(key, { value, origin: path });
+      if (typeof value === 'string' && value.includes('\ufffd'))
+        problems.push(`${key}: ${show(value)} has bytes that are not UTF-8; open ${path} and save it as UTF-8`);
+      // Null, which YAML also writes as `~`, leaves the default. But a template's missing value must not move the data,
+      // switch off tokens or TLS, or make a member of a cluster a node of its own.
+      if (value !== null || key === 'cluster.nodes' || key === 'cluster.join') given.set(key, { value, origin: path });
+      else if (byKey.get(key)?.setting.isPath)
+        problems.push(
+          `${key} has no value in ${path} (~ alone is null in YAML): leave it out, or write ~/ for the home directory`,
+        );
     } else if (sections.has(key)) {
       if (isObject(value)) collect(value, `${key}.`, path, given, problems);
       else if (value !== null) problems.push(`${key} in ${path} is a section of settings, not ${show(value)}`);
@@ -158,7 +175,7 @@ function readEnvironment(
   problems: string[],
 ): void {
   for (const [name, value] of Object.entries(environment)) {
-    if (!name.startsWith('LOGBOOM_') || value === undefined) continue;
+    if (!name.startsWith('LOGBOOM_') || value === undefined || isServiceLink(name, environment)) continue;
     const entry = byVariable.get(name);
     if (entry) given.set(entry.key, { value, origin: name });
     else if (!otherVariables.includes(name) && !otherPrefixes.some((prefix) => name.startsWith(prefix))) {

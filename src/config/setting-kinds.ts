@@ -14,6 +14,8 @@ export interface Setting<Value> {
   readonly defaultText: string;
   /** A flag without a value means true. */
   readonly isSwitch: boolean;
+  /** `~` at its beginning is the home directory. */
+  readonly isPath?: boolean;
 }
 
 interface Common<Value> {
@@ -127,20 +129,23 @@ export function oneOf<const Value extends string>(
 }
 
 /** Text without control characters; `lengthMax` in characters. */
-export function text(options: Common<string> & { min?: number; lengthMax?: number }): Setting<string> {
-  const { min = 0, lengthMax = 255 } = options;
+export function text(
+  options: Common<string> & { min?: number; lengthMax?: number; isPath?: boolean },
+): Setting<string> {
+  const { min = 0, lengthMax = 255, isPath = false } = options;
   const parse = (raw: string | number | boolean): string | undefined => {
     const value = String(raw);
     // eslint-disable-next-line no-control-regex -- the very characters that must not be in it
     return value.length >= min && value.length <= lengthMax && !/[\u0000-\u001f\u007f]/.test(value) ? value : undefined;
   };
   const expected = `text of ${min} to ${lengthMax} characters without control characters`;
-  return make('text', parsed(parse, expected), options, options.defaultText ?? (options.default || 'empty'));
+  const defaultText = options.defaultText ?? (options.default || 'empty');
+  return { ...make('text', parsed(parse, expected), options, defaultText), isPath };
 }
 
 /** A path; relative ones start at the working directory. Empty: none. */
 export function file(options: { readonly description: string; readonly defaultText?: string }): Setting<string> {
-  const setting = text({ default: '', lengthMax: 1024, defaultText: 'none', ...options });
+  const setting = text({ default: '', lengthMax: 1024, defaultText: 'none', isPath: true, ...options });
   return { ...setting, form: 'file' };
 }
 

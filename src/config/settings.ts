@@ -49,6 +49,7 @@ export const settings = {
   }),
   dataDir: text({
     default: 'data',
+    isPath: true,
     min: 1,
     lengthMax: 1024,
     description: 'Directory of everything the node stores. Relative paths start at the working directory.',
@@ -360,6 +361,7 @@ export const settings = {
     repository: text({
       default: '',
       lengthMax: 2048,
+      isPath: true,
       description:
         'Where snapshots go, the same for all nodes of a cluster: a directory that all of them see, file:///path, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Empty: no snapshots.',
     }),

@@ -10,6 +10,7 @@ import { isLogboomError } from '../../src/base/errors.js';
 import { TestAuthority } from '../support/certificates.js';
 import type { IssuedCertificate } from '../support/certificates.js';
 import { authorizationOf, RawClient, tokensFileOf } from '../support/secured-node.js';
+import { savedForms } from '../support/saved-forms.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
 import type { TestNode } from '../support/test-node.js';
@@ -30,7 +31,7 @@ class Files {
     return new Files(await temporaryDirectory());
   }
 
-  write(name: string, content: string): string {
+  write(name: string, content: string | Buffer): string {
     const file = path.join(this.#directory, name);
     writeFileSync(file, content);
     return file;
@@ -66,6 +67,20 @@ async function outcomeOf(node: TestNode, options: ClientOptions): Promise<string
 }
 
 const loopback = { hosts: ['127.0.0.1', 'localhost'] };
+
+test('certificates, keys and tokens that were saved as UTF-16 work for the node and for a client', async () => {
+  const files = await Files.make();
+  const saved = (name: string, text: string): string => files.write(name, savedForms['UTF-16 by PowerShell'](text));
+  const { certificate, key } = authority.issue('server', loopback);
+  const tokens = tokensFileOf({ owner: { token: 'secret', cluster: ['read'] } });
+  const flags = [
+    `--tls-certificate-file=${saved('server.pem', certificate)}`,
+    `--tls-key-file=${saved('server.key', key)}`,
+    `--security-tokens-file=${saved('tokens.json', tokens)}`,
+  ];
+  const options = { tls: { caFile: saved('ca.pem', authority.certificate) }, tokenFile: saved('token', 'secret\n') };
+  expect(await outcomeOf(await startTestNode({ flags }), options)).toBe('OK');
+});
 
 test('a client talks to a server whose certificate is of its authority and for its address, and to no other one', async () => {
   const files = await Files.make();

@@ -4,6 +4,7 @@ import type { Configuration, RunningNode, SettingEntry } from '../../node/index.
 import { makeContext } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { formatDuration } from '../common/format.js';
+import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 
@@ -84,7 +85,7 @@ function quietDefaults(chosen: readonly string[], io: CommandIo): string[] {
 function repositoryDefaults(dataDir: string | undefined, chosen: readonly string[], io: CommandIo): string[] {
   const names = ['snapshots-repository', 'cluster-nodes', 'cluster-join', 'join'];
   if (names.some((name) => isGiven(name, chosen, io))) return [];
-  const directory = dataDir ?? io.env['LOGBOOM_DATA_DIR'] ?? 'data';
+  const directory = expandHome(dataDir ?? io.env['LOGBOOM_DATA_DIR'] ?? 'data', io.env);
   return [
     `--snapshots-repository=${directory}/snapshots`,
     ...(isGiven('snapshots-automatic', chosen, io) ? [] : ['--snapshots-automatic=false']),

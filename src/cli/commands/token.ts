@@ -6,10 +6,12 @@ import type * as tokenTable from '../../auth/token-table.js';
 import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { StreamPermission } from '../../auth/permissions.js';
+import { decodeTextFile } from '../../base/text-file.js';
 import { futureTimeArgument, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, describeFileProblem, UsageError } from '../common/failure.js';
 import { formatTable, formatTime } from '../common/format.js';
+import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 
 // Loaded late: a help text needs no server.
@@ -83,7 +85,7 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
       .description('check a tokens file, and list its tokens')
       .argument('<file>', 'tokens file')
       .addHelpText('after', '\nExamples:\n  logboom token list tokens.yaml\n')
-      .action((file: string, options: FileOptions) => listTokens(io, file, options)),
+      .action((file: string, options: FileOptions) => listTokens(io, expandHome(file, io.env), options)),
     io,
   );
   withOutput(
@@ -93,7 +95,7 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
       .argument('<file>', 'tokens file')
       .option('--token-file <file>', 'file that holds the token; or LOGBOOM_TOKEN')
       .addHelpText('after', '\nExamples:\n  logboom token check tokens.yaml --token-file guest.token\n')
-      .action((file: string, options: FileOptions) => checkToken(io, file, options)),
+      .action((file: string, options: FileOptions) => checkToken(io, expandHome(file, io.env), options)),
     io,
   );
 }
@@ -148,7 +150,7 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
 /** Replaced as a whole: a node that reads it at this moment finds the old file or the new one. */
 async function addToFile(path: string, entry: TokenEntry): Promise<void> {
   const { file } = await loadServer();
-  const before = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
+  const before = await readFile(path).then(decodeTextFile, (error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return '';
     throw fileError(error);
   });
@@ -216,7 +218,7 @@ function entryJson({ expiresUnixMs, ...entry }: TokenEntry): object {
 
 async function givenToken({ env }: CommandIo, tokenFile: string | undefined): Promise<string> {
   const path = tokenFile ?? (env['LOGBOOM_TOKEN'] ? undefined : env['LOGBOOM_TOKEN_FILE']);
-  if (path !== undefined) return (await readText(path)).trim();
+  if (path !== undefined) return (await readText(expandHome(path, env))).trim();
   const token = env['LOGBOOM_TOKEN'];
   if (token) return token;
   throw new UsageError('give the token with --token-file FILE or LOGBOOM_TOKEN');
@@ -228,7 +230,7 @@ async function readEntries(path: string): Promise<readonly TokenEntry[]> {
 }
 
 const readText = (path: string): Promise<string> =>
-  readFile(path, 'utf8').catch((error: unknown) => {
+  readFile(path).then(decodeTextFile, (error: unknown) => {
     throw fileError(error);
   });
 

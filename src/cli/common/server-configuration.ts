@@ -1,6 +1,8 @@
 /** The configuration of a node, as `server` and the commands that work on its files read it. */
 import { readFile } from 'node:fs/promises';
+import { decodeTextFile } from '../../base/text-file.js';
 import { describeFileProblem, UsageError } from './failure.js';
+import { expandHome } from './home-paths.js';
 import type { CommandIo } from './io.js';
 import type { Configuration } from '../../node/index.js';
 
@@ -13,15 +15,17 @@ export async function readServerConfiguration(
   configPath: string | undefined,
   flags: readonly string[],
 ): Promise<Configuration> {
-  const file = configPath === undefined ? undefined : { path: configPath, text: await readConfiguration(configPath) };
+  const expandPath = (given: string): string => expandHome(given, io.env);
+  const path = configPath === undefined ? undefined : expandPath(configPath);
+  const file = path === undefined ? undefined : { path, text: await readConfiguration(path) };
   // Loaded late: client commands are to start without the server.
   const { loadConfiguration } = await import('../../node/index.js');
-  return loadConfiguration({ file, environment: io.env, flags }).configuration;
+  return loadConfiguration({ file, environment: io.env, flags, expandPath }).configuration;
 }
 
 async function readConfiguration(path: string): Promise<string> {
   try {
-    return await readFile(path, 'utf8');
+    return decodeTextFile(await readFile(path));
   } catch (error) {
     const problem = describeFileProblem(error);
     throw problem === undefined ? error : new UsageError(`--config, LOGBOOM_CONFIG: ${problem}`);

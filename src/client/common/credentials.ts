@@ -4,6 +4,7 @@ import { credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
 import { LogboomError } from '../../base/errors.js';
 import { isLoopback } from '../../base/loopback.js';
+import { decodeTextFile } from '../../base/text-file.js';
 import { ClientError } from './errors.js';
 
 /** Files in PEM form, read again for each new connection. */
@@ -139,7 +140,7 @@ function readToken(file: string): string {
 
 function readBytes(file: string): Buffer {
   try {
-    return readFileSync(file);
+    return Buffer.from(decodeTextFile(readFileSync(file)));
   } catch (error) {
     throw invalid(`${file} cannot be read: ${error instanceof Error ? error.message : String(error)}`, error);
   }
