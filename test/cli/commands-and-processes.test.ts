@@ -43,7 +43,11 @@ describe('commands', () => {
     const update = (...flags: string[]): ReturnType<typeof run> => run(['stream', 'update', 'kept', ...flags]);
     const months = await update('--retention-age', '6M');
     expect([months.code, months.errors]).toEqual([2, expect.stringContaining('M may be minutes or months')]);
-    expect((await update('--retention-bytes', '1', '--dry-run')).text).toContain('would delete about 3 of 3 records');
+    // One byte too many costs the whole batch.
+    const { storedBytes } = await server.client.streams.get('kept');
+    expect((await update('--retention-bytes', String(storedBytes - 1), '--dry-run')).text).toContain(
+      'would delete about 3 of 3 records',
+    );
 
     const [last] = await server.client.readPage('kept', { last: 1 });
     const firstMs = last?.appendTimeMs ?? 0;

@@ -35,7 +35,7 @@ export async function forecastRetention(
     byAge = Math.min(oldestKept?.seq ?? stream.nextSeq, stream.nextSeq) - stream.firstSeq;
   }
   const isTooLarge = retentionBytes > 0 && stream.storedBytes > retentionBytes;
-  const bySize = isTooLarge ? Math.ceil(total * (1 - retentionBytes / stream.storedBytes)) : 0;
+  const bySize = isTooLarge ? await estimateBySize(client, stream, retentionBytes, signal) : 0;
   const records = Math.max(byAge, bySize);
   const isEstimate = isTooLarge && byAge < total;
   const causes = [
@@ -47,4 +47,22 @@ export async function forecastRetention(
   const count = records === 0 ? 'none' : `${isEstimate ? 'about ' : ''}${formatCount(records)}`;
   const text = `${count} of ${plural(total, 'record')} of ${name}${records === 0 ? ' now' : `: ${causes.join(', and ')}`}`;
   return { stream, deletes: { records, isEstimate }, text };
+}
+
+/** By the average size of a record, and on to the end of that batch, because batches go whole. */
+async function estimateBySize(
+  client: LogboomClient,
+  { name, firstSeq, nextSeq, storedBytes }: StreamInfo,
+  retentionBytes: number,
+  signal: AbortSignal,
+): Promise<number> {
+  const records = Math.ceil((nextSeq - firstSeq) * (1 - retentionBytes / storedBytes));
+  const page = await client.readPage(name, {
+    fromSeq: firstSeq + records - 1,
+    limit: 10_000,
+    maxBytes: 8 * 2 ** 20,
+    signal,
+  });
+  const [batch] = page.batches;
+  return batch === undefined ? records : batch.firstSeq + batch.windowOffset + batch.recordCount - firstSeq;
 }
