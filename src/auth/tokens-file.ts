@@ -62,8 +62,8 @@ const grantSchema = z.strictObject({
 });
 
 const expirySchema = z.string().transform((text, context) => {
-  // Nodes may be in different time zones.
-  const atMs = parseCalendarTime(text, { needsZone: true });
+  // No local zone: it may differ from node to node.
+  const atMs = parseCalendarTime(text);
   if (typeof atMs === 'number') return atMs;
   context.addIssue({
     code: 'custom',

@@ -21,6 +21,14 @@ const zoneHours: ReadonlyMap<string, readonly number[]> = new Map(
 /** Meant only on a machine in Manila or Havana: RFC 5322 gives both names to North America. */
 const rareZoneHours: ReadonlyMap<string, readonly number[]> = new Map(Object.entries({ pst: [8], cdt: [-4] }));
 
+/** The time zone of whoever wrote the text. */
+export interface LocalZone {
+  /** How far its clocks are ahead of UTC. */
+  offsetMs(atMs: number): number;
+  /** `ist` for India Standard Time. */
+  initials(atMs: number): string;
+}
+
 type Fields = Readonly<Record<string, string | undefined>>;
 
 const clock = String.raw`(?<hour>\d\d?):(?<minute>\d\d)(?::(?<second>\d\d)(?:[.,](?<fraction>\d+))?)?(?: ?(?<half>[ap]m))?`;
@@ -44,29 +52,31 @@ const clockAlone = new RegExp(`^${clock}${zone}$`);
 /**
  * Milliseconds since the Unix epoch; undefined when the text does not look like a date. A date alone is its first
  * moment in UTC, and a time without a zone is local time.
+ *
+ * @param local without it a time needs a zone, and the text means the same on every machine
  */
-export function parseCalendarTime(text: string, { needsZone = false } = {}): Quantity | undefined {
+export function parseCalendarTime(text: string, local?: LocalZone): Quantity | undefined {
   const plain = text.trim().toLowerCase().replaceAll(/\s+/g, ' ');
   const fields = layouts.map((layout) => layout.exec(plain)?.groups).find((groups) => groups !== undefined);
-  if (needsZone && fields?.['hour'] !== undefined && (fields['offset'] ?? fields['zone']) === undefined)
+  if (local === undefined && fields?.['hour'] !== undefined && (fields['offset'] ?? fields['zone']) === undefined)
     return undefined;
-  if (fields !== undefined) return instantOf(fields);
+  if (fields !== undefined) return instantOf(fields, local);
   if (/^\d\d?[./-]\d\d?[./-]\d{2,4}\b/.test(plain))
     return { problem: 'is ambiguous: day and month may be in either order; write the year first, as in 2026-01-31' };
   return undefined;
 }
 
 /** `18:00` or `6:00 pm UTC`, so many days after the day that `nowMs` is in that zone; undefined when it is no such time. */
-export function parseTimeOfDay(text: string, nowMs: number, days: number): Quantity | undefined {
+export function parseTimeOfDay(text: string, nowMs: number, days: number, local: LocalZone): Quantity | undefined {
   const fields = clockAlone.exec(text.toLowerCase())?.groups;
   if (fields === undefined) return undefined;
-  const offsetMs = givenOffsetMs(fields, nowMs) ?? localOffsetMs(nowMs);
+  const offsetMs = givenOffsetMs(fields, nowMs, local) ?? local.offsetMs(nowMs);
   if (typeof offsetMs !== 'number') return offsetMs;
   const [year, month, day] = new Date(nowMs + offsetMs + days * dayMs).toISOString().split(/[-T]/);
-  return instantOf({ ...fields, year, month, day });
+  return instantOf({ ...fields, year, month, day }, local);
 }
 
-function instantOf(fields: Fields): Quantity {
+function instantOf(fields: Fields, local: LocalZone | undefined): Quantity {
   const { year = '', month: monthText = '', day, weekday } = fields;
   const month = /^\d/.test(monthText) ? Number(monthText) - 1 : months.findIndex((name) => name.startsWith(monthText));
   if (months[month] === undefined) return { problem: `is impossible: there is no month ${monthText}` };
@@ -80,8 +90,9 @@ function instantOf(fields: Fields): Quantity {
   const sinceMidnightMs = clockMs(fields);
   if (sinceMidnightMs === undefined) return { problem: 'is impossible: there is no such time of day' };
   const wallMs = date.getTime() + sinceMidnightMs;
-  const offsetMs = givenOffsetMs(fields, wallMs);
-  if (offsetMs === undefined) return fields['hour'] === undefined ? wallMs : localInstant(wallMs);
+  const offsetMs = givenOffsetMs(fields, wallMs, local);
+  if (offsetMs === undefined)
+    return fields['hour'] === undefined || local === undefined ? wallMs : localInstant(wallMs, local);
   return typeof offsetMs === 'number' ? wallMs - offsetMs : offsetMs;
 }
 
@@ -96,17 +107,8 @@ function clockMs({ hour = '0', minute = '0', second = '0', fraction = '', half }
   return totalMs <= dayMs ? totalMs : undefined;
 }
 
-const localOffsetMs = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * minuteMs;
-
-/** `ist` for India Standard Time. */
-function localZoneInitials(atMs: number): string {
-  const parts = new Intl.DateTimeFormat('en-US', { timeZoneName: 'long' }).formatToParts(atMs);
-  const name = parts.find(({ type }) => type === 'timeZoneName')?.value ?? '';
-  return name.replaceAll(/[^A-Z]/g, '').toLowerCase();
-}
-
 /** Undefined when no zone is given. */
-function givenOffsetMs({ offset, zone }: Fields, aroundMs: number): Quantity | undefined {
+function givenOffsetMs({ offset, zone }: Fields, aroundMs: number, local: LocalZone | undefined): Quantity | undefined {
   if (offset !== undefined) {
     const [, sign, hours, minutes = '0'] = /^([+-])(\d\d??):?(\d\d)?$/.exec(offset) ?? [];
     if (Number(hours) > 23 || Number(minutes) > 59) return { problem: `is impossible: there is no offset ${offset}` };
@@ -115,20 +117,20 @@ function givenOffsetMs({ offset, zone }: Fields, aroundMs: number): Quantity | u
   if (zone === undefined) return undefined;
   const hours = zoneHours.get(zone) ?? [];
   // What `date` prints on this machine is in this machine's zone.
-  const localMs = localOffsetMs(aroundMs);
   const meanings = [...hours, ...(rareZoneHours.get(zone) ?? [])];
-  if (meanings.includes(localMs / hourMs) && localZoneInitials(aroundMs) === zone) return localMs;
+  if (local?.initials(aroundMs) === zone && meanings.includes(local.offsetMs(aroundMs) / hourMs))
+    return local.offsetMs(aroundMs);
   if (hours.length === 1) return Number(hours[0]) * hourMs;
   const what = hours.length === 0 ? 'has an unknown time zone,' : 'is ambiguous: several time zones are called';
   return { problem: `${what} ${zone.toUpperCase()}; write the offset, such as +05:30` };
 }
 
 /** When the local clock showed `wallMs`: never or twice where daylight saving time begins or ends. */
-function localInstant(wallMs: number): Quantity {
-  const offsetsMs = new Set([localOffsetMs(wallMs - dayMs), localOffsetMs(wallMs + dayMs)]);
+function localInstant(wallMs: number, local: LocalZone): Quantity {
+  const offsetsMs = new Set([local.offsetMs(wallMs - dayMs), local.offsetMs(wallMs + dayMs)]);
   const [first, second] = [...offsetsMs]
     .map((offsetMs) => wallMs - offsetMs)
-    .filter((atMs) => atMs + localOffsetMs(atMs) === wallMs);
+    .filter((atMs) => atMs + local.offsetMs(atMs) === wallMs);
   if (first === undefined)
     return { problem: 'is impossible: local clocks skip that time; add an offset, such as +01:00' };
   if (second === undefined) return first;

@@ -1,11 +1,21 @@
 /** Points in time as people give them to commands (docs/values.md). */
 import { parseCalendarTime, parseTimeOfDay } from '../../base/calendar-time.js';
+import type { LocalZone } from '../../base/calendar-time.js';
 import { parseDurationMs } from '../../base/units.js';
 import type { Quantity } from '../../base/units.js';
 
 const notATime = {
   problem:
     'is not a time: give ISO 8601 (2026-01-31T12:00:00Z), 18:00, yesterday, Unix time, or a duration such as 90d or 10m',
+};
+
+const localZone: LocalZone = {
+  offsetMs: (atMs) => -new Date(atMs).getTimezoneOffset() * 60_000,
+  initials(atMs) {
+    const parts = new Intl.DateTimeFormat('en-US', { timeZoneName: 'long' }).formatToParts(atMs);
+    const name = parts.find(({ type }) => type === 'timeZoneName')?.value ?? '';
+    return name.replaceAll(/[^A-Z]/g, '').toLowerCase();
+  },
 };
 
 const dayWords: Readonly<Record<string, number>> = { yesterday: -1, today: 0, tomorrow: 1 };
@@ -20,7 +30,7 @@ export function parseTime(text: string, nowMs: number, direction: 'past' | 'futu
   if (/^now$/i.test(plain)) return nowMs;
   return (
     unixTime(plain) ??
-    parseCalendarTime(plain) ??
+    parseCalendarTime(plain, localZone) ??
     nearDay(plain, nowMs) ??
     relativeTime(plain, nowMs, direction) ??
     notATime
@@ -51,7 +61,7 @@ function unixTime(text: string): Quantity | undefined {
 function nearDay(text: string, nowMs: number): Quantity | undefined {
   const [, word = 'today', clock] = /^(yesterday|today|tomorrow)? ?(.+)?$/.exec(text.toLowerCase()) ?? [];
   const days = dayWords[word] ?? 0;
-  if (clock !== undefined) return parseTimeOfDay(clock, nowMs, days);
+  if (clock !== undefined) return parseTimeOfDay(clock, nowMs, days, localZone);
   if (text === '') return undefined;
   const now = new Date(nowMs);
   return new Date(now.getFullYear(), now.getMonth(), now.getDate() + days).getTime();
