@@ -23,7 +23,10 @@ if (command !== 'dev' && command !== 'server') {
 setInterval(() => {}, 60_000);
 
 const exitCode = await runCommandLine(process.argv.slice(2), {
-  stdin: process.stdin,
+  // Opening it makes a pipe non-blocking, also for other processes that share it.
+  get stdin() {
+    return process.stdin;
+  },
   stdout: process.stdout,
   stderr: process.stderr,
   env: process.env,

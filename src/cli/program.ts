@@ -3,6 +3,7 @@ import { Command, CommanderError } from 'commander';
 import { isLogboomError } from '../base/errors.js';
 import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
+import { addCompletionCommands } from './commands/completion.js';
 import { addContextCommand } from './commands/context.js';
 import { addNodeCommands } from './commands/node.js';
 import { addPartitionCommands } from './commands/partition.js';
@@ -26,6 +27,7 @@ Examples:
   logboom append web access.log          append a file, a record a line
   logboom read web --last 20             print the newest records
   logboom tail web                       follow a stream
+  logboom ls                             list streams
   logboom status                         look at the node
 
 Exit codes: 0 done, 1 failed, 2 wrong usage.
@@ -56,6 +58,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   addTrimCommands(program, io);
   addClusterCommands(program, io);
   addTokenCommands(program, io);
+  addCompletionCommands(program, io);
   for (const command of commandsOf(program)) configure(command, io);
   let chosen = program;
   program.hook('preAction', (_, command) => {
@@ -65,7 +68,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   });
   const outputWritten = watchOutput(io.stdout);
   try {
-    await program.parseAsync(args, { from: 'user' });
+    await program.parseAsync(args[0] === 'ls' || args[0] === 'rm' ? ['stream', ...args] : args, { from: 'user' });
     // A full disk may be told only now, and the output be used as if it were whole.
     await outputWritten();
     return exitCode.done;
@@ -85,6 +88,7 @@ function commandsOf(command: Command): Command[] {
 
 function configure(command: Command, io: CommandIo): void {
   const width = Math.max(60, Math.min(io.stdout.columns ?? 80, 100));
+  if (command.name() === 'delete' || command.name() === 'remove') command.alias('rm');
   command
     .exitOverride((error) => {
       const isHelp = error.exitCode === 0 || error.code === 'commander.help';
@@ -113,7 +117,7 @@ function checkOutputVariable(command: Command, io: CommandIo): void {
 /** Also when the command line could not be understood: whoever reads the errors of a script can parse them. */
 function wantsJson(args: readonly string[], io: CommandIo): boolean {
   const given = args.flatMap((arg, index) =>
-    arg.startsWith('--output=') ? [arg.slice('--output='.length)] : arg === '--output' ? [args[index + 1]] : [],
+    arg === '--output' || arg === '-o' ? [args[index + 1]] : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
   );
   return (given.at(-1) ?? io.env['LOGBOOM_OUTPUT']) === 'json';
 }

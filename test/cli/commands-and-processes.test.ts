@@ -1,6 +1,8 @@
 /** The other commands, wrong usage and help; and how commands end that run as processes of their own. */
 import { appendFile, open, readFile } from 'node:fs/promises';
-import { existsSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { constants, existsSync } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { exitOf, startProcess } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
@@ -146,7 +148,7 @@ describe('commands', () => {
     [['stream', 'update', 's']],
     [['stream', 'frob']],
     [['partition', 'verify']],
-    [['status', '--address', 'no-port']],
+    [['status', '--address', 'host:no-port']],
     [['append', 's', 'x.log', '--producer', '']],
     [['dev', '--prot', '1']],
     [['server', '--config', '/no/such/file']],
@@ -164,6 +166,9 @@ describe('commands', () => {
     [['read', 's', '--since', 'noon'], '--since <time>: "noon" is not valid: it is not a time: give ISO 8601'],
     [['read', 's', '--output', 'xml'], '--output <format>: "xml" is not valid: it must be one of text, json, raw\n'],
     [['context', 's', 'x'], '<seq>: "x" is not valid: it is not a whole number\nSee `logboom context --help`.\n'],
+    [['logs', 's'], 'unknown command logs; did you mean read?\n'],
+    [['describe', 's'], 'unknown command describe; did you mean stream describe?\n'],
+    [['read', 's', '-o', 'json', '-f', '-r'], '"reason":"USAGE"'],
     [['reed', 's'], 'unknown command reed; did you mean read?\nSee `logboom --help`.\n'],
     [
       ['status', '--address', 'http://a:1'],
@@ -224,6 +229,66 @@ describe('commands', () => {
       expect(text, command.join(' ')).toMatch(/Examples:\n {2}(LOGBOOM|logboom|journalctl)/);
     }
     expect((await run(['--version'])).text).toMatch(/^\d+\.\d+\.\d+\n$/);
+  });
+
+  test('short forms: ls, rm, -o, -n and -f', async () => {
+    await run(['append', 'habit'], { stdin: 'a\nb\nc\n' });
+    expect((await run(['read', 'habit', '-n', '2', '-o', 'raw'])).text).toBe('b\nc\n');
+    expect((await run(['tail', '-f', 'habit', '-n1', '--limit', '1', '-oraw'])).text).toBe('c\n');
+    let shown = '';
+    const following = run(['read', 'habit', '-f', '--limit', '4', '-o', 'raw'], {
+      onOutput: (text) => (shown += text),
+    });
+    await expect.poll(() => shown).toBe('a\nb\nc\n');
+    await run(['append', 'habit'], { stdin: 'd\n' });
+    expect((await following).text).toBe('a\nb\nc\nd\n');
+    expect((await run(['ls', 'habit'])).text).toMatch(/^habit /m);
+    expect((await run(['rm', 'habit'])).code).toBe(0);
+    expect((await run(['ls', 'habit'])).text).toBe('');
+  });
+
+  test('a mistyped stream gets a suggestion, and keeps its reason and facts', async () => {
+    await run(['stream', 'create', 'payments']);
+    for (const command of [['read'], ['tail'], ['stream', 'describe']])
+      expect((await run([...command, 'paymnets'])).errors).toMatch(/STREAM_NOT_FOUND\)\nDid you mean payments\?/);
+    expect(JSON.parse((await run(['read', 'paymnets', '-o', 'json'])).errors)).toMatchObject({
+      error: { reason: 'STREAM_NOT_FOUND', facts: { stream: 'paymnets' } },
+    });
+    expect((await run(['read', 'nothing-like-it'])).errors).not.toContain('Did you mean');
+  });
+
+  test('on a terminal tables fit 80 columns, and the CR of a line end is not shown', async () => {
+    await run(['append', 'windows/iis.log'], { stdin: 'a\rb\r\n' });
+    const options = { terminal: true, env: { NO_COLOR: '1' } };
+    expect((await run(['read', 'windows/iis.log'], options)).text).toMatch(/Z a\\rb\n$/);
+    expect((await run(['read', 'windows/iis.log'])).text).toMatch(/Z a\rb\r\n$/);
+    for (const command of [['ls'], ['partition', 'list'], ['cluster', 'status']]) {
+      const { text } = await run(command, options);
+      expect(text).toMatch(/PARTITION|STREAMS/);
+      expect(text.split('\n').filter((line) => line.length > 80 && line.includes('  '))).toEqual([]);
+    }
+  });
+
+  test.each([
+    ['st', ['stream', 'status']],
+    ['stream de', ['describe', 'delete']],
+    ['stream ls --out', ['--output']],
+    ['read s -o ', ['text', 'json', 'raw']],
+    ['read s --output=j', ['--output=json']],
+    ['completion z', ['zsh']],
+    ['read -n 5 tab:', ['tab:1']],
+    ['append tab:1 ', []],
+  ])('completion of %j', async (line, expected) => {
+    await run(['stream', 'create', 'tab:1', '--if-not-exists']);
+    expect((await run(['__complete', '--', ...line.split(' ')])).text.split('\n').slice(0, -1)).toEqual(expected);
+  });
+
+  test('the script for bash passes whole words on, and answers with the part that bash replaces', async () => {
+    const script = `${(await run(['completion', 'bash'])).text}
+      logboom() { [[ "$*" == '__complete -- read tab:' ]] && echo tab:1; }
+      COMP_LINE='logboom read tab: -f' COMP_POINT=17 _logboom logboom '' :
+      echo "\${COMPREPLY[@]}"`;
+    expect(spawnSync('bash', ['-c', script], { encoding: 'utf8' }).stdout).toBe('1\n');
   });
 
   test('errors as JSON', async () => {
@@ -336,6 +401,18 @@ describe('processes', () => {
       onTestFinished(() => void child.kill('SIGKILL'));
       const { code, errors } = await exitOf(child);
       expect([code, errors]).toEqual([1, expect.stringMatching(/^error: ENOSPC.*\(ENOSPC\)\n$/)]);
+    },
+  );
+
+  test.skipIf(!existsSync('/proc/self/fdinfo'))(
+    'a command that reads no input leaves standard input blocking',
+    async () => {
+      await run(['append', 'blocking'], { stdin: 'a\n' });
+      const child = startProcess(['tail', 'blocking'], server.env);
+      onTestFinished(() => void child.kill('SIGKILL'));
+      await once(child.stdout!, 'data');
+      const [, flags = ''] = /^flags:\s+(\d+)/m.exec(await readFile(`/proc/${child.pid}/fdinfo/0`, 'utf8')) ?? [];
+      expect(Number.parseInt(flags, 8) & (constants.O_NONBLOCK | constants.O_RDWR)).toBe(constants.O_RDWR);
     },
   );
 

@@ -5,10 +5,11 @@ import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { killNode, processOf, signalNode, stopNode } from '../../src/cli/local-cluster/node-process.js';
+import { flagsOf, killNode, processOf, signalNode, stopNode } from '../../src/cli/local-cluster/node-process.js';
 import { NodeListFile } from '../../src/cli/local-cluster/node-list.js';
 import type { NodeEntry, NodeList } from '../../src/cli/local-cluster/node-list.js';
 import { findProcess } from '../../src/cli/local-cluster/process-identity.js';
+import { loadConfiguration } from '../../src/node/index.js';
 import { runHere } from './command-runner.js';
 
 function directory(): string {
@@ -43,6 +44,15 @@ async function standIn(flag: string): Promise<{ child: ChildProcess; entry: Node
   const pid = child.pid as number;
   return { child, entry: entryOf({ pid, process_start: findProcess(pid)!.start }) };
 }
+
+test('a cluster of one is a node alone, without links to cut', async () => {
+  expect(loadConfiguration({ flags: flagsOf(entryOf(), [entryOf()], []) }).configuration.port).toBe(23_900);
+  const { entry } = await standIn('--data-dir=/nowhere/n1/data');
+  const file = new NodeListFile(directory());
+  await file.write(listOf(entry));
+  const { errors } = await runHere(['cluster', 'local', 'cut', 'n1', '--data-dir', file.directory]);
+  expect(errors).toContain('a cluster of one node has no links');
+});
 
 describe('a process is signalled only when it is the node', () => {
   test('it is: by pid, time of start and data directory', async () => {

@@ -48,7 +48,7 @@ export function addInitCommand(cluster: Command, io: CommandIo): void {
     .addOption(new Option('--nodes <ids>', 'node ids that it is formed of, such as 1,2').argParser(idsArgument))
     .option('--yes', 'form it of all nodes of the list that are there')
     .addOption(
-      new Option('--output <format>', 'how to print; also LOGBOOM_OUTPUT')
+      new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
         .choices(['text', 'json'])
         .default(wanted === 'json' ? 'json' : 'text'),
     )

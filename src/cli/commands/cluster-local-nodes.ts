@@ -110,6 +110,7 @@ const actions: readonly Action[] = [
       'requests on to a leader that it knows of.',
     run: async ({ file, entry, processes }) => {
       if (entry.state === 'paused') throw paused(entry);
+      await requireOthers(file);
       await processes.setCut(entry, true);
       return file.update(entry.name, () => ({ state: 'cut' }));
     },
@@ -120,6 +121,7 @@ const actions: readonly Action[] = [
     help: 'The node finds the others by itself, follows whoever leads now, and catches up.',
     run: async ({ file, entry, processes }) => {
       if (entry.state === 'paused') throw paused(entry);
+      await requireOthers(file);
       await processes.setCut(entry, false);
       return file.update(entry.name, () => ({ state: 'running' }));
     },
@@ -164,7 +166,7 @@ export function withLocalOptions(command: Command, io: CommandIo): Command {
   return command
     .addOption(new Option('--data-dir <dir>', 'directory of the cluster').default(defaultDirectory))
     .addOption(
-      new Option('--output <format>', 'how to print; also LOGBOOM_OUTPUT')
+      new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
         .choices(['text', 'json'])
         .default(wanted === 'json' ? 'json' : 'text'),
     );
@@ -254,5 +256,10 @@ async function showNodes(io: CommandIo, options: NodeOptions): Promise<void> {
     return;
   }
   const rows = nodes.map(({ name, state, pid, grpc, http, log }) => [name, state, pid ?? '-', grpc, http, log]);
-  await context.output.write(formatTable(['NAME', 'STATE', 'PID', 'GRPC', 'HTTP', 'LOG'], rows));
+  await context.output.write(formatTable(['NAME', 'STATE', 'PID', 'GRPC', 'HTTP', 'LOG'], rows, context.columns));
+}
+
+async function requireOthers(file: NodeListFile): Promise<void> {
+  if ((await file.read())?.nodes.length === 1)
+    throw new UsageError('a cluster of one node has no links to cut or heal');
 }

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { isatty } from 'node:tty';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { countArgument, makeContext, positiveArgument, toJsonLine } from '../common/context.js';
@@ -98,7 +99,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
 
 /** A terminal that is closed ends what runs in it; without one (nohup), the hang-up is not meant for this command. */
 function hangUpAlso(interrupted: AbortSignal): AbortSignal {
-  if (!process.stdin.isTTY && !process.stdout.isTTY && !process.stderr.isTTY) return interrupted;
+  if (![0, 1, 2].some(isatty)) return interrupted;
   const hangUp = new AbortController();
   process.once('SIGHUP', () => hangUp.abort(new Error('SIGHUP')));
   return AbortSignal.any([interrupted, hangUp.signal]);
@@ -116,6 +117,9 @@ function readyText(context: CommandContext, nodes: readonly NodeEntry[], directo
     ? `${command} append hello README.md`
     : `echo 'hello, cluster' | ${command} append hello`;
   const where = directory === path.resolve(defaultDirectory) ? '' : ` --data-dir ${directory}`;
+  const read = `${command} read hello --limit 5`;
+  const [kill, start] = ['kill', 'start'].map((action) => `${command} cluster local ${action} n1${where}`);
+  const failover = nodes.length === 1 ? [kill, start, read] : [kill, read, start];
   const table = formatTable(['NAME', 'GRPC', 'HTTP', 'PID'], rows).replaceAll(/^(?=.)/gm, '  ');
   return `${palette.bold(`a cluster of ${plural(nodes.length, 'node')}`)}, ready in ${formatDuration(startMs)}
 
@@ -127,9 +131,7 @@ Try, in another terminal:
   export LOGBOOM_ADDRESS=${addresses}
   ${append}
   ${command} cluster status
-  ${command} cluster local kill n1${where}
-  ${command} read hello --limit 5
-  ${command} cluster local start n1${where}
+  ${failover.join('\n  ')}
 
 Ctrl-C stops all nodes.
 `;

@@ -189,7 +189,7 @@ async function setOrShow(
       return;
     }
     const rows = settings.map((setting) => [setting.name, setting.value, setting.isDefault ? 'default' : '']);
-    await context.output.write(formatTable(['SETTING', 'VALUE', ''], rows));
+    await context.output.write(formatTable(['SETTING', 'VALUE', ''], rows, context.columns));
   });
 }
 

@@ -56,7 +56,10 @@ async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> 
   });
 }
 
-function statusText({ palette }: CommandContext, { cluster, partitions, membership, findings }: Diagnosis): string {
+function statusText(
+  { palette, columns }: CommandContext,
+  { cluster, partitions, membership, findings }: Diagnosis,
+): string {
   const { nodes, clusterId } = cluster;
   const verdict = verdictText(findings, palette);
   // What a node leads and holds is counted as it was configured, and as `cluster drain` counts it: the metadata stands below.
@@ -64,8 +67,8 @@ function statusText({ palette }: CommandContext, { cluster, partitions, membersh
   const what = `${plural(nodes.length, 'node')}, ${plural(ofStreams.length, 'partition')}`;
   const parts = [
     `${palette.bold(`cluster ${clusterId}`)}: ${what}; ${verdict}\n`,
-    nodeTable(nodes, ofStreams, membership),
-    replicaTable(nodes, partitions),
+    nodeTable(nodes, ofStreams, membership, columns),
+    replicaTable(nodes, partitions, columns),
   ];
   if (findings.length > 0) parts.push(findingsText(findings, palette));
   return parts.join('\n');
@@ -86,6 +89,7 @@ function nodeTable(
   nodes: readonly NodeInfo[],
   partitions: readonly PartitionInfo[],
   membership: Membership | undefined,
+  columns: number | undefined,
 ): string {
   const draining = membership?.members.filter(({ state }) => state === 'draining').map(({ id }) => id) ?? [];
   const rows = nodes.map((node) => {
@@ -104,10 +108,19 @@ function nodeTable(
       isSilent ? '-' : formatDuration(Math.max(0, Date.now() - node.startedUnixMs)),
     ];
   });
-  return formatTable(['ID', 'NAME', 'ZONE', 'STATE', 'ADDRESS', 'LEADS', 'REPLICAS', 'VERSION', 'UP'], rows);
+  return formatTable(
+    ['ID', 'NAME', 'ZONE', 'STATE', 'ADDRESS', 'LEADS', 'REPLICAS', 'VERSION', 'UP'],
+    rows,
+    columns,
+    2,
+  );
 }
 
-function replicaTable(nodes: readonly NodeInfo[], partitions: readonly PartitionInfo[]): string {
+function replicaTable(
+  nodes: readonly NodeInfo[],
+  partitions: readonly PartitionInfo[],
+  columns: number | undefined,
+): string {
   const rows = partitions.map((partition) => {
     const leader = leaderOf(partition);
     const replicas = partition.replicas.toSorted((left, right) => left.nodeId - right.nodeId);
@@ -125,7 +138,7 @@ function replicaTable(nodes: readonly NodeInfo[], partitions: readonly Partition
       isMetadata(partition) ? 'metadata' : partition.streamCount,
     ];
   });
-  const table = formatTable(['PARTITION', 'LEADER', 'TERM', 'COMMIT', 'REPLICAS', 'LAG', 'STREAMS'], rows);
+  const table = formatTable(['PARTITION', 'LEADER', 'TERM', 'COMMIT', 'REPLICAS', 'LAG', 'STREAMS'], rows, columns);
   const hasSilent = rows.some((row) => String(row[4]).includes('?'));
   return hasSilent ? `${table}?: does not answer, or nobody leads whom it could be compared with\n` : table;
 }

@@ -126,7 +126,7 @@ const allPartitions = ({ signal }: CommandContext, client: LogboomClient): Promi
 
 async function listText(context: CommandContext, client: LogboomClient): Promise<string> {
   const { partitions, findings } = await diagnoseCluster(client, context.signal);
-  return `${partitionTable(partitions)}${findingsText(findings, context.palette)}`;
+  return `${partitionTable(partitions, context.columns)}${findingsText(findings, context.palette)}`;
 }
 
 const clearScreen = '\u001b[H\u001b[2J';

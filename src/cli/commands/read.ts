@@ -12,9 +12,9 @@ import {
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
-import { formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { RecordPrinter } from '../output/record-output.js';
+import { noRecordsText, RecordPrinter } from '../output/record-output.js';
+import { followStream } from './follow-stream.js';
 
 interface ReadCommandOptions extends CommonOptions, BoundOptions {
   readonly from?: number;
@@ -22,6 +22,7 @@ interface ReadCommandOptions extends CommonOptions, BoundOptions {
   readonly last?: number;
   readonly pageToken?: string;
   readonly reverse?: boolean;
+  readonly follow?: boolean;
   readonly limit?: number;
   readonly to?: number;
   readonly until?: number;
@@ -35,7 +36,8 @@ with the time of the append.
 
 At its end it prints a page token, with which a later read goes on: on standard
 error, or with --output json as next_page_token in a last line of its own.
---output raw prints each record's bytes and an LF, and no token.
+--output raw prints each record's bytes and an LF, and no token. In JSON a
+record that is not UTF-8 has value_base64 in place of value.
 
 It shows everything that was appended before, which takes a leader. With --stale
 or --min-lsn any replica answers, also while there is none; --output json tells
@@ -49,7 +51,9 @@ Examples:
   logboom read web --reverse --limit 5
   logboom read web --last 20 --stale
   logboom read web --output raw > copy.log
-  logboom read web --output json | jq -r 'select(.seq != null) | .value'
+  logboom read web -n 20 -f
+  logboom read web -o json |
+    jq -r 'select(.seq) | .value // (.value_base64 | @base64d)'
 `;
 
 /** How new the answer must be. */
@@ -90,10 +94,11 @@ export function addReadCommand(program: Command, io: CommandIo): void {
     .description('print records of a stream')
     .argument('<stream>', 'name of the stream')
     .addOption(
-      new Option('--last <n>', 'begin with the newest so many records')
+      new Option('-n, --last <n>', 'begin with the newest so many records')
         .argParser(positiveArgument)
         .conflicts(['pageToken']),
     )
+    .addOption(new Option('-f, --follow', 'go on with new records, as tail does').conflicts(['reverse', 'to', 'until']))
     .option('-r, --reverse', 'newest first')
     .addOption(new Option('--limit <n>', 'at most so many records').argParser(positiveArgument))
     .addOption(new Option('--to <seq>', 'end with this record').argParser(countArgument))
@@ -103,17 +108,13 @@ export function addReadCommand(program: Command, io: CommandIo): void {
         .conflicts(['reverse']),
     )
     .addHelpText('after', examples)
-    .action((stream: string, options: ReadCommandOptions) => read(io, stream, options));
+    .action((stream: string, options: ReadCommandOptions) => {
+      const { follow, last } = options;
+      return follow
+        ? followStream(io, stream, options, last === undefined ? { sinceMs: 0 } : { last })
+        : read(io, stream, options);
+    });
   withCommonOptions(addBoundOptions(addStartOptions(command)), io, ['text', 'json', 'raw']);
-}
-
-/** A time that was understood otherwise than it was meant looks like an empty stream, unless the instant is shown. */
-export function noRecordsText({ since, until }: { readonly since?: number; readonly until?: number }): string {
-  const bounds = [
-    since === undefined ? [] : `at or after ${formatTime(since)} (--since)`,
-    until === undefined ? [] : `before ${formatTime(until)} (--until)`,
-  ];
-  return `no records appended ${bounds.flat().join(' and ')}`;
 }
 
 function whereItEnded({ end, nextPageToken, nextSeq }: Page, reverse = false): string {

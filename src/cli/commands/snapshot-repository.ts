@@ -27,7 +27,7 @@ interface RepositoryOptions {
 
 function withRepositoryOptions(command: Command, io: CommandIo): Command {
   const wanted = io.env['LOGBOOM_OUTPUT'];
-  const output = new Option('--output <format>', 'how to print; also LOGBOOM_OUTPUT')
+  const output = new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
     .choices(['text', 'json'])
     .default(wanted === 'json' ? 'json' : 'text');
   return command

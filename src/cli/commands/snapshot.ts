@@ -224,7 +224,9 @@ async function list(io: CommandIo, id: number | undefined, options: SelectOption
     if (context.format === 'json') return;
     await context.output.write(`${palette.bold('repository')} ${repository}\n`);
     if (rows.length > 0)
-      await context.output.write(formatTable(['PARTITION', 'LSN', 'TERM', 'ARCHIVED', 'MANIFEST'], rows));
+      await context.output.write(
+        formatTable(['PARTITION', 'LSN', 'TERM', 'ARCHIVED', 'MANIFEST'], rows, context.columns, 2),
+      );
     if (without.length > 0)
       await context.output.write(`no snapshot of partition ${without.join(', ')}: see \`logboom snapshot create\`\n`);
   });

@@ -57,19 +57,19 @@ async function streamsOf(client: LogboomClient, signal: AbortSignal): Promise<St
 }
 
 function statusText(
-  { palette }: CommandContext,
+  { palette, columns }: CommandContext,
   { cluster, partitions, findings }: Diagnosis,
   streams: readonly StreamInfo[] | string,
 ): string {
   const parts = cluster.nodes.map((node) => nodeText(node, palette));
-  parts.push(`${palette.bold('partitions')}\n${partitionTable(partitions)}${findingsText(findings, palette)}`);
+  parts.push(`${palette.bold('partitions')}\n${partitionTable(partitions, columns)}${findingsText(findings, palette)}`);
   if (typeof streams === 'string') parts.push(`${palette.bold('streams')}\nnot known: ${streams}\n`);
   else if (streams.length === 0) parts.push(`${palette.bold('streams')}\nnone yet\n`);
   else {
     const shown = [...streams].sort((a, b) => (b.lastAppendMs ?? 0) - (a.lastAppendMs ?? 0)).slice(0, streamsShown);
     const rest = streams.length - shown.length;
     const more = rest > 0 ? palette.dim(`and ${rest} more, appended to longer ago: see \`logboom stream list\`\n`) : '';
-    parts.push(`${palette.bold('streams')}\n${streamTable(shown)}${more}`);
+    parts.push(`${palette.bold('streams')}\n${streamTable(shown, columns)}${more}`);
   }
   return parts.join('\n');
 }

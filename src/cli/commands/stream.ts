@@ -121,7 +121,7 @@ Examples:
         }
         if (options.output === 'json') return;
         if (infos.length === 0) context.note(noneText(prefix, options));
-        else await context.output.write(streamTable(infos));
+        else await context.output.write(streamTable(infos, context.columns));
       }),
     );
   withCommonOptions(command, io, ['text', 'json']);
@@ -135,7 +135,12 @@ function noneText(prefix: string | undefined, { token, tokenFile }: CommonOption
 }
 
 /** Positions and sizes of streams, for `stream list` and `status`. */
-export function streamTable(streams: readonly StreamInfo[]): string {
+export function streamTable(streams: readonly StreamInfo[], columns: number | undefined): string {
+  // A whole timestamp leaves three of 80 columns for the name.
+  const timeText = (timeMs: number): string =>
+    columns !== undefined && columns < 110
+      ? `${formatDuration(Math.max(0, Date.now() - timeMs))} ago`
+      : formatTime(timeMs);
   const rows = streams.map((info) => [
     info.name,
     info.partition,
@@ -143,9 +148,9 @@ export function streamTable(streams: readonly StreamInfo[]): string {
     formatCount(info.firstSeq),
     formatCount(info.nextSeq),
     formatBytes(info.storedBytes),
-    info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs),
+    info.lastAppendMs === undefined ? '-' : timeText(info.lastAppendMs),
   ]);
-  return formatTable(['NAME', 'PARTITION', 'RECORDS', 'FIRST SEQ', 'NEXT SEQ', 'STORED', 'LAST APPEND'], rows);
+  return formatTable(['NAME', 'PARTITION', 'RECORDS', 'FIRST SEQ', 'NEXT SEQ', 'STORED', 'LAST APPEND'], rows, columns);
 }
 
 function addDescribe(stream: Command, io: CommandIo): void {

@@ -102,7 +102,7 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
 
 function withOutput(command: Command, io: CommandIo): void {
   command.addOption(
-    new Option('--output <format>', 'how to print; also LOGBOOM_OUTPUT')
+    new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
       .choices(['text', 'json'])
       .default(io.env['LOGBOOM_OUTPUT'] === 'json' ? 'json' : 'text'),
   );
@@ -179,7 +179,7 @@ async function listTokens(io: CommandIo, path: string, options: FileOptions): Pr
   }
   const rows = entries.map((entry) => [entry.name, expiryOf(entry), rightsOf(entry).join('; ')]);
   if (rows.length === 0) context.note('it has no tokens: nobody is let in');
-  else await context.output.write(formatTable(['NAME', 'EXPIRES', 'MAY'], rows));
+  else await context.output.write(formatTable(['NAME', 'EXPIRES', 'MAY'], rows, context.columns));
 }
 
 async function checkToken(io: CommandIo, path: string, options: FileOptions): Promise<void> {

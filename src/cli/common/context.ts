@@ -3,11 +3,14 @@ import type { Command } from 'commander';
 import { parseBytes, parseDurationMs } from '../../base/units.js';
 import type { Quantity } from '../../base/units.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
+import { nearestName } from '../../config/suggest.js';
+import { completeAddresses, defaultAddress } from './address.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
-import { UsageError } from './failure.js';
+import { setHint, UsageError } from './failure.js';
 import { Output } from './io.js';
 import type { CommandIo } from './io.js';
+import { someStreamNames } from './stream-names.js';
 import { parseTime } from './time.js';
 
 export type OutputFormat = 'text' | 'json' | 'raw';
@@ -36,6 +39,8 @@ export interface CommandContext {
   /** For standard output, and for messages on standard error. */
   readonly palette: Palette;
   readonly messagePalette: Palette;
+  /** The width that tables must fit; undefined when standard output is no terminal. */
+  readonly columns: number | undefined;
   /** Aborts when the user interrupts, or the output takes nothing any more. */
   readonly signal: AbortSignal;
   /** A line for people on standard error; nothing in JSON, so that both streams can be parsed. */
@@ -47,9 +52,9 @@ export function withCommonOptions(command: Command, io: CommandIo, formats: read
   const address = new Option(
     '--address <host:port,...>',
     'node to talk to; of several, the next when one does not answer',
-  ).default(io.env['LOGBOOM_ADDRESS'] || '127.0.0.1:7400', 'LOGBOOM_ADDRESS, or 127.0.0.1:7400');
+  ).default(io.env['LOGBOOM_ADDRESS'] || defaultAddress, `LOGBOOM_ADDRESS, or ${defaultAddress}`);
   const wanted = io.env['LOGBOOM_OUTPUT'];
-  const output = new Option('--output <format>', 'how to print; also LOGBOOM_OUTPUT')
+  const output = new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
     .choices(formats)
     .default(formats.find((format) => format === wanted) ?? 'text');
   const deadline = new Option('--deadline <duration>', 'time for a call to the server')
@@ -101,6 +106,7 @@ export function makeContext(io: CommandIo, format: OutputFormat): CommandContext
     format,
     palette: makePalette(coloured(io.stdout)),
     messagePalette: makePalette(coloured(io.stderr)),
+    columns: io.stdout.isTTY === true ? io.stdout.columns || 80 : undefined,
     signal: AbortSignal.any([io.interrupted, output.closed]),
     note: (text) => {
       if (format !== 'json') io.stderr.write(`${text}\n`);
@@ -119,7 +125,7 @@ export async function withClient<Result>(
   const open = (): LogboomClient => {
     try {
       return new LogboomClient({
-        address: options.address,
+        address: completeAddresses(options.address),
         deadlineMs: options.deadline,
         ...credentialOptions(options),
         // Somebody is waiting: a server that is not there is told after a moment.
@@ -135,6 +141,12 @@ export async function withClient<Result>(
   const client = open();
   try {
     return await action(client);
+  } catch (error) {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND') && 'stream' in error.facts) {
+      const meant = nearestName(String(error.facts['stream']), await someStreamNames(client));
+      if (meant !== undefined) setHint(error, `Did you mean ${meant}? See \`logboom stream list\`.`);
+    }
+    throw error;
   } finally {
     await client.close().catch(() => {});
   }

@@ -112,6 +112,13 @@ interface Failure {
   readonly hint: string | undefined;
 }
 
+const ownHints = new WeakMap<LogboomError, string>();
+
+/** Replaces the usual hint of an error's reason, where a command knows better. */
+export function setHint(error: LogboomError, hint: string): void {
+  ownHints.set(error, hint);
+}
+
 /** What to do next where that depends on more than the reason. */
 function hintOf({ reason, facts }: LogboomError): string | undefined {
   if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')
@@ -127,7 +134,12 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
 /** An error in the words of the command line. */
 export function describeFailure(error: unknown): Failure {
   if (isLogboomError(error))
-    return { reason: error.reason, message: error.message, facts: error.facts, hint: hintOf(error) };
+    return {
+      reason: error.reason,
+      message: error.message,
+      facts: error.facts,
+      hint: ownHints.get(error) ?? hintOf(error),
+    };
   if (isClientError(error)) {
     // The words of HTTP/2 for a peer that speaks something else.
     const isTls = /certificate|\bssl|\btls|wrong version number|alert/i.test(error.message);

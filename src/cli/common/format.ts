@@ -22,22 +22,36 @@ export function formatTime(timeMs: number): string {
   return Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : String(timeMs);
 }
 
-/** A table with aligned columns; numbers to the right. */
-export function formatTable(header: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
-  const cells = rows.map((row) => row.map(String));
-  const widths = header.map((title, column) => Math.max(title.length, ...cells.map((row) => row[column]?.length ?? 0)));
-  const rightAligned = header.map(
-    (_, column) => rows.length > 0 && rows.every((row) => /^[\d,.]+( [KMGTP]?i?B)?$|^-$/.test(String(row[column]))),
-  );
-  const line = (row: readonly string[]): string =>
-    row
-      .map((cell, column) => {
-        const width = widths[column] ?? 0;
-        return rightAligned[column] ? cell.padStart(width) : cell.padEnd(width);
-      })
+/**
+ * A table with aligned columns; numbers to the right. One that is wider than `columns` goes on in further tables below,
+ * each of which repeats the first `keyColumns` columns. No cell is cut: names and addresses get copied from it.
+ */
+export function formatTable(
+  header: readonly string[],
+  rows: readonly (readonly (string | number)[])[],
+  columns = Number.POSITIVE_INFINITY,
+  keyColumns = 1,
+): string {
+  const cells = [header, ...rows].map((row) => row.map(String));
+  const layout = header.map((_, index) => ({
+    index,
+    width: cells.reduce((width, row) => Math.max(width, row[index]?.length ?? 0), 0),
+    isNumeric: rows.length > 0 && rows.every((row) => /^[\d,.]+( [KMGTP]?i?B)?$|^-$/.test(String(row[index]))),
+  }));
+  const keys = layout.slice(0, keyColumns);
+  let part = [...keys];
+  const parts = [part];
+  for (const column of layout.slice(keyColumns)) {
+    const widthWithIt = part.reduce((sum, { width }) => sum + width + 2, column.width);
+    if (widthWithIt > columns && part.length > keys.length) parts.push((part = [...keys]));
+    part.push(column);
+  }
+  const line = (row: readonly string[], shown: typeof layout): string =>
+    shown
+      .map(({ index, width, isNumeric }) => (row[index] ?? '')[isNumeric ? 'padStart' : 'padEnd'](width))
       .join('  ')
       .trimEnd();
-  return `${[header, ...cells].map(line).join('\n')}\n`;
+  return parts.map((shown) => cells.map((row) => `${line(row, shown)}\n`).join('')).join('\n');
 }
 
 // eslint-disable-next-line no-control-regex -- the characters that a terminal would obey

@@ -11,16 +11,37 @@ export function helpHint(command: Command): string {
   return `See \`${fullName(command)} --help\`.`;
 }
 
+/** What other tools call the commands. */
+const synonyms: Readonly<Record<string, readonly string[]>> = {
+  append: ['write', 'produce', 'send', 'push', 'put', 'ingest', 'import'],
+  read: ['cat', 'get', 'log', 'logs', 'consume', 'export', 'head'],
+  tail: ['follow', 'watch'],
+  dev: ['start', 'run', 'up'],
+  'stream list': ['streams', 'topics'],
+  '--version': ['version'],
+};
+
+/** For a word that is no typo, but a synonym or a command without its group. */
+function commandMeant(word: string, program: Command): string | undefined {
+  const synonym = Object.keys(synonyms).find((name) => synonyms[name]?.includes(word));
+  const groups = program.commands.filter(({ commands }) => commands.some((each) => each.name() === word));
+  return synonym ?? (groups.map((group) => `${group.name()} ${word}`).join(' or ') || undefined);
+}
+
 /** commander's errors in the words of this command line. */
 export function usageErrorOf(error: CommanderError, command: Command): UsageError {
   const [first = '', suggestion] = error.message.split('\n');
   const message = first
     .replace(/^error: /, '')
     .replace(/^option '([^']*)' argument '(.*)' is invalid\. /, '$1: "$2" is not valid: ')
+    .replace(/^-\w, /, '')
     .replace(/^command-argument value '(.*)' is invalid for argument '([^']*)'\. /, '<$2>: "$1" is not valid: ')
     .replace('Allowed choices are', 'it must be one of')
     .replace(/'([^']*)'/g, '$1')
     .replace(/\.$/, '');
-  const meant = /Did you mean (.*)\?/.exec(suggestion ?? '')?.[1];
+  const isUnknown = error.code === 'commander.unknownCommand' && !command.parent;
+  const meant =
+    (isUnknown ? commandMeant(command.args[0] ?? '', command) : undefined) ??
+    /Did you mean (.*)\?/.exec(suggestion ?? '')?.[1];
   return new UsageError(meant === undefined ? message : `${message}; did you mean ${meant}?`, helpHint(command));
 }

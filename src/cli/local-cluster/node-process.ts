@@ -49,8 +49,13 @@ export function flagsOf(entry: NodeEntry, nodes: readonly NodeEntry[], more: rea
     '--host=127.0.0.1',
     `--port=${portOf(entry.grpc)}`,
     `--http-port=${portOf(entry.http)}`,
-    `--cluster-nodes=${nodes.map((node) => `${node.node_id}@${node.links}`).join(',')}`,
-    `--cluster-link-port=${portOf(entry.links)}`,
+    // A node alone has no list, and no links.
+    ...(nodes.length === 1
+      ? []
+      : [
+          `--cluster-nodes=${nodes.map((node) => `${node.node_id}@${node.links}`).join(',')}`,
+          `--cluster-link-port=${portOf(entry.links)}`,
+        ]),
     ...(given('--log-format') ? [] : ['--log-format=text']),
     // One directory beside those of the nodes: without a repository the log would never be trimmed.
     ...(given('--snapshots-repository')

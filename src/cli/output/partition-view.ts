@@ -10,7 +10,7 @@ const lagsGroupTrim = (replica: ReplicaInfo): boolean =>
 const roleOf = ({ role, learner }: ReplicaInfo): string => (learner && role === 'follower' ? 'learner' : role);
 
 /** Every LSN of rule 1, from the lowest to the highest, and how far each replica is behind what is committed. */
-export function partitionTable(partitions: readonly PartitionInfo[]): string {
+export function partitionTable(partitions: readonly PartitionInfo[], width?: number): string {
   const replicas = partitions.flatMap((partition) => partition.replicas);
   // No columns of dashes where there are no snapshots, and none that repeats the one beside it.
   const archives = replicas.some(({ archivedLsn }) => (archivedLsn ?? 0) > 0);
@@ -41,5 +41,5 @@ export function partitionTable(partitions: readonly PartitionInfo[]): string {
       isMetadata(partition) ? 'metadata' : partition.streamCount,
     ]),
   );
-  return formatTable(['ID', 'REPLICA', 'NODE', 'ROLE', ...columns, 'STREAMS'], rows);
+  return formatTable(['ID', 'REPLICA', 'NODE', 'ROLE', ...columns, 'STREAMS'], rows, width, 3);
 }

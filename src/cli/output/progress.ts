@@ -12,7 +12,8 @@ export interface ProgressState {
 }
 
 const intervalMs = 100;
-const barCells = 24;
+const barCellsMin = 5;
+const barCellsMax = 24;
 
 /** One line on standard error that is drawn over and over; nothing at all when that is no terminal. */
 export class Progress {
@@ -52,21 +53,23 @@ export class Progress {
   }
 }
 
-/** `[#####-----]  42 %  1,234 records  12.3 MiB  4.5 MiB/s  12 s left`, cut to the width of the terminal. */
+/** `[#####-----]  42 %  1,234 records  12.3 MiB  4.5 MiB/s  12 s left`, with a shorter bar where it would not fit. */
 export function progressLine(state: ProgressState, elapsedMs: number, columns: number): string {
   const { records, bytes, bytesBefore = 0, totalBytes } = state;
   const bytesPerSecond = elapsedMs > 0 ? ((bytes - bytesBefore) / elapsedMs) * 1000 : 0;
   const parts: string[] = [];
-  if (totalBytes !== undefined && totalBytes > 0) {
-    const share = Math.min(1, bytes / totalBytes);
-    const filled = Math.round(share * barCells);
-    parts.push(
-      `[${'#'.repeat(filled)}${'-'.repeat(barCells - filled)}] ${String(Math.floor(share * 100)).padStart(3)} %`,
-    );
-  }
   if (records !== undefined) parts.push(`${formatCount(records)} records`);
   parts.push(formatBytes(bytes), `${formatBytes(bytesPerSecond)}/s`);
   if (totalBytes !== undefined && bytesPerSecond > 0 && bytes < totalBytes)
     parts.push(`${formatDuration(Math.ceil((totalBytes - bytes) / bytesPerSecond) * 1000)} left`);
-  return parts.join('  ').slice(0, Math.max(10, columns - 1));
+  const width = Math.max(10, columns - 1);
+  if (totalBytes !== undefined && totalBytes > 0) {
+    const share = Math.min(1, bytes / totalBytes);
+    parts.unshift(`${String(Math.floor(share * 100)).padStart(3)} %`);
+    const cells = Math.min(barCellsMax, width - parts.join('  ').length - '[] '.length);
+    const filled = Math.round(share * cells);
+    if (cells >= barCellsMin) parts[0] = `[${'#'.repeat(filled)}${'-'.repeat(cells - filled)}] ${parts[0]}`;
+  }
+  while (parts.length > 1 && parts.join('  ').length > width) parts.pop();
+  return parts.join('  ').slice(0, width);
 }

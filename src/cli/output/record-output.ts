@@ -40,7 +40,8 @@ export class RecordPrinter {
     const { palette } = this.#context;
     const mark = marked === undefined ? '' : record.seq === marked ? palette.bold('> ') : '  ';
     const head = Buffer.from(`${mark}${palette.dim(`${record.seq} ${formatTime(record.appendTimeMs)}`)} `);
-    const value = this.#forTerminal ? Buffer.from(escapeControls(record.text)) : record.value;
+    // The CR of a CRLF line end is stored, but is no part of the text.
+    const value = this.#forTerminal ? Buffer.from(escapeControls(record.text.replace(/\r$/, ''))) : record.value;
     return [head, value, lineFeed];
   }
 }
@@ -60,4 +61,13 @@ export function recordJson(record: LogRecord): object {
     ...(producer === undefined ? {} : { producer }),
     lsn: record.lsn,
   };
+}
+
+/** A time that was understood otherwise than it was meant looks like an empty stream, unless the instant is shown. */
+export function noRecordsText({ since, until }: { readonly since?: number; readonly until?: number }): string {
+  const bounds = [
+    since === undefined ? [] : `at or after ${formatTime(since)} (--since)`,
+    until === undefined ? [] : `before ${formatTime(until)} (--until)`,
+  ];
+  return `no records appended ${bounds.flat().join(' and ')}`;
 }
