@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { makeGrpcClient } from '../client/common/channels.js';
-import { LevelDbProvider } from '../state-store/index.js';
+import { LevelDbProvider, TableCheck } from '../state-store/index.js';
 import { Links } from '../transport/index.js';
 import { makeLogger } from '../platform/pino-logger.js';
 import { nodeEnvironmentParts } from '../platform/node-environment.js';
@@ -208,7 +208,7 @@ class NodeProcess implements RunningNode {
       makeLinks: this.#options.makeLinks ?? ((...parts) => new Links(...parts)),
       makeGrpcServer: (parts) => new GrpcServer(parts),
       makeGrpcClient,
-      storeProvider: new LevelDbProvider(environment),
+      storeProvider: new LevelDbProvider(environment, new TableCheck(environment)),
       connectRepository: (clusterId) => connectRepository(environment, configuration, clusterId),
       dataDirectory: this.dataDirectory,
       holder: { pid: process.pid, hostname: hostname() },

@@ -8,3 +8,4 @@ export { ApplyTransaction } from './transaction.js';
 export type * from './common/types.js';
 export type { FlushSchedulerOptions } from './flush/flush-decision.js';
 export { FlushScheduler } from './flush/flush-scheduler.js';
+export { TableCheck } from './leveldb/table-check.js';

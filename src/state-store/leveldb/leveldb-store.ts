@@ -15,6 +15,7 @@ import {
   type StoreRange,
   type StoreSnapshot,
 } from '../common/ordered-store.js';
+import type { TableCheck } from './table-check.js';
 import { fileNumber, TableSync } from './table-sync.js';
 
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
@@ -39,9 +40,11 @@ const openDirectories = new Set<string>();
 
 export class LevelDbProvider implements OrderedStoreProvider {
   readonly #surroundings: Surroundings;
+  readonly #tableCheck: TableCheck | undefined;
 
-  constructor(surroundings: Surroundings) {
+  constructor(surroundings: Surroundings, tableCheck?: TableCheck) {
     this.#surroundings = surroundings;
+    this.#tableCheck = tableCheck;
   }
 
   get fileSystem(): Disk {
@@ -60,8 +63,19 @@ export class LevelDbProvider implements OrderedStoreProvider {
       if (!(await disk.exists(directory))) await create(this.#surroundings, directory, options);
       await syncName(disk, directory);
       await deleteLogs(disk, directory);
+      const check = await this.#tableCheck?.begin(directory);
       const database = await openDatabase(directory, options, false);
-      const store = new LevelDbStore(this.#surroundings, database, directory, close);
+      try {
+        await check?.opened(database.getProperty('leveldb.sstables'));
+      } catch (error) {
+        // Not through the store, which would take the marker away: the next start is to find the same.
+        await database.close();
+        throw error;
+      }
+      const store = new LevelDbStore(this.#surroundings, database, directory, async () => {
+        await check?.closed();
+        close();
+      });
       // LevelDB has begun a manifest, and the one before it may end with what was never synced: a power loss that took the name of
       // the new one back would take that, too, after it was reported as persisted.
       await disk.syncDirectory(directory).catch(async (error: unknown) => {
@@ -88,7 +102,7 @@ async function create(surroundings: Surroundings, path: string, options: Ordered
   const { disk } = surroundings;
   const staging = stagingOf(path);
   await makeDirectoryDurably(disk, parentOf(path));
-  const store = new LevelDbStore(surroundings, await openDatabase(staging, options, true), staging, () => {});
+  const store = new LevelDbStore(surroundings, await openDatabase(staging, options, true), staging);
   try {
     await store.flush();
   } finally {
@@ -153,12 +167,12 @@ class LevelDbStore implements OrderedStore {
   readonly #disk: Disk;
   readonly #database: Database;
   readonly #path: string;
-  readonly #onClose: () => void;
+  readonly #onClose: (() => Promise<void>) | undefined;
   #lastWrite: Promise<void> | undefined;
   #failed: StoreFailure | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(surroundings: Surroundings, database: Database, path: string, onClose: () => void) {
+  constructor(surroundings: Surroundings, database: Database, path: string, onClose?: () => Promise<void>) {
     this.#surroundings = surroundings;
     this.#disk = surroundings.disk;
     this.#database = database;
@@ -322,7 +336,7 @@ class LevelDbStore implements OrderedStore {
     } catch (error) {
       throw failure(`cannot close ${this.#path}`, error);
     } finally {
-      this.#onClose();
+      await this.#onClose?.();
     }
   }
 

@@ -1,6 +1,6 @@
 /** Bit rot in stored values: found on read and by `partition verify`, never served, and nothing else is held up by it. */
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ClassicLevel } from 'classic-level';
 import { expect, test } from 'vitest';
@@ -148,4 +148,27 @@ test('a flipped bit in an index value: found on read and by verification, other 
   console.log(
     `bit rot in the index: key ${key.toString('hex')}; reads refused, the other stream served, seed ${random.seed}`,
   );
+});
+
+test('a table cut short under the running node ends it with SIGBUS, and the next start names the table', async () => {
+  const host = await storedNode();
+  const [{ file }] = placesOf(host, 'records', Buffer.from('damaged 20/0: ')) as [Place];
+  await host.start();
+  const client = host.client({ codec: 'none', retry: { attemptsMax: 1 } });
+  // Now the table is mapped.
+  await readStream(client, 'damaged');
+  truncateSync(file, 100);
+  await expect(readStream(client, 'damaged')).rejects.toThrow();
+  expect(await host.process.exited).toMatchObject({ signal: 'SIGBUS' });
+
+  host.spawn();
+  expect(await host.process.exited).toMatchObject({ code: 1 });
+  expect(host.process.log).toContain(`the table ${file} has 100 of its`);
+  expect(host.process.log).toContain('"The process ends with SIGBUS" in docs/recovery.md');
+  expect(host.process.log).toContain('STATE_STORE_CORRUPT');
+
+  // The way out that the docs give to a node alone.
+  rmSync(path.join(path.dirname(file), 'UNCLOSED'));
+  await host.start();
+  expect((await host.client().streams.get('sound')).nextSeq).toBe(batches * recordsOfBatch);
 });
