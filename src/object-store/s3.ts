@@ -5,7 +5,7 @@
  * A put whose answer was lost is sent again and then finds its own object: it answers `exists`, which is true. The CRC-32
  * of the content travels as metadata of the object and is checked by every get; the SDK and the store check what is sent.
  */
-import { createHash, getFips } from 'node:crypto';
+import { createHash } from 'node:crypto';
 import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
@@ -470,14 +470,17 @@ const crc32Checksum = { ChecksumAlgorithm: 'CRC32' } as const;
 
 /**
  * A deletion must carry a checksum. The SDK sends a CRC-32 whatever its setting says, and many stores know Content-MD5 only.
- * In FIPS mode there is no MD5, and the request stays as it is.
  */
 function addContentMd5(command: DeleteObjectsCommand, keepsCrc32: boolean): void {
-  if (getFips() === 1) return;
   command.middlewareStack.add(
     (next) => (args) => {
       const { headers, body } = args.request as { headers: Record<string, string>; body: string };
-      headers['content-md5'] = createHash('md5').update(body).digest('base64');
+      try {
+        headers['content-md5'] = createHash('md5').update(body).digest('base64');
+      } catch {
+        // In FIPS mode there is no MD5, and the CRC-32 has to do.
+        return next(args);
+      }
       if (!keepsCrc32) {
         delete headers['x-amz-checksum-crc32'];
         delete headers['x-amz-sdk-checksum-algorithm'];

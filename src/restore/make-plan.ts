@@ -1,6 +1,6 @@
 /** Chooses what a cluster is restored from: of each partition the newest snapshot that is confirmed and complete. */
 import { isLogboomError, LogboomError } from '../base/errors.js';
-import { asNodeId, asPartitionId, type PartitionId } from '../base/ids.js';
+import { asNodeId, asPartitionId } from '../base/ids.js';
 import { nextIdentity } from '../base/ports/random.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { IndexEntry, StateReader } from '../base/state-machine.js';
