@@ -33,11 +33,12 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   replica?.trimPersisted();
   if (!isLong || replica === undefined) return;
   const { status } = replica;
+  const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;
   // A flush lets a segment go where trimming goes by what is persisted, or has gone further than that already.
   if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);
-  // Elsewhere a snapshot does. One that is due for its bytes comes by itself; but a few entries of a little-used partition would
-  // hold all that came after them for as long as snapshots.maxAgeMs.
-  else if (status.trimMode === 'archived' && replica.unarchivedBytes * littleUsedShare < bytes / replicas.size) {
+  // Elsewhere a snapshot does. One that is due for its bytes comes by itself; but a few entries of a little-used partition, or
+  // any number of one that has gone idle, would hold all that came after them for as long as snapshots.maxAgeMs.
+  else if (status.trimMode === 'archived' && (replica.isQuiet || isLittleUsed)) {
     replica.snapshotSoon();
     scheduler.sampleSoon(oldestSegmentHeldBy);
   }

@@ -27,6 +27,25 @@ describe('a quiet partition', () => {
       expect(quiet.status.archivedLsn).toBeGreaterThanOrEqual(lsn);
     });
   });
+
+  it('is snapshotted when it was as busy as the others, and the log is too long', async () => {
+    const options = archived(sharedObjects(), { automatic: true, logBytes: 1 << 30, ageMs: 1 << 30 });
+    const nodeHeartbeats = { send: () => {}, nodeOf: () => undefined };
+    const manager = { ...options.manager, walTargetBytes: 256 << 10, flush: { ageMs: 5000 }, nodeHeartbeats };
+    await singleNode(31, { ...options, manager, partitions: 2 }, async (node, group) => {
+      await group.until(() => node.repository?.problem === '');
+      const { replicas } = node.running;
+      for (let at = 0; at < 150; at += 1) for (const replica of replicas) await replica.propose(new Uint8Array(2000));
+      expect(node.running.walStats.bytes).toBeGreaterThan(512 << 10);
+      await group.until(() => node.running.walStats.bytes <= 256 << 10, 60_000);
+      // A snapshot may be under way still; after it they end.
+      await group.world.sleep(10_000);
+      const archivedLsns = (): unknown[] => replicas.map(({ status }) => status.archivedLsn);
+      const before = archivedLsns();
+      await group.world.sleep(60_000);
+      expect(archivedLsns()).toEqual(before);
+    });
+  });
 });
 
 describe('a snapshot of a group of three', () => {
