@@ -1,4 +1,5 @@
 /** One run: a cluster, clients, what is done to them, and what was found out. */
+import { FenceBook } from './checkers/fence-book.js';
 import { StreamBooks } from './checkers/stream-books.js';
 import type { Violation } from './checkers/verdict.js';
 import { checkHistory } from './checkers/check-history.js';
@@ -6,9 +7,12 @@ import { ApplicationGroup } from './clients/application-group.js';
 import { ConditionalAppender, Producer } from './clients/appenders.js';
 import { BoundedReader } from './clients/bounded-readers.js';
 import type { Client } from './clients/client.js';
+import { ContractProbe } from './clients/contract-probe.js';
 import { History, type StreamOperation } from './clients/history.js';
 import { ElectionProbe } from './clients/election-probe.js';
+import { ownStreams } from './clients/own-stream-client.js';
 import { Reader, Walker } from './clients/readers.js';
+import { ProducerInstance, TokenHolder } from './clients/rivals.js';
 import { StreamKeeper } from './clients/stream-keeper.js';
 import { withoutReality } from './engine/guards.js';
 import { World } from './engine/world.js';
@@ -102,7 +106,7 @@ class Simulation {
     this.#history = new History(() => this.#world.nowMs);
     this.#books = new StreamBooks(this.#cluster.verdict, (index) => {
       const stream = plan.streams[index];
-      return stream === undefined ? 'a stream of applications' : `${stream.name} (p${stream.partition})`;
+      return stream === undefined ? 'a stream outside of the plan' : `${stream.name} (p${stream.partition})`;
     });
   }
 
@@ -207,6 +211,17 @@ class Simulation {
     if (plan.profile !== 'calm') made.push(new ElectionProbe(part('probe')));
     // Behind the others, whose ids are part of what they draw.
     for (let index = 0; index < clients.readers; index += 1) made.push(new BoundedReader(part('bounded reader')));
+    // Where appends have conditions at all, they have every kind.
+    if (clients.conditionalAppenders === 0) return made;
+    const { probed, tokens, epochs } = ownStreams(plan);
+    made.push(new ContractProbe({ ...part('contract probe'), ...probed }));
+    for (const [kind, Rival, own] of [
+      ['token holder', TokenHolder, tokens],
+      ['producer instance', ProducerInstance, epochs],
+    ] as const) {
+      const book = new FenceBook(this.#cluster.verdict, `${own.stream.name} (p${own.stream.partition})`);
+      for (let index = 0; index < 2; index += 1) made.push(new Rival({ ...part(kind), ...own, book }));
+    }
     return made;
   }
 }

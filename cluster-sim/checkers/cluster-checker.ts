@@ -12,6 +12,7 @@ import {
   type StorageFault,
   type WireMessage,
 } from '../../src/raft/types.js';
+import { ElectionChecker } from './election-checker.js';
 import { PartitionTruth } from './partition-truth.js';
 import {
   describeConfiguration,
@@ -56,6 +57,7 @@ export class ClusterChecker {
   readonly #nodesKnown: () => number;
   /** Whether configurations are the work of the server's placement. */
   readonly isPlaced: boolean;
+  readonly elections: ElectionChecker;
 
   constructor(
     verdict: Verdict,
@@ -63,6 +65,7 @@ export class ClusterChecker {
     { nodesKnown, isPlaced }: { readonly nodesKnown: () => number; readonly isPlaced: boolean },
   ) {
     this.isPlaced = isPlaced;
+    this.elections = new ElectionChecker(verdict);
     this.#verdict = verdict;
     this.#events = events;
     this.#nodesKnown = nodesKnown;
@@ -197,6 +200,7 @@ export class ClusterChecker {
 
   /** What leaves a node as a promise about its disk must be on its disk; and whoever campaigns must know who votes. */
   checkSent(partitionId: number, message: WireMessage): void {
+    this.elections.sent(partitionId, message);
     if (message.type === 'vote') this.#checkCampaign(partitionId, message.from);
     if ((message.type !== 'vote-response' && message.type !== 'append-response') || message.rejected) return;
     const record = this.record(partitionId, message.from);
@@ -271,7 +275,10 @@ class Observation implements ReplicaObserver {
         'committed-never-changes',
         () => `${this.#record.name}: entry ${lostLsn} is committed, and others take its place`,
       );
+      const { term, vote } = this.#record;
       const replacement = this.#record.handedOver(persist);
+      const isNewVote = this.#record.vote !== 0 && (this.#record.term !== term || this.#record.vote !== vote);
+      if (isNewVote) this.#parts.checker.elections.voted(this.#record);
       if (replacement !== undefined) this.#parts.events.onTruncation(this.#record, replacement);
       if (persist.hardState !== undefined) this.#committed(persist.hardState.commit);
     }
@@ -548,6 +555,7 @@ class Observation implements ReplicaObserver {
 
   #checkLeader(term: number): void {
     const record = this.#record;
+    this.#parts.checker.elections.elected(record, term);
     const other = this.#truth.ledBy(term, record.replicaId);
     this.#verdict.require(
       other === undefined,

@@ -7,6 +7,8 @@ export const invariants = {
   assertion: 'No assertion of the server fails, and no exception comes out of it that no fault explains.',
   'campaigns-under-the-newest-configuration':
     'A replica campaigns only when it has applied every configuration change that it knows to be committed: otherwise it counts votes of the wrong voters.',
+  'campaigns-with-consent':
+    'Only a voter campaigns, and only after a quorum has granted its pre-vote, or its leader has told it to.',
   'clients-are-answered-as-documented':
     'A client gets no error that the documentation does not name for its situation.',
   'histories-are-decided':
@@ -23,9 +25,13 @@ export const invariants = {
     'A record that is damaged on its disk is never served, nor left out: whoever reads it is told, also where no replica has it undamaged.',
   'durable-is-durable':
     'A replica that starts again finds its term, its vote and every entry that its log had reported as synced, and nothing that was never written.',
+  'elected-by-a-quorum':
+    'A replica leads only when a majority of the voters (of both sets, in a joint configuration) have durably voted for it in that term.',
   'equal-lsn-equal-content':
     'Replicas that have applied the same LSN hold the same entries and records, read and compared one by one at the end, whether they applied them or imported them.',
   'equal-lsn-equal-state': 'Replicas that have applied the same LSN have the same state and the same configuration.',
+  'fences-hold':
+    'Once a fencing token or a producer epoch is in force, no earlier one stores a record; and nobody is locked out who has no successor.',
   'leader-commits-its-own-term':
     'A leader commits by counting only entries of its own term (Raft 5.4.2): one of an older term may still be replaced, although a majority has it.',
   'leader-completeness': 'A new leader has every entry that was committed in an earlier term.',
@@ -67,6 +73,8 @@ export const invariants = {
     'A replica trims its log no further than its own persisted LSN, nor, in a cluster, than the archived LSN.',
   'trims-where-all-voters-see-the-repository':
     'A group trims its log only when the nodes of all its voters have seen the repository that its snapshots are in.',
+  'votes-go-to-complete-logs':
+    'A replica votes only for a candidate whose log is at least as up to date as its own (Raft 5.4.1).',
   'builds-support-the-feature-level':
     "The cluster's feature level never goes back, and the build of every member supports it.",
   'deleted-replicas-never-return':

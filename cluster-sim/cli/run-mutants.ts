@@ -40,6 +40,8 @@ const profileOf: Readonly<Record<string, Profile>> = {
   'damage-is-cut-away': 'churn',
   'deleted-replica-is-forgotten': 'cluster',
   'half-import-accepted': 'bootstrap',
+  'joint-election-by-all-voters': 'churn',
+  'joint-election-by-new-voters': 'churn',
   'leaving-replica-is-gone': 'cluster',
   'manifest-before-chunks': 'bootstrap',
   'peer-state-of-another-lsn': 'bootstrap',
@@ -69,6 +71,12 @@ const provenBy: Readonly<Record<string, string>> = {
   'sight-of-manifest-alone': 'snapshots-are-seen-whole',
   'replicas-move-at-once': 'one-replica-of-a-group-moves',
   'leaving-replica-is-gone': 'placement-keeps-majorities',
+  'campaign-without-pre-vote': 'campaigns-with-consent',
+  'joint-election-by-all-voters': 'elected-by-a-quorum',
+  'joint-election-by-new-voters': 'elected-by-a-quorum',
+  'vote-for-a-shorter-log': 'votes-go-to-complete-logs',
+  'fenced-producer-appends': 'fences-hold',
+  'fencing-token-is-optional': 'fences-hold',
 };
 
 const durationMs = 120_000;

@@ -20,6 +20,7 @@ export const batchOf = (values: readonly string[], isCompressed: boolean): Batch
 export interface Appended {
   readonly streamEpoch: number;
   readonly firstSeq: number;
+  readonly appendTimeMs: number;
   readonly repeated: boolean;
 }
 
@@ -27,6 +28,16 @@ export interface StreamBounds {
   readonly epoch: number;
   readonly firstSeq: number;
   readonly nextSeq: number;
+}
+
+export interface SeenStream extends StreamBounds {
+  readonly fencingToken: string;
+}
+
+/** Zeros for a producer that the stream does not know. */
+export interface SeenProducer {
+  readonly epoch: number;
+  readonly nextRecordNumber: number;
 }
 
 export interface PageRequest {
@@ -54,7 +65,9 @@ export interface NodeCalls {
   createStream(stream: StreamPlan): Promise<StreamBounds>;
   deleteStream(stream: StreamPlan): Promise<void>;
   /** The stream as it is; undefined when there is none. Shows everything acknowledged before the call. */
-  getStream(stream: StreamPlan): Promise<StreamBounds | undefined>;
+  getStream(stream: StreamPlan): Promise<SeenStream | undefined>;
+  getProducer(stream: StreamPlan, producerId: string): Promise<SeenProducer>;
+  replaceFencingToken(stream: StreamPlan, expected: string, token: string): Promise<void>;
   /** A page that shows everything acknowledged before the call. */
   readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage>;
   /** A page of the node's own replica, which may be behind, once it has applied an LSN; 0 is at once. */

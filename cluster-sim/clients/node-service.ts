@@ -10,9 +10,11 @@ import {
   deleteStreamCommand,
   encodeCommand,
   expectResult,
+  getProducer,
   PageReader,
   parseRecordBatch,
   requireStream,
+  updateStreamCommand,
   verifyBatch,
   type AppendConditions,
   type Page,
@@ -23,7 +25,16 @@ import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
 import type { Manager } from '../nodes/surroundings.js';
 import type { StreamPlan } from '../plan.js';
-import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, StreamBounds } from './node-calls.js';
+import type {
+  Appended,
+  Batch,
+  NodeCalls,
+  PageRequest,
+  SeenPage,
+  SeenProducer,
+  SeenStream,
+  StreamBounds,
+} from './node-calls.js';
 import { AppliedCommands } from './observed-machine.js';
 import { recordsOf } from './records.js';
 
@@ -70,10 +81,25 @@ export class NodeService implements NodeCalls {
     expectResult(await this.#propose(replica, command), 'stream-deleted');
   }
 
-  async getStream(stream: StreamPlan): Promise<StreamBounds | undefined> {
+  async getStream(stream: StreamPlan): Promise<SeenStream | undefined> {
     const replica = this.#replicaOf(stream);
     await replica.awaitLinearizable();
     return replica.machine.streamByName(stream.name);
+  }
+
+  async getProducer(stream: StreamPlan, producerId: string): Promise<SeenProducer> {
+    const replica = this.#replicaOf(stream);
+    await replica.awaitLinearizable();
+    const producer = getProducer(replica.reader, requireStream(replica.machine, stream.name), producerId);
+    return producer ?? { epoch: 0, nextRecordNumber: 0 };
+  }
+
+  async replaceFencingToken(stream: StreamPlan, expectedFencingToken: string, fencingToken: string): Promise<void> {
+    const replica = this.#replicaOf(stream);
+    const command = await fromNewestState(replica, () =>
+      updateStreamCommand(requireStream(replica.machine, stream.name), { expectedFencingToken, fencingToken }, limits),
+    );
+    expectResult(await this.#propose(replica, command), 'stream-updated');
   }
 
   async readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage> {

@@ -19,9 +19,9 @@ import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { StreamPlan } from '../plan.js';
 import { callTimeoutMs, OutcomeUnknown, type Caller } from './calls.js';
 import type { StreamOperation } from './history.js';
-import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, StreamBounds } from './node-calls.js';
+import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, SeenProducer, StreamBounds } from './node-calls.js';
 import type { Init } from '../../src/proto/codec.js';
-import type { Method } from '../../src/proto/methods.js';
+import { methods, type Method } from '../../src/proto/methods.js';
 
 /** All of them are on one machine, outside of the cluster. */
 const machine = 99;
@@ -134,6 +134,14 @@ class ServedNode implements NodeCalls {
     }
   }
 
+  getProducer({ name }: StreamPlan, producerId: string): Promise<SeenProducer> {
+    return this.#connection.unary(methods.GetProducer, { stream: name, producerId }, { idempotent: true });
+  }
+
+  async replaceFencingToken({ name }: StreamPlan, expectedFencingToken: string, fencingToken: string): Promise<void> {
+    await this.#streams.update(name, { expectedFencingToken, fencingToken });
+  }
+
   readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage> {
     return this.#read(stream, request, {});
   }
@@ -157,6 +165,7 @@ class ServedNode implements NodeCalls {
       limit,
       reverse: direction === 'backward',
       ...(start.type === 'seq' ? { fromSeq: start.seq } : {}),
+      ...(start.type === 'since' ? { sinceMs: start.timeMs } : {}),
       ...(start.type === 'last' ? { last: start.count } : {}),
       ...(start.type === 'token' ? { pageToken: start.token } : {}),
     });

@@ -4,6 +4,7 @@ import type { ReadStart } from '../../src/streams/index.js';
 import { streamsOf } from './applications.js';
 import { Client, type ClientParts } from './client.js';
 import { batchOf, type SeenPage } from './node-calls.js';
+import { ownStreams } from './own-stream-client.js';
 import type { ReadRecord } from './records.js';
 import type { StreamPlan } from '../plan.js';
 
@@ -27,11 +28,13 @@ export class Witness extends Client {
     super(parts);
     this.#partition = partition;
     const { plan } = this.cluster;
-    // Also what applications have stored is among what is lost.
-    const others = streamsOf(this.cluster).filter(({ index }) => this.books.floor(index) !== undefined);
+    // Also what was stored in streams outside of the plan is among what is lost.
+    const exists = ({ index }: { readonly index: number }): boolean => this.books.floor(index) !== undefined;
+    const others = streamsOf(this.cluster).filter(exists);
     this.#streams = [
       ...plan.streams.map((stream, index) => ({ index, stream })),
       ...others.map(({ index, ...stream }) => ({ index, stream: { ...stream, ...keptForEver } })),
+      ...Object.values(ownStreams(plan)).filter(exists),
     ].filter(({ stream }) => stream.partition === partition);
   }
 

@@ -18,6 +18,9 @@ const protocol = 'src/raft/protocol.ts';
 const core = 'src/raft/raft.ts';
 const log = 'src/raft/raft-log.ts';
 const tracker = 'src/raft/tracker.ts';
+const append = 'src/streams/commands/append.ts';
+const judgeProducer = 'src/streams/commands/judge-producer.ts';
+const tally = 'return jointVote(this.#conf.voters, this.#conf.votersOutgoing, this.#voteOf);';
 
 export const sourceMutants = {
   'vote-before-durable': {
@@ -149,6 +152,58 @@ export const sourceMutants = {
   'replicas-move-at-once': {
     description: 'a second replica of a partition is moved before the first one has arrived',
     patches: [replace('src/metadata/commands/set-placement.ts', 'progressRefusal(partition, edit);', 'undefined;')],
+  },
+  'joint-election-by-new-voters': {
+    description: 'under a joint configuration, the votes of the incoming voters alone elect',
+    patches: [replace(tracker, tally, 'return jointVote(this.#conf.voters, [], this.#voteOf);')],
+  },
+  'joint-election-by-all-voters': {
+    description: 'under a joint configuration, one majority of both sets together elects',
+    patches: [replace(tracker, tally, 'return jointVote(this.voters(), [], this.#voteOf);')],
+  },
+  'vote-for-a-shorter-log': {
+    description: 'a voter compares only the last term of a candidate, not its last LSN',
+    patches: [
+      replace(protocol, '!log.isUpToDate(message.lastTerm, message.lastLsn)', 'message.lastTerm < log.lastTerm'),
+    ],
+  },
+  'campaign-without-pre-vote': {
+    description: 'a replica raises its term without asking first',
+    patches: [replace(protocol, "const preVote = kind === 'pre-vote';", 'const preVote = false;')],
+  },
+  'fencing-token-is-optional': {
+    description: 'an append that names no fencing token passes the fence',
+    patches: [replace(append, "(command.fencingToken ?? '')", '(command.fencingToken ?? stream.fencingToken)')],
+  },
+  'fencing-token-replaced-blindly': {
+    description: 'a fencing token is replaced although it is not the expected one',
+    patches: [remove('src/streams/commands/update-stream.ts', 'return fencingMismatch(stream);')],
+  },
+  'fenced-producer-appends': {
+    description: 'a producer of a lower epoch is let through when its record number is the next one',
+    patches: [after(judgeProducer, 'position.epoch < producer.epoch', '&& position.firstRecordNumber !== nextNumber')],
+  },
+  'other-content-is-a-repeat': {
+    description: 'other records under stored numbers are acknowledged as a repeat',
+    patches: [
+      replace(
+        judgeProducer,
+        'stored.contentCrc !== command.contentCrc || stored.uncompressedBytes !== command.uncompressedBytes',
+        'false',
+      ),
+    ],
+  },
+  'position-before-producer': {
+    description: 'the expected position is judged before the producer, so a conditional append is no repeat',
+    patches: [
+      after(append, "verdict.type === 'answered'", '&& (command.expectedNextSeq ?? stream.nextSeq) === stream.nextSeq'),
+    ],
+  },
+  'append-time-goes-back': {
+    description: "entries take their leader's time, also when it is behind that of the entry before",
+    patches: [
+      replace('src/streams/streams-state-machine.ts', 'Math.max(this.#entryTimeMs, stamped.timeMs)', 'stamped.timeMs'),
+    ],
   },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 

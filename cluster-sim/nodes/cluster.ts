@@ -247,6 +247,7 @@ export class Cluster implements Surroundings {
     return {
       onLeader: (record) => {
         this.count('elections');
+        if (record.confState.votersOutgoing.length > 0) this.count('elections under a joint configuration');
         this.note(record.nodeId, `leads partition ${record.partitionId} in term ${record.term}`);
         // Clients know nothing of the metadata.
         if (record.partitionId === 0) return;

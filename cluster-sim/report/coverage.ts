@@ -6,6 +6,8 @@ import type { Profile } from '../plan.js';
 /** Names of counts, all to be above 0 over a range: with all kinds of faults, whoever places the replicas. */
 const everyFault = [
   'appends acknowledged',
+  'appends of fenced producers refused',
+  'appends refused for their fencing token',
   'appends retried',
   'bit rot',
   'clean restarts',
@@ -46,8 +48,10 @@ const everyFault = [
   'pauses',
   'power losses',
   'power losses with unsynced writes',
+  'promises of the API probed',
   'quiet replicas woken by messages',
   'quiet replicas woken by silence',
+  'races for a fencing token lost',
   'reads with a bound',
   'repeats answered with the original position',
   'rolling restarts',
@@ -198,6 +202,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
   cluster: [...everyFault, ...everyRepository, ...everyMembership, 'nodes that joined one that was alone'],
   churn: [
     'configuration changes',
+    'elections under a joint configuration',
     'leadership transfers',
     'leaderships handed over in the end',
     'wiped disks',
