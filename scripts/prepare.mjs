@@ -6,4 +6,13 @@ const root = path.dirname(import.meta.dirname);
 const calledFrom = process.env['INIT_CWD'] ?? root;
 const isInCheckout = `${calledFrom}${path.sep}`.startsWith(`${root}${path.sep}`);
 
+// For a global install from git, npm links its temporary clone into place and then unpacks over it while it is being built.
+const isGitClone = process.env['_PACOTE_NO_PREPARE_'] !== undefined;
+if (isGitClone && process.env['npm_config_global'] === 'true') {
+  console.error(
+    'npm cannot install logboom globally from a git URL. Run `npm pack` in a clone, then `npm install --global ./logboom-*.tgz`.',
+  );
+  process.exit(1);
+}
+
 if (!isInCheckout) await import('./setup.mjs');

@@ -51,6 +51,12 @@ try_package packed "$directory"/logboom-*.tgz
 
 try_package from-git "git+file://$directory/clone#$commit"
 
+# npm itself breaks a global install from git: the refusal must name the way that works.
+if npm install --global --prefix "$directory/global" "git+file://$directory/clone#$commit" 2>refusal.log; then false; fi
+grep 'cannot install logboom globally' refusal.log
+npm install --global --prefix "$directory/global" "$directory"/logboom-*.tgz
+"$directory/global/bin/logboom" --version
+
 cd "$directory/clone"
 rm -r dist
 npm ci
