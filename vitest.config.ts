@@ -49,7 +49,7 @@ const bundled = { globalSetup: ['test/support/bundle-server.ts'] };
 const common = {
   // Processes, not threads: native modules, and process-wide state such as signal handlers, stay apart.
   pool: 'forks',
-  setupFiles: ['test/support/seed-fast-check.ts'],
+  setupFiles: ['test/support/seed-fast-check.ts', 'test/support/state-home.ts'],
   testTimeout,
   hookTimeout: testTimeout,
   expect: { poll: { timeout: patienceMs } },

@@ -6,12 +6,13 @@
 //   node scripts/ci-services.mjs --required [SERVICE...]   exit code 1 when one was left out
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
-//   SERVICE         s3, python, grpcurl, promtool, containers or faults
+//   SERVICE         s3, python, logrotate, grpcurl, promtool, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
 import * as promtool from './services/promtool.mjs';
+import * as logrotate from './services/logrotate.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as s3Server from './services/s3-server.mjs';
 
@@ -20,6 +21,7 @@ const services = new Map([
   ['python', pythonClient],
   ['grpcurl', grpcurl],
   ['promtool', promtool],
+  ['logrotate', logrotate],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

@@ -36,7 +36,7 @@ const layers = {
   transport: ['base', 'raft'],
   proto: ['base'],
   client: ['base', 'proto'],
-  tailer: ['base'],
+  tailer: ['base', 'client'],
   config: ['base', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'partition'],
   platform: ['base'],
   auth: ['base', 'transport', 'config'],

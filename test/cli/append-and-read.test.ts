@@ -1,6 +1,6 @@
 /** Records in and out by the command line, in this process, against a node: `append`, `read`, `tail`. */
 import { once } from 'node:events';
-import { appendFile, readFile, rename, truncate, writeFile } from 'node:fs/promises';
+import { appendFile, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -9,8 +9,9 @@ import { describe, expect, test } from 'vitest';
 import type { CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
-const server = new ServedCommands();
+const server = new ServedCommands(['--retention-check-interval-ms=200ms']);
 const { run, file, raw } = server;
 
 describe('append and read', () => {
@@ -307,11 +308,12 @@ describe('following', () => {
     expect(await stored()).toBe('a\nb\nc\nhalf\nd\ne\n');
   });
 
-  test('append --follow that begins after a rotation does not take new lines for those it has appended', async () => {
+  test('append --follow that begins after a rotation without its checkpoint does not take new lines for those it has appended', async () => {
     const log = await file('rotated.log', lines(20));
     const following = async (files: string[], stored: string): Promise<CommandResult> => {
       const controller = new AbortController();
-      const result = run(['append', 'rotated', ...files, '--follow', '--producer', 'p'], { signal: controller.signal });
+      const flags = ['--follow', '--producer', 'p', '--state-dir', await temporaryDirectory()];
+      const result = run(['append', 'rotated', ...files, ...flags], { signal: controller.signal });
       const ended = result.then(() => true);
       await eventually(async () => {
         const isEnded = await Promise.race([ended, Promise.resolve(false)]);
@@ -343,7 +345,107 @@ describe('following', () => {
   });
 });
 
+describe('append with checkpoints', () => {
+  const stored = async (stream: string): Promise<string> => (await raw(stream)).toString();
+  const trimAll = async (stream: string): Promise<void> => {
+    await server.client.streams.update(stream, { retentionBytes: 1 });
+    await eventually(async () => expect(await stored(stream)).toBe(''));
+    await server.client.streams.update(stream, { retentionBytes: 0 });
+  };
+
+  test('after retention the checkpoint says where to go on; without it nothing is called appended before', async () => {
+    const log = await file('trimmed.log', lines(10, 'monday'));
+    const append = ['append', 'trimmed', log, '--producer', 'p'];
+    await run(append);
+    await trimAll('trimmed');
+    await appendFile(log, 'last\n');
+    await rename(log, `${log}.1`);
+    await writeFile(log, lines(13, 'friday'));
+    const refusal = /retention has deleted the 10 lines .*PRODUCER_MISMATCH/;
+    expect((await run([...append, '--state-dir', await temporaryDirectory()])).errors).toMatch(refusal);
+    expect((await run(['append', 'trimmed', '--producer', 'p'], { stdin: lines(13) })).errors).toMatch(refusal);
+    expect(await run(append)).toMatchObject({ code: 0, errors: '' });
+    expect(await stored('trimmed')).toBe(`last\n${lines(13, 'friday')}`);
+  });
+
+  test('without a checkpoint a job goes on by the stored lines, of which not only the last must fit', async () => {
+    await run(['append', 'adopted', '--producer', 'p'], { stdin: 'one\ntwo\nok\n' });
+    const append = (...files: string[]): Promise<CommandResult> =>
+      run(['append', 'adopted', ...files, '--producer', 'p']);
+    const other = await append(await file('unrelated.log', 'uno\ndos\nok\ntres\n'));
+    expect(other.errors).toMatch(/line 2 of .*unrelated\.log differs .*PRODUCER_MISMATCH/);
+    const files = [await file('adopted.log.1', 'one\ntwo'), await file('adopted.log', 'ok\nthree\n')];
+    expect((await append(...files)).text).toMatch(/^appended 1 record, .* 3 lines skipped: appended before\n$/);
+    expect(await stored('adopted')).toBe('one\ntwo\nok\nthree\n');
+  });
+
+  test('lines that were seen and are gone are reported once, with exit code 1', async () => {
+    const log = await file('gone.log', 'one\nhalf');
+    const append = ['append', 'gone', log, '--producer', 'p', '--output', 'json'];
+    await run(append);
+    await writeFile(log, 'new and longer\n');
+    const result = await run(append);
+    expect(JSON.parse(result.text)).toMatchObject({
+      records: 1,
+      lost_bytes: 4,
+      losses: [{ file: log, cause: expect.stringMatching(/truncated|deleted/) as string, bytes: 4 }],
+    });
+    expect([result.code, result.errors]).toEqual([1, expect.stringContaining('LINES_LOST')]);
+    expect((await run(append)).code).toBe(0);
+  });
+
+  test('a state directory that cannot be written: an error if it was asked for, otherwise a notice', async () => {
+    const log = await file('stateless.log', 'one\n');
+    const append = ['append', 'stateless', log, '--producer', 'p'];
+    expect((await run([...append, '--state-dir', log])).errors).toContain('STATE_DIRECTORY_UNUSABLE');
+    const result = await run(append, { env: { XDG_STATE_HOME: log } });
+    expect([result.code, result.errors]).toEqual([0, expect.stringMatching(/^checkpoints cannot be written/)]);
+    expect(await stored('stateless')).toBe('one\n');
+  });
+
+  test('a follower waits for a late file, follows all files, and ends when its stream is deleted', async () => {
+    const [early, late] = [await file('early.log', 'e1\n'), await file('late.log', '')];
+    await rm(late);
+    const following = run(['append', 'doomed', early, late, '--follow', '--producer', 'p']);
+    await eventually(async () => expect(await stored('doomed')).toBe('e1\n'));
+    await appendFile(early, 'e2\n');
+    await writeFile(late, 'l1\n');
+    await eventually(async () => expect((await stored('doomed')).split('\n').sort()).toEqual(['', 'e1', 'e2', 'l1']));
+    await server.client.streams.delete('doomed');
+    await appendFile(late, 'l2\n');
+    const { code, errors } = await following;
+    expect([code, errors]).toEqual([1, expect.stringMatching(/late\.log is not there[^]*STREAM_NOT_FOUND/)]);
+  });
+});
+
 describe('a server that goes away', () => {
+  test('a follower that starts without a server waits for it, and misses no rotation meanwhile', async () => {
+    const port = Number(server.node.addresses.grpc.split(':').at(-1));
+    await file('waiting.log.1', 'rotated before the start\n');
+    const log = await file('waiting.log', 'one\n');
+    await server.node.stop();
+    const [stop, stopEarly] = [new AbortController(), new AbortController()];
+    let isTold = false;
+    const following = run(['append', 'waiting', log, '--follow'], {
+      signal: stop.signal,
+      onError: () => (isTold = true),
+    });
+    const impatient = run(['append', 'impatient', log, '--follow'], { signal: stopEarly.signal });
+    await eventually(() => expect(isTold).toBe(true));
+    stopEarly.abort(new Error('SIGTERM'));
+    expect((await impatient).code).toBe(0);
+    await rename(`${log}.1`, `${log}.2`);
+    await rename(log, `${log}.1`);
+    await writeFile(log, 'two\n');
+    await server.start(port);
+    await eventually(async () => expect((await raw('waiting')).toString()).toBe('one\ntwo\n'));
+    stop.abort(new Error('SIGTERM'));
+    expect(await following).toMatchObject({
+      code: 0,
+      errors: expect.stringMatching(/until it is back\nresumed/) as string,
+    });
+  });
+
   test('append and tail go on when it is back, without gap or repeat', async () => {
     await server.client.streams.create('restarted');
     const port = Number(server.node.addresses.grpc.split(':').at(-1));

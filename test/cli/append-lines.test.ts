@@ -1,11 +1,12 @@
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
-import { appendLines, AppendTotals } from '../../src/cli/input/append-lines.js';
+import { appendLines } from '../../src/cli/input/append-lines.js';
+import { AppendTotals } from '../../src/cli/input/totals.js';
 import { streamSource } from '../../src/cli/input/sources.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { FakeServer } from '../client/fake-server.js';
 
-test('sources that are read together wait for room in turn when more is pending than may be', async () => {
+test('sources wait for room when more is pending than may be', async () => {
   const server = await new FakeServer().start();
   server.add('s');
   const client = new LogboomClient({ address: server.address, codec: 'none' });
@@ -16,16 +17,20 @@ test('sources that are read together wait for room in turn when more is pending 
   const open = client.appender.bind(client);
   client.appender = (stream, options) => open(stream, { ...options, pendingRecordsMax: 1 });
   const names = ['a', 'b', 'c', 'd'];
-  const sources = names.map((name) => streamSource(name, Readable.from([Buffer.from(`${name}1\n${name}2\n`)])));
+  const sources = names.map((name) => streamSource(name, Readable.from([Buffer.from(`${name}1\n${name}2\n`)]), false));
   const options = {
     producerId: undefined,
     fencingToken: undefined,
     codec: 'none',
-    together: true,
+    encoding: undefined,
+    binary: false,
+    longLines: 'fail',
+    complete: false,
+    onNotice: () => {},
     signal: new AbortController().signal,
     onInterruption: () => {},
     onResumption: () => {},
   } as const;
   await appendLines(client, 's', sources, options, new AppendTotals());
-  expect(server.values('s').sort()).toEqual(names.flatMap((name) => [`${name}1`, `${name}2`]));
+  expect(server.values('s')).toEqual(names.flatMap((name) => [`${name}1`, `${name}2`]));
 });

@@ -21,6 +21,7 @@ export interface CommandOptions {
   /** As if standard error were one. */
   readonly errorTerminal?: boolean;
   readonly onOutput?: (text: string) => void;
+  readonly onError?: (text: string) => void;
 }
 
 export async function runHere(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
@@ -39,8 +40,8 @@ export async function runHere(args: readonly string[], options: CommandOptions =
   const code = await runCommandLine(args, {
     stdin: input,
     stdout: Object.assign(sink(chunks, options.onOutput), { isTTY: options.terminal ?? false }),
-    stderr: Object.assign(sink(errors), { isTTY: options.errorTerminal ?? false }),
-    env: options.env ?? {},
+    stderr: Object.assign(sink(errors, options.onError), { isTTY: options.errorTerminal ?? false }),
+    env: { XDG_STATE_HOME: process.env['XDG_STATE_HOME'], ...options.env },
     interrupted: options.signal ?? new AbortController().signal,
   });
   const stdout = Buffer.concat(chunks);

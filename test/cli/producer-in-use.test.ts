@@ -1,6 +1,7 @@
 /** What a run finds out about its producer before it appends. */
 import { expect, test } from 'vitest';
-import { appendLines, AppendTotals } from '../../src/cli/input/append-lines.js';
+import { appendLines } from '../../src/cli/input/append-lines.js';
+import { AppendTotals } from '../../src/cli/input/totals.js';
 import type { LogboomClient } from '../../src/client/index.js';
 
 test('a producer that is appending in another process is refused, not taken for other input', async () => {
@@ -14,7 +15,11 @@ test('a producer that is appending in another process is refused, not taken for 
     producerId: 'web-1',
     fencingToken: undefined,
     codec: 'none' as const,
-    together: false,
+    encoding: undefined,
+    binary: false,
+    longLines: 'fail' as const,
+    complete: false,
+    onNotice: () => {},
     signal: new AbortController().signal,
     onInterruption: () => {},
     onResumption: () => {},

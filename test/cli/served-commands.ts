@@ -14,8 +14,10 @@ export class ServedCommands {
   node!: RunningNode;
   client!: LogboomClient;
   #directory = '';
+  readonly #flags: readonly string[];
 
-  constructor() {
+  constructor(flags: readonly string[] = []) {
+    this.#flags = flags;
     beforeAll(async () => {
       this.#directory = await mkdtemp(path.join(tmpdir(), 'logboom-cli-'));
       await this.start(0);
@@ -34,6 +36,7 @@ export class ServedCommands {
       `--port=${port}`,
       '--http-port=0',
       '--disk-low-water-mark-bytes=0',
+      ...this.#flags,
     ];
     this.node = await startNode(loadConfiguration({ flags }).configuration, { logger: noLogger });
   }

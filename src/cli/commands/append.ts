@@ -1,8 +1,12 @@
+import { devNull } from 'node:os';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../base/errors.js';
 import type { LogboomClient } from '../../client/index.js';
-import { appendLines, AppendTotals } from '../input/append-lines.js';
+import { historyOf, isAbsence } from '../../tailer/paths.js';
+import { patiently } from '../../tailer/stream-sink.js';
+import { appendFiles } from '../input/append-files.js';
+import { appendLines } from '../input/append-lines.js';
 import { longLinePolicies, parseEncoding } from '../input/content.js';
 import type { LongLinePolicy } from '../input/content.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
@@ -12,11 +16,13 @@ import { formatBytes, formatCount, formatDuration, plural } from '../common/form
 import type { CommandIo } from '../common/io.js';
 import { Progress } from '../output/progress.js';
 import { fileSource, streamSource } from '../input/sources.js';
-import type { FollowOptions, Source } from '../input/sources.js';
+import type { Source } from '../input/sources.js';
+import { AppendTotals } from '../input/totals.js';
 
 interface AppendCommandOptions extends CommonOptions {
   readonly follow?: boolean;
   readonly producer?: string;
+  readonly stateDir?: string;
   readonly fencingToken?: string;
   readonly codec: 'zstd' | 'none';
   readonly encoding?: string;
@@ -35,16 +41,13 @@ without LF. The stream is made when it is missing.
 gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
 to UTF-8. Both are recognized by the first bytes, not by the file name.
 
-With --producer the lines are numbered over all FILEs in their order, and the
-server remembers how far they came: the same command again, also after it was
-killed half-way, appends only what is missing. A last line without LF may still
-grow, and is left for the next run unless you give --complete.
+With --producer the same command again appends only what is missing, also after
+a kill or any number of rotations. It keeps a checkpoint in the --state-dir
+($XDG_STATE_HOME/logboom or ~/.local/state/logboom). A last line without LF may
+still grow, and is left for the next run unless you give --complete.
 
-With --follow files are read on as they grow, until Ctrl-C; a file that is
-replaced (rename) or cut (copytruncate) is read from its beginning. With
---producer only the last FILE may still grow, and a run that begins after a
-rotation needs the rotated files too: app.log.1 app.log. Without them it ends
-with an error; docs/cli.md has a way that needs no old files.
+With --follow all FILEs are read on as they grow and are rotated, until Ctrl-C.
+It waits for a FILE that is missing, and for a server that is away.
 
 Examples:
   logboom append web access.log
@@ -62,6 +65,7 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .argument('[files...]', 'files; - or none: standard input')
     .option('-f, --follow', 'go on as the files grow, until interrupted')
     .option('-p, --producer <id>', 'append every line once, also over several runs')
+    .option('--state-dir <directory>', 'with --producer: where checkpoints are kept')
     .addOption(new Option('--complete', 'with --producer: append a last line without LF too').conflicts('follow'))
     .option('--encoding <name>', 'convert from this encoding to UTF-8', parseEncoding)
     .addOption(
@@ -82,58 +86,71 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
 async function append(io: CommandIo, stream: string, files: string[], options: AppendCommandOptions): Promise<void> {
   const context = makeContext(io, options.output);
   const totals = new AppendTotals();
-  const progress = new Progress(io.stderr, () => ({ records: totals.records, bytes: totals.readBytes, totalBytes }));
+  const progress = new Progress(io.stderr, () => ({
+    records: totals.stored.appendedRecords,
+    bytes: totals.readBytes,
+    totalBytes,
+  }));
   const notice = (message: string): void => progress.interrupt(() => context.note(message));
-  const sources = await openSources(context, files, options, notice);
-  const totalBytes = sumOf(sources);
+  const { producer: producerId, fencingToken, codec, encoding, longLines, stateDir } = options;
+  const { follow = false, binary = false, complete = false } = options;
+  const sources = await openSources(context, files, options);
+  const totalBytes = follow ? undefined : sumOf(sources);
+  const paths = files.filter((name) => name !== devNull);
+  const areFiles = paths.length > 0 && sources.every(({ name, isRegularFile }) => isRegularFile || name === devNull);
+  if (follow && !areFiles)
+    throw new UsageError('--follow is for regular files; a pipe or standard input is read to its end without it');
+  const history = follow || (areFiles && producerId !== undefined) ? await historyOf(paths) : undefined;
+  const { messagePalette: palette } = context;
+  const { interrupted: signal, env } = io;
+  const waiting = follow ? 'trying again until it is back' : 'trying again for a minute';
+  const patience = {
+    onInterruption: (error: Error) => notice(palette.yellow(`${error.message}; ${waiting}`)),
+    onResumption: () => notice(palette.green('resumed')),
+  };
+  const reading = { encoding, binary, longLines, complete: complete || files.at(-1) === devNull, onNotice: notice };
+  const settings = { producerId, fencingToken, codec, signal, ...reading, ...patience };
   const startedMs = performance.now();
   let failed = false;
   try {
     await withClient(options, async (client) => {
-      if (options.create) await createIfMissing(client, stream);
+      const create = (): Promise<void> => createIfMissing(client, stream, signal);
+      if (options.create) await patiently(create, { ...patience, giveUpAfterMs: follow ? Infinity : 0 }, signal);
       if (options.progress && options.output === 'text') progress.start();
-      const { producer: producerId, fencingToken, codec, encoding, longLines } = options;
-      const { follow = false, binary = false, complete = false } = options;
-      const together = follow && producerId === undefined;
-      const { messagePalette: palette } = context;
-      await appendLines(
-        client,
-        stream,
-        sources,
-        {
-          producerId,
-          fencingToken,
-          codec,
-          encoding,
-          binary,
-          longLines,
-          complete,
-          onNotice: notice,
-          together,
-          signal: io.interrupted,
-          onInterruption: (error) => notice(palette.yellow(`${error.message}; trying again for a minute`)),
-          onResumption: () => notice(palette.green('resumed')),
-        },
-        totals,
-      );
+      if (history) await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
+      else await appendLines(client, stream, sources, settings, totals);
     });
   } catch (error) {
-    failed = true;
-    throw error;
+    // An interrupt ends a wait for the server with its own reason.
+    failed = !signal.aborted || (error !== signal.reason && (error as Error).name !== 'AbortError');
+    if (failed) throw error;
   } finally {
     progress.stop();
-    if (!failed || totals.records > 0) await report(context, stream, totals, performance.now() - startedMs, options);
+    if (!failed || totals.stored.appendedRecords > 0)
+      await report(context, stream, totals, performance.now() - startedMs, options);
   }
-  if (io.interrupted.aborted && !options.follow) throw interruption(options.producer);
+  if (totals.unsentLines > 0) {
+    const unsent = `the server has not confirmed the last ${plural(totals.unsentLines, 'line')}`;
+    if (producerId === undefined) throw new CommandError('OUTCOME_UNKNOWN', unsent);
+    context.note(`${unsent}; the next run appends what is missing`);
+  }
+  if (follow) return;
+  if (signal.aborted) throw interruption(producerId);
+  if (totals.lostBytes > 0)
+    throw new CommandError(
+      'LINES_LOST',
+      `at least ${formatBytes(totals.lostBytes)} of the input could not be read any more; all else was appended`,
+      'Keep rotated files next to the log until a run has read them. The next run goes on as usual.',
+    );
 }
 
 /** Asked first: a token that may append to what is there need not be one that may create. */
-async function createIfMissing(client: LogboomClient, stream: string): Promise<void> {
+async function createIfMissing(client: LogboomClient, stream: string, signal: AbortSignal): Promise<void> {
   try {
-    await client.streams.get(stream);
+    await client.streams.get(stream, { signal });
   } catch (error) {
     if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-    await client.streams.create(stream, { ifNotExists: true });
+    await client.streams.create(stream, { ifNotExists: true, signal });
   }
 }
 
@@ -149,23 +166,21 @@ async function openSources(
   context: CommandContext,
   files: readonly string[],
   options: AppendCommandOptions,
-  notice: (message: string) => void,
 ): Promise<Source[]> {
   const { stdin } = context.io;
   if (options.producer === '') throw new UsageError('--producer: an id has 1 to 128 bytes');
   const names = files.length === 0 ? ['-'] : files;
   if (names.filter((name) => name === '-').length > 1)
     throw new UsageError('standard input (-) can be given only once');
-  if (options.follow && names.includes('-'))
-    throw new UsageError('--follow is for files; standard input is read to its end without it');
-  const follow: FollowOptions | undefined = options.follow ? { pollMs: 200, onNotice: notice } : undefined;
   const { binary = false } = options;
   const sources: Source[] = [];
-  for (const [index, name] of names.entries()) {
-    // Numbers go over all files in order: an earlier file must not grow any more.
-    const grows = follow && (options.producer === undefined || index === names.length - 1) ? follow : undefined;
-    sources.push(name === '-' ? streamSource('standard input', stdin, binary) : await fileSource(name, grows, binary));
-  }
+  for (const name of names)
+    try {
+      sources.push(name === '-' ? streamSource('standard input', stdin, binary) : await fileSource(name, binary));
+    } catch (error) {
+      // A follower waits for such a file, and says so.
+      if (!options.follow || !(isAbsence(error) || (error as NodeJS.ErrnoException).code === 'EACCES')) throw error;
+    }
   if (names.includes('-') && stdin.isTTY === true) context.note('reading lines from the terminal; Ctrl-D ends');
   return sources;
 }
@@ -186,8 +201,8 @@ async function report(
   elapsedMs: number,
   options: AppendCommandOptions,
 ): Promise<void> {
-  const { records, bytes, skipped, firstSeq, lastSeq, leftBytes, longLinesSkipped, longLinesCut, unconvertedLines } =
-    totals;
+  const { appendedRecords: records, appendedBytes: bytes, firstSeq, lastSeq } = totals.stored;
+  const { skipped, leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes } = totals;
   const seconds = elapsedMs / 1000;
   if (context.format === 'json') {
     const producer = options.producer;
@@ -203,10 +218,11 @@ async function report(
       seconds: Math.round(seconds * 1e6) / 1e6,
     };
     const longLines = totals.longLines.length > 0 ? totals.longLines : undefined;
-    const unusual = Object.entries({ leftBytes, longLinesSkipped, longLinesCut, unconvertedLines }).filter(
+    const losses = totals.losses.length > 0 ? totals.losses : undefined;
+    const unusual = Object.entries({ leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes }).filter(
       ([, count]) => count > 0,
     );
-    await context.output.write(toJsonLine({ ...summary, ...rates, ...Object.fromEntries(unusual), longLines }));
+    await context.output.write(toJsonLine({ ...summary, ...rates, ...Object.fromEntries(unusual), longLines, losses }));
     return;
   }
   const { palette } = context;
@@ -221,6 +237,7 @@ async function report(
   if (longLinesSkipped > 0) parts.push(`${plural(longLinesSkipped, 'long line')} skipped`);
   if (longLinesCut > 0) parts.push(`${plural(longLinesCut, 'long line')} cut`);
   if (unconvertedLines > 0) parts.push(`${plural(unconvertedLines, 'line')} not converted`);
+  if (lostBytes > 0) parts.push(`at least ${formatBytes(lostBytes)} lost`);
   await context.output.write(`${parts.join(', ')}\n`);
   if (leftBytes === 0) return;
   const left = `${formatBytes(leftBytes)} without an LF at the end were left for the next run`;

@@ -1,8 +1,10 @@
 /** What `append` tells the user about the content of its input. */
 import { ContentError } from '../../tailer/content/content-error.js';
-import type { LineWarning } from '../../tailer/content/line-reader.js';
+import type { LineReader, LineWarning } from '../../tailer/content/line-reader.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { encodingNamed } from '../../tailer/content/encoding.js';
+import { listedMax } from './totals.js';
+import type { AppendTotals } from './totals.js';
 
 export const longLinePolicies = ['fail', 'skip', 'cut'] as const;
 export type LongLinePolicy = (typeof longLinePolicies)[number];
@@ -16,7 +18,36 @@ export function parseEncoding(label: string): string {
   );
 }
 
-export function warningText(warning: LineWarning, source: string, line: number): string {
+/**
+ * Reports what is unusual about a line; false when it is to be left out.
+ *
+ * @throws CommandError LINE_TOO_LONG
+ */
+export function admitLine(
+  { warning, oversizeBytes }: LineReader,
+  { file, line }: { file: string; line: number },
+  lineBytesMax: number,
+  { longLines, onNotice }: { longLines: LongLinePolicy; onNotice: (message: string) => void },
+  totals: AppendTotals,
+): boolean {
+  if (warning === 'invalid-encoding') totals.unconvertedLines += 1;
+  if (warning !== undefined && (warning !== 'invalid-encoding' || totals.unconvertedLines === 1))
+    onNotice(warningText(warning, file, line));
+  if (oversizeBytes === 0) return true;
+  const problem = `line ${line} of ${file} has ${oversizeBytes} bytes, the limit is ${lineBytesMax}`;
+  if (longLines === 'fail')
+    throw new CommandError(
+      'LINE_TOO_LONG',
+      `${problem}; everything before it was appended, nothing from it on`,
+      'Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.',
+    );
+  onNotice(`${problem}; it was ${longLines === 'cut' ? 'cut' : 'skipped'}`);
+  totals[longLines === 'cut' ? 'longLinesCut' : 'longLinesSkipped'] += 1;
+  if (totals.longLines.length < listedMax) totals.longLines.push({ file, line, bytes: oversizeBytes });
+  return longLines === 'cut';
+}
+
+function warningText(warning: LineWarning, source: string, line: number): string {
   switch (warning) {
     case 'invalid-encoding':
       return `line ${line} of ${source} is not valid in its encoding; such lines are stored unconverted`;

@@ -1,14 +1,7 @@
 import { access, constants, open, stat } from 'node:fs/promises';
-import type { FileHandle } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { compressionOf, decompressed, headBytes } from '../../tailer/content/compression.js';
 import { CommandError } from '../common/failure.js';
-
-/**
- * What a source tells besides bytes: `end-of-line` ends an incomplete line although no LF came; `end-for-now` says that all that is
- * there was read, and that more may come.
- */
-export type SourceEvent = Buffer | 'end-of-line' | 'end-for-now';
 
 /** Bytes to be split into lines. */
 export interface Source {
@@ -18,8 +11,10 @@ export interface Source {
   readonly totalBytes: number | undefined;
   /** Whether a later run may find its last line longer: not of an archive, but of a pipe, as in `cat app.log |`. */
   readonly mayGrow: boolean;
+  /** Whether it can be read again at any offset, under its name. */
+  readonly isRegularFile: boolean;
   /** A chunk is valid until the next one is asked for. */
-  events(signal: AbortSignal): AsyncIterable<SourceEvent>;
+  chunks(signal: AbortSignal): AsyncIterable<Buffer>;
 }
 
 const chunkBytes = 256 * 1024;
@@ -29,7 +24,7 @@ const chunkBytes = 256 * 1024;
  *
  * @param binary do not decompress it
  */
-export async function fileSource(path: string, follow: FollowOptions | undefined, binary: boolean): Promise<Source> {
+export async function fileSource(path: string, binary: boolean): Promise<Source> {
   const facts = await stat(path);
   if (facts.isDirectory()) throw new CommandError('EISDIR', `${path} is a directory`, 'Give the files in it.');
   // Opening and closing a named pipe would end its writer.
@@ -37,10 +32,11 @@ export async function fileSource(path: string, follow: FollowOptions | undefined
   const isPlainFile = facts.isFile() && (binary || compressionOf(await headOf(path)) === undefined);
   return {
     name: path,
-    totalBytes: isPlainFile && !follow ? facts.size : undefined,
+    totalBytes: isPlainFile ? facts.size : undefined,
     mayGrow: isPlainFile || !facts.isFile(),
-    events: (signal) =>
-      follow && isPlainFile ? followFile(path, follow, signal) : contentOf(readFile(path, signal), binary, signal),
+    // Those of the kernel have no size, and a redirected standard input may have no name.
+    isRegularFile: facts.isFile() && !/^\/(proc\/|sys\/|dev\/(fd\/|stdin$))/.test(path),
+    chunks: (signal) => contentOf(readFile(path, signal), binary, signal),
   };
 }
 
@@ -49,7 +45,8 @@ export function streamSource(name: string, stream: Readable, binary: boolean): S
     name,
     totalBytes: undefined,
     mayGrow: true,
-    events: (signal) => contentOf(readStream(stream, signal), binary, signal),
+    isRegularFile: false,
+    chunks: (signal) => contentOf(readStream(stream, signal), binary, signal),
   };
 }
 
@@ -98,83 +95,4 @@ async function* readFile(path: string, signal: AbortSignal): AsyncGenerator<Buff
   } finally {
     await file.close();
   }
-}
-
-export interface FollowOptions {
-  /** How often the file is looked at. */
-  readonly pollMs: number;
-  /** Told when the file was replaced or cut, and when it is gone for now. */
-  readonly onNotice: (message: string) => void;
-}
-
-/**
- * The bytes of a file from its beginning, and what is written to it until `signal` aborts.
- *
- * - Renamed and made anew (as logrotate does): the old file is read to its end, and once more after the new one was seen,
- *   then the new one from its beginning.
- * - Cut (copytruncate): what was written between the last look and the cut is lost to any reader; the file is read from
- *   its beginning again. Noticed by a size below what was read.
- * - Gone: waits for it to come back.
- *
- * An incomplete last line ends with its file; otherwise it waits for its LF.
- */
-async function* followFile(path: string, options: FollowOptions, signal: AbortSignal): AsyncGenerator<SourceEvent> {
-  let file: FileHandle = await open(path, 'r');
-  let inode = (await file.stat()).ino;
-  let position = 0;
-  let gone = false;
-  const buffer = Buffer.allocUnsafeSlow(chunkBytes);
-  try {
-    while (!signal.aborted) {
-      const { bytesRead } = await file.read(buffer, 0, buffer.length, position);
-      if (bytesRead > 0) {
-        position += bytesRead;
-        yield buffer.subarray(0, bytesRead);
-        continue;
-      }
-      yield 'end-for-now';
-      const facts = await stat(path).catch(() => undefined);
-      if (!facts) {
-        if (!gone) options.onNotice(`${path} is gone; waiting for it to come back`);
-        gone = true;
-      } else if (facts.ino !== inode) {
-        const next: FileHandle = await open(path, 'r');
-        // Whoever had the old file open may have written to it until the new one was there.
-        for (;;) {
-          const { bytesRead: rest } = await file.read(buffer, 0, buffer.length, position);
-          if (rest === 0) break;
-          position += rest;
-          yield buffer.subarray(0, rest);
-        }
-        await file.close();
-        file = next;
-        inode = (await file.stat()).ino;
-        position = 0;
-        gone = false;
-        options.onNotice(`${path} was replaced; going on with the new file`);
-        yield 'end-of-line';
-        continue;
-      } else if (facts.size < position) {
-        position = 0;
-        options.onNotice(`${path} was cut; going on from its beginning`);
-        yield 'end-of-line';
-        continue;
-      }
-      await wait(options.pollMs, signal);
-    }
-  } finally {
-    await file.close();
-  }
-}
-
-function wait(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const finish = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', finish);
-      resolve();
-    };
-    const timer = setTimeout(finish, delayMs);
-    signal.addEventListener('abort', finish, { once: true });
-  });
 }

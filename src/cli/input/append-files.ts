@@ -1,0 +1,114 @@
+/** `append --follow` and `append --producer` for regular files, on the tailer. */
+import { randomUUID } from 'node:crypto';
+import { homedir } from 'node:os';
+import path from 'node:path';
+import type { LogboomClient } from '../../client/index.js';
+import { CheckpointFile, noCheckpoints } from '../../tailer/checkpoints.js';
+import type { Checkpoints } from '../../tailer/checkpoints.js';
+import { MismatchError, TakenOverError } from '../../tailer/events.js';
+import type { Loss, TailerEvent } from '../../tailer/events.js';
+import type { History } from '../../tailer/paths.js';
+import { StreamSink } from '../../tailer/stream-sink.js';
+import { tailFiles } from '../../tailer/tailer.js';
+import { CommandError, describeFileProblem } from '../common/failure.js';
+import { formatBytes } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { mismatchFailure } from './append-lines.js';
+import type { AppendLinesOptions } from './append-lines.js';
+import { admitLine, contentFailure } from './content.js';
+import { listedMax } from './totals.js';
+import type { AppendTotals } from './totals.js';
+
+export interface AppendFilesOptions extends AppendLinesOptions {
+  readonly follow: boolean;
+  readonly history: History;
+  readonly stateDir: string | undefined;
+  readonly env: CommandIo['env'];
+}
+
+/** @throws CommandError PRODUCER_MISMATCH, PRODUCER_FENCED, LINE_TOO_LONG */
+export async function appendFiles(
+  client: LogboomClient,
+  stream: string,
+  paths: readonly string[],
+  options: AppendFilesOptions,
+  totals: AppendTotals,
+): Promise<void> {
+  const { producerId = `auto-${randomUUID()}`, follow, signal, onNotice } = options;
+  const giveUpAfterMs = follow ? Infinity : 60_000;
+  const sink = await StreamSink.open(client, { ...options, stream, producerId, giveUpAfterMs });
+  totals.stored = sink;
+  const checkpoints = options.producerId === undefined ? noCheckpoints : await openCheckpoints(sink.key, options);
+  // Messages name a file as the user did.
+  const nameOf = (file: string): string => paths.find((given) => path.resolve(given) === file) ?? file;
+  try {
+    await tailFiles(
+      {
+        paths,
+        sink,
+        checkpoints,
+        follow,
+        signal,
+        history: options.history,
+        encoding: options.encoding,
+        binary: options.binary,
+        isComplete: options.complete,
+        judgeLine: (line, file, lineNumber) =>
+          admitLine(line, { file: nameOf(file), line: lineNumber }, sink.lineBytesMax, options, totals),
+        contentFailure: (error, file, lines) => contentFailure(error, nameOf(file), lines) as Error,
+        onEvent: (event) => {
+          const file = nameOf(event.file);
+          onNotice(eventText({ ...event, file }));
+          if (event.type !== 'loss') return;
+          totals.lostBytes += event.bytes;
+          if (totals.losses.length < listedMax) totals.losses.push({ file, cause: event.cause, bytes: event.bytes });
+        },
+      },
+      totals,
+    );
+  } catch (error) {
+    if (error instanceof MismatchError) throw mismatchFailure(producerId, error);
+    if (!(error instanceof TakenOverError)) throw error;
+    const reason = sink.appendedRecords > 0 ? 'PRODUCER_FENCED' : 'PRODUCER_BUSY';
+    const hint = 'Only one process at a time can append with an ID. Other input needs another --producer ID.';
+    throw new CommandError(reason, `another process is appending as producer ${producerId}`, hint);
+  }
+}
+
+async function openCheckpoints(key: object, { stateDir, env, onNotice }: AppendFilesOptions): Promise<Checkpoints> {
+  try {
+    const stateHome = (): string => env['XDG_STATE_HOME'] || path.join(env['HOME'] || homedir(), '.local', 'state');
+    return await CheckpointFile.open(stateDir ?? path.join(stateHome(), 'logboom'), key);
+  } catch (error) {
+    const problem = `checkpoints cannot be written: ${(error as Error).message}`;
+    if (stateDir !== undefined)
+      throw new CommandError('STATE_DIRECTORY_UNUSABLE', problem, 'Give a --state-dir that this user can write.');
+    // A job in a read-only container still runs.
+    onNotice(`${problem}; without a --state-dir the next run cannot go on after a rotation`);
+    return noCheckpoints;
+  }
+}
+
+function eventText(event: TailerEvent): string {
+  switch (event.type) {
+    case 'absent':
+      return `${event.file} is not there; waiting for it`;
+    case 'replaced':
+      return `${event.file} was replaced or moved; reading it to its end, and the new file from its beginning`;
+    case 'truncated':
+      return `${event.file} was cut; going on with its copy, and then from its beginning`;
+    case 'unreadable':
+      return describeFileProblem(event.error) ?? `${event.file} cannot be read: ${event.error.message}`;
+    case 'loss':
+      return lossText(event);
+  }
+}
+
+function lossText({ file, cause, bytes, offset, detail }: Loss): string {
+  if (cause === 'damaged')
+    return `lost: ${file} (${formatBytes(bytes)}) ${detail}; its content behind byte ${offset} was not appended`;
+  const what = `${file} was ${cause === 'truncated' ? 'cut' : 'deleted or moved away'}, and no complete copy was found`;
+  return bytes === 0
+    ? `${what}; anything written to it behind byte ${offset} is lost`
+    : `lost: ${what}; at least ${formatBytes(bytes)} behind byte ${offset} were not appended`;
+}

@@ -1,0 +1,122 @@
+import { createHash, randomUUID } from 'node:crypto';
+import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import path from 'node:path';
+import { Batch } from './batch.js';
+import { TakenOverError } from './events.js';
+import { isAbsence } from './paths.js';
+import type { TrackedFiles } from './tracker.js';
+
+/**
+ * Written before its batch is sent. Whether a crash came before or after the batch was stored, the next run sends the same
+ * lines under the same numbers, and goes on from the same positions, even if the files are gone by then.
+ */
+export interface Checkpoint {
+  /** The record number of the batch's first line. */
+  readonly firstNumber: number;
+  /** Empty once everything is acknowledged. */
+  readonly batch: Batch;
+  /** Positions behind the batch. */
+  readonly files: TrackedFiles;
+}
+
+export interface Checkpoints {
+  /** Undefined when there is none, or none that can be trusted. */
+  load(): Promise<Checkpoint | undefined>;
+  /** Durable when it resolves. @throws TakenOverError */
+  save(checkpoint: Checkpoint): Promise<void>;
+}
+
+/** For a run that nobody will resume. */
+export const noCheckpoints: Checkpoints = { load: () => Promise.resolve(undefined), save: () => Promise.resolve() };
+
+const formatVersion = 1;
+const checksumLength = 64;
+
+/** One file, replaced atomically: the SHA-256 of the rest, a line of JSON, and the batch. */
+export class CheckpointFile implements Checkpoints {
+  readonly #path: string;
+  readonly #key: object;
+  /** Of the file as this process has last read or written it. */
+  #checksum = '';
+
+  /**
+   * @param key says whose checkpoint it is
+   * @throws when the directory cannot be written
+   */
+  static async open(directory: string, key: object): Promise<CheckpointFile> {
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    const name = `${sha256(Buffer.from(JSON.stringify(key))).slice(0, 32)}.checkpoint`;
+    const file = new CheckpointFile(path.join(directory, name), key);
+    await rm(await file.#writeTemporary([]), { force: true });
+    // Left by runs that were killed while they wrote.
+    for (const other of await readdir(directory))
+      if (other.startsWith(`${name}.`)) await rm(path.join(directory, other), { force: true });
+    return file;
+  }
+
+  private constructor(file: string, key: object) {
+    this.#path = file;
+    this.#key = key;
+  }
+
+  async load(): Promise<Checkpoint | undefined> {
+    const bytes = await readFile(this.#path).catch(absentAs(Buffer.alloc(0)));
+    this.#checksum = bytes.toString('latin1', 0, checksumLength);
+    const body = bytes.subarray(checksumLength);
+    if (sha256(body) !== this.#checksum) return undefined;
+    const end = body.indexOf(10, 1);
+    const { version, firstNumber, files } = JSON.parse(body.toString('utf8', 0, end)) as Checkpoint & {
+      version: number;
+    };
+    return version === formatVersion ? { firstNumber, files, batch: new Batch(body.subarray(end + 1)) } : undefined;
+  }
+
+  async save({ firstNumber, files, batch }: Checkpoint): Promise<void> {
+    const json = Buffer.from(`\n${JSON.stringify({ version: formatVersion, key: this.#key, firstNumber, files })}\n`);
+    const checksum = sha256(json, batch.encoded);
+    if (checksum === this.#checksum) return;
+    const temporary = await this.#writeTemporary([Buffer.from(checksum), json, batch.encoded]);
+    // A file that was deleted meanwhile is simply written again.
+    const found = await this.#checksumOnDisk().catch(absentAs(this.#checksum));
+    const isOurs = found === this.#checksum && (await rename(temporary, this.#path).then(() => true, absentAs(false)));
+    if (!isOurs) {
+      await rm(temporary, { force: true });
+      throw new TakenOverError(`another process has written ${this.#path}`);
+    }
+    this.#checksum = checksum;
+    // Windows cannot sync a directory.
+    if (process.platform === 'win32') return;
+    const directory = await open(path.dirname(this.#path), 'r');
+    await directory.sync().finally(() => directory.close());
+  }
+
+  async #writeTemporary(parts: readonly Buffer[]): Promise<string> {
+    const temporary = `${this.#path}.${randomUUID()}`;
+    // It holds lines of the log.
+    const handle = await open(temporary, 'wx', 0o600);
+    try {
+      for (const part of parts) await handle.writeFile(part);
+      if (parts.length > 0) await handle.datasync();
+    } finally {
+      await handle.close();
+    }
+    return temporary;
+  }
+
+  async #checksumOnDisk(): Promise<string> {
+    const handle = await open(this.#path, 'r');
+    const { buffer, bytesRead } = await handle.read(Buffer.alloc(checksumLength)).finally(() => handle.close());
+    return buffer.toString('latin1', 0, bytesRead);
+  }
+}
+
+function sha256(...parts: Buffer[]): string {
+  return parts.reduce((hash, part) => hash.update(part), createHash('sha256')).digest('hex');
+}
+
+function absentAs<Value>(value: Value): (error: unknown) => Value {
+  return (error) => {
+    if (isAbsence(error)) return value;
+    throw error;
+  };
+}

@@ -1,0 +1,48 @@
+import { createHash } from 'node:crypto';
+
+/** How much of a file's beginning, and of what lies before an offset, goes into a fingerprint. */
+export const edgeBytes = 4096;
+
+/** The first and the last bytes of the content before `offset`. Offsets count decompressed bytes. */
+export interface Edges {
+  readonly offset: number;
+  readonly head: Buffer;
+  readonly tail: Buffer;
+}
+
+/**
+ * A position in some content, with enough to recognize that content under another name, inode or compression. The head alone
+ * would confuse files that share a beginning, the tail alone files that repeat a line.
+ */
+export interface Fingerprint {
+  readonly offset: number;
+  readonly head: string;
+  readonly tail: string;
+}
+
+export const noEdges: Edges = { offset: 0, head: Buffer.alloc(0), tail: Buffer.alloc(0) };
+
+export function hashOf(bytes: Buffer): string {
+  return createHash('sha256').update(bytes).digest('base64url').slice(0, 22);
+}
+
+export function fingerprintOf({ offset, head, tail }: Edges): Fingerprint {
+  return { offset, head: hashOf(head), tail: hashOf(tail) };
+}
+
+export function fits(edges: Edges | undefined, fingerprint: Fingerprint): edges is Edges {
+  return (
+    edges?.offset === fingerprint.offset &&
+    hashOf(edges.head) === fingerprint.head &&
+    hashOf(edges.tail) === fingerprint.tail
+  );
+}
+
+/** The edges after more bytes. They are copies, so the bytes may be used again. */
+export function extended({ offset, head, tail }: Edges, bytes: Buffer): Edges {
+  return {
+    offset: offset + bytes.length,
+    head: head.length < edgeBytes ? Buffer.concat([head, bytes.subarray(0, edgeBytes - head.length)]) : head,
+    tail: Buffer.concat([tail, bytes.subarray(-edgeBytes)]).subarray(-edgeBytes),
+  };
+}

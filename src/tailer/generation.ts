@@ -1,0 +1,40 @@
+import type { Fingerprint } from './fingerprint.js';
+import type { LogFile } from './log-file.js';
+import type { Entry } from './paths.js';
+
+/** What a checkpoint keeps of a generation. */
+export interface GenerationRecord {
+  readonly id: number;
+  source: string;
+  /** Where it was seen last. */
+  path: string;
+  inode: string;
+  born: string;
+  state: 'live' | 'rotated' | 'missing';
+  /** Behind the last line that was taken. */
+  position: Fingerprint;
+  lines: number;
+  /** As far as the content is known. It tells generations apart before they are read, and measures a loss. */
+  seen: Fingerprint;
+  /** While its file has this stamp there is nothing to read, and it need not be opened. */
+  finishedStamp?: string | undefined;
+  /** The last line was taken without its line feed, which is no empty line if it still comes. */
+  lacksLineFeed?: boolean | undefined;
+  /** It was rotated before its source was first seen, and was passed over. */
+  isHistory?: boolean | undefined;
+  /** It may have begun by a truncation: a writer without O_APPEND then leaves NULs up to its old offset. */
+  mayHaveHole?: boolean | undefined;
+  /** A copy of the beginning of that generation; its lines are read there. */
+  copyOf?: number | undefined;
+}
+
+/** One content of a log, from its first byte until rotation ends it, through renames, copies and compression. */
+export interface Generation {
+  readonly record: GenerationRecord;
+  /** Undefined when it is missing, or open under no name that belongs to its source. */
+  entry: Entry | undefined;
+  /** Undefined when it is missing, or finished and closed. */
+  file: LogFile | undefined;
+  /** When it was last seen to grow or to be rotated. */
+  activeAtMs: number;
+}

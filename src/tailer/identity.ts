@@ -1,0 +1,127 @@
+/** Which file holds which generation. Content decides; inode and name only choose between files whose content fits. */
+import type { Fingerprint } from './fingerprint.js';
+import type { Generation, GenerationRecord } from './generation.js';
+import type { LogFile } from './log-file.js';
+import type { Entry, FileFacts } from './paths.js';
+
+/** An open file, with its entry unless it has no name that belongs to a source. */
+export interface Place {
+  readonly file: LogFile;
+  readonly entry: Entry | undefined;
+}
+
+export interface Placement extends Place {
+  /** False when the file has what was read of the generation, but not all that was seen of it. */
+  readonly isWhole: boolean;
+}
+
+/** A generation may be in any file that has this fingerprint. */
+interface Claim {
+  readonly generation: Generation;
+  readonly fingerprint: Fingerprint;
+}
+
+/** Less content than this may well be the same in two generations: a header, a line without a time. */
+const distinctiveBytes = 4096;
+
+/**
+ * Gives each generation the file that holds it, if there is one, and no file to two of them.
+ *
+ * @param places oldest first
+ */
+export async function placeGenerations(
+  generations: readonly Generation[],
+  places: readonly Place[],
+  sources: ReadonlySet<string>,
+): Promise<Map<Generation, Placement>> {
+  const placed = new Map<Generation, Placement>();
+  const free = new Set(places);
+  const tryPlace = async ({ generation, fingerprint }: Claim, place: Place | undefined): Promise<void> => {
+    if (!place || placed.has(generation) || !free.has(place)) return;
+    const { record } = generation;
+    if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
+    if (!(await holds(place, record, fingerprint))) return;
+    placed.set(generation, { ...place, isWhole: fingerprint.offset >= record.seen.offset });
+    free.delete(place);
+  };
+  const byInode = new Map(places.map((place) => [place.file.facts.inode, place]));
+  const claims = generations.flatMap(claimsOf);
+  // The inode of a file that we keep open cannot have been used again.
+  for (const claim of claims) {
+    const { file, record } = claim.generation;
+    const isWhole = claim.fingerprint.offset >= record.seen.offset;
+    const place = byInode.get(record.inode);
+    if (!file || !place || !isWhole || record.copyOf !== undefined) continue;
+    if (record.state === 'live' && !place.entry) await tryPlace(claim, await longerVersionOf(file, free));
+    await tryPlace(claim, place);
+  }
+
+  // The longest first, as a short one also fits every file that begins like it. An original comes before its copy.
+  const rankOf = ({ generation, fingerprint }: Claim): number =>
+    2 * fingerprint.offset + Number(generation.record.copyOf === undefined);
+  const open = claims.filter(({ generation }) => !placed.has(generation));
+  for (const rank of [...new Set(open.map(rankOf))].sort((a, b) => b - a)) {
+    const group = open.filter((claim) => rankOf(claim) === rank);
+    for (const claim of group) await tryPlace(claim, byInode.get(claim.generation.record.inode));
+    for (const claim of group) for (const place of free) await tryPlace(claim, place);
+  }
+  return placed;
+}
+
+/**
+ * Whether an unknown file is a copy of the beginning of another: `copytruncate` before it truncates, or the archive of a file
+ * that is still open. Answers the fingerprint of the copy's end.
+ */
+export async function copiedPart(copy: LogFile, { file: original, entry }: Place): Promise<Fingerprint | undefined> {
+  const isPossible = entry?.isLive ? !wasWrittenBefore(copy.facts, original.facts) : copy.isCompressed || !entry;
+  if (original.isCompressed || !isPossible) return undefined;
+  const head = await copy.head();
+  if (head.length === 0 || !head.equals((await original.head()).subarray(0, head.length))) return undefined;
+  const end = await copy.end();
+  return (await original.has(end)) ? end : undefined;
+}
+
+/** rsync and editors replace a file by a new one that has all its content. An archive of it shows a rotation instead. */
+async function longerVersionOf({ seen }: LogFile, places: ReadonlySet<Place>): Promise<Place | undefined> {
+  if (seen.offset <= distinctiveBytes) return undefined;
+  for (const place of places)
+    if (place.entry && (await place.file.has(seen))) return place.entry.isLive ? place : undefined;
+  return undefined;
+}
+
+function claimsOf(generation: Generation): Claim[] {
+  const { seen, position } = generation.record;
+  if (seen.offset <= position.offset) return [{ generation, fingerprint: position }];
+  // Every file has the position 0.
+  return [seen, position].filter(({ offset }) => offset > 0).map((fingerprint) => ({ generation, fingerprint }));
+}
+
+async function holds({ file, entry }: Place, record: GenerationRecord, fingerprint: Fingerprint): Promise<boolean> {
+  if (!(await file.has(fingerprint))) return false;
+  // A copy that has grown is judged anew.
+  if (record.copyOf !== undefined) return entry?.isLive === false && (await file.end()).offset === fingerprint.offset;
+  return fingerprint === record.position || file.has(record.position);
+}
+
+function mayMove(
+  record: GenerationRecord,
+  { offset }: Fingerprint,
+  { file, entry }: Place,
+  sources: ReadonlySet<string>,
+): boolean {
+  const isSameInode = file.facts.inode === record.inode;
+  if (isSameInode && String(file.facts.bornNs) === record.born) return true;
+  if (offset === 0) return false;
+  if (entry === undefined) return isSameInode;
+  if (entry.source !== record.source && sources.has(record.source) && !isSameInode) return false;
+  if (offset > distinctiveBytes) return true;
+  return record.state === 'live' || (record.state === 'rotated' && (!entry.isLive || entry.source !== record.source));
+}
+
+/** Then it is an earlier generation with the same lines. A time of birth counts only where it is evidently a real one. */
+function wasWrittenBefore(file: FileFacts, other: FileFacts): boolean {
+  // Tools that preserve the time of modification may round it down.
+  const slackNs = file.modifiedNs % 1000n === 0n ? 1_000_000_000n : 1000n;
+  const isBirthKnown = other.bornNs !== other.changedNs && other.bornNs <= other.modifiedNs;
+  return isBirthKnown && file.modifiedNs + slackNs < other.bornNs;
+}

@@ -1,0 +1,167 @@
+/** Which files belong to the paths that were given: the files themselves, and what rotation has made of them. */
+import type { BigIntStats } from 'node:fs';
+import { readdir, readlink, realpath, stat } from 'node:fs/promises';
+import path from 'node:path';
+
+/** What the file system says about a file. */
+export interface FileFacts {
+  /** Device and inode. A deleted file's inode is soon used again. */
+  readonly inode: string;
+  /** Some file systems give 0 or the time of the last change instead, so this is only a hint. */
+  readonly bornNs: bigint;
+  readonly modifiedNs: bigint;
+  readonly changedNs: bigint;
+  readonly bytes: number;
+  /** Survives a rename and a reboot, but no write. */
+  readonly stamp: string;
+}
+
+export interface Entry extends FileFacts {
+  /** Without symbolic links. */
+  readonly path: string;
+  /** The given path whose file this is or was. */
+  readonly source: string;
+  /** The file at `source` itself. */
+  readonly isLive: boolean;
+  /** Its place among the given paths; undefined for a rotated file that was only found. */
+  readonly givenIndex: number | undefined;
+}
+
+/** A file or directory that is there and cannot be read. */
+export interface Obstacle {
+  readonly source: string;
+  readonly path: string;
+  readonly error: Error;
+}
+
+export interface Listing {
+  /** Each file once: the given ones in order, then the rotated ones, oldest first. */
+  readonly entries: readonly Entry[];
+  readonly obstacles: readonly Obstacle[];
+}
+
+const archiveSuffix = /(\.(gz|zst|zstd|xz|bz2|lz4|zip))+$/;
+/** app.log.1, app.log-20240131, app.log.2024-01-31_12, app.log.old */
+const rotatedSuffix = /^([._-]\d[\dTZ._:-]*|\.old)?$/;
+/** app.1.log, app-2024-01-31.log; not worker-2.log, which is more likely another program's log. */
+const rotatedInfix = /^(\.\d{1,3}|[._-]\d{4}-?\d\d-?\d\d[\dTZ._:-]*)$/;
+
+function isRotatedName(name: string, liveName: string): boolean {
+  if (name === liveName) return false;
+  const plain = name.replace(archiveSuffix, '');
+  if (plain.startsWith(liveName) && rotatedSuffix.test(plain.slice(liveName.length))) return true;
+  const { name: stem, ext } = path.parse(liveName);
+  if (ext === '' || !plain.startsWith(stem) || !plain.endsWith(ext)) return false;
+  return rotatedInfix.test(plain.slice(stem.length, -ext.length));
+}
+
+/** Each path, absolute, with its source: of `app.log.1` given together with `app.log` that is `app.log`, otherwise the path itself. */
+export function sourcesOf(paths: readonly string[]): Map<string, string> {
+  const absolute = paths.map((given) => path.resolve(given));
+  return new Map(absolute.map((given) => [given, sourceOf(given, absolute)]));
+}
+
+function sourceOf(given: string, paths: readonly string[]): string {
+  const isRotationOf = (other: string): boolean =>
+    other.length < given.length &&
+    path.dirname(other) === path.dirname(given) &&
+    isRotatedName(path.basename(given), path.basename(other));
+  const live = paths.find(isRotationOf);
+  return live === undefined ? given : sourceOf(live, paths);
+}
+
+export function factsOf(stats: BigIntStats): FileFacts {
+  return {
+    inode: `${stats.dev}:${stats.ino}`,
+    bornNs: stats.birthtimeNs,
+    modifiedNs: stats.mtimeNs,
+    changedNs: stats.ctimeNs,
+    bytes: Number(stats.size),
+    stamp: `${stats.ino}:${stats.size}:${stats.mtimeNs}`,
+  };
+}
+
+export function isAbsence(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'ENOENT' || code === 'ENOTDIR';
+}
+
+/** @param sources the source of each given path, in order */
+export async function listFiles(sources: ReadonlyMap<string, string>): Promise<Listing> {
+  const obstacles: Obstacle[] = [];
+  const attempt = <Result>(source: string, at: string, action: Promise<Result>): Promise<Result | undefined> =>
+    action.catch((error: Error) => {
+      if (!isAbsence(error)) obstacles.push({ source, path: at, error });
+      return undefined;
+    });
+  const entryAt = async (source: string, at: string, givenIndex?: number): Promise<Entry | undefined> => {
+    const real = await attempt(source, at, realpath(at));
+    const stats = real === undefined ? undefined : await attempt(source, at, stat(real, { bigint: true }));
+    if (real === undefined || stats === undefined) return undefined;
+    if (stats.isFile()) return { ...factsOf(stats), path: real, source, isLive: at === source, givenIndex };
+    if (givenIndex !== undefined) obstacles.push({ source, path: at, error: new Error('it is not a regular file') });
+    return undefined;
+  };
+
+  const given = await Promise.all([...sources].map(([at, source], index) => entryAt(source, at, index)));
+  const directories = new Map<string, string[]>();
+  const rotated: (Entry | undefined)[] = [];
+  for (const source of new Set(sources.values()))
+    for (const live of await linkedPaths(source)) {
+      const directory = path.dirname(live);
+      const names = directories.get(directory) ?? (await attempt(source, directory, readdir(directory))) ?? [];
+      directories.set(directory, names);
+      const found = new Set(names.filter((name) => isRotatedName(name, path.basename(live))));
+      for (const name of found) {
+        // An archive is incomplete until its original is removed.
+        const original = name.replace(archiveSuffix, '');
+        if (original === name || !found.has(original)) rotated.push(await entryAt(source, path.join(directory, name)));
+      }
+    }
+
+  const byInode = new Map<string, Entry>();
+  for (const entry of [...given, ...rotated.filter((found) => found !== undefined).sort(oldestFirst)])
+    if (entry && !byInode.has(entry.inode)) byInode.set(entry.inode, entry);
+  return { entries: [...byInode.values()], obstacles };
+}
+
+/** Whether a rotated file was there already at some moment. */
+export type History = (entry: Entry) => boolean;
+
+/** For a run that can only begin to read later: what is rotated from now on is not history. */
+export async function historyOf(paths: readonly string[]): Promise<History> {
+  const nowNs = BigInt(Date.now() - 1000) * 1_000_000n;
+  const { entries } = await listFiles(sourcesOf(paths));
+  const stamps = new Set(entries.filter(({ isLive }) => !isLive).map(({ stamp }) => stamp));
+  const liveNs = (source: string): bigint =>
+    entries.find((entry) => entry.isLive && entry.source === source)?.modifiedNs ?? nowNs;
+  return ({ stamp, source, modifiedNs }) => stamps.has(stamp) || modifiedNs < liveNs(source);
+}
+
+/** A file that was renamed within its directory to a name that says nothing. */
+export async function findByInode(directory: string, inode: string): Promise<string | undefined> {
+  for (const name of await readdir(directory).catch(() => [])) {
+    const at = path.join(directory, name);
+    const stats = await stat(at, { bigint: true }).catch(() => undefined);
+    if (stats?.isFile() && factsOf(stats).inode === inode) return at;
+  }
+  return undefined;
+}
+
+/** A path, and where its symbolic links lead: rotation may happen at either end, also while the last one dangles. */
+async function linkedPaths(source: string): Promise<string[]> {
+  const paths = [source];
+  for (let at = source; paths.length < 8; paths.push(at)) {
+    const target = await readlink(at).catch(() => undefined);
+    if (target === undefined) break;
+    at = path.resolve(await realpath(path.dirname(at)).catch(() => path.dirname(at)), target);
+  }
+  return paths;
+}
+
+function oldestFirst(a: Entry, b: Entry): number {
+  if (a.modifiedNs !== b.modifiedNs) return a.modifiedNs < b.modifiedNs ? -1 : 1;
+  // Within one tick of the clock the names decide: counters grow with age, dates do not.
+  const order = a.path.localeCompare(b.path, 'en', { numeric: true });
+  return /\d{4}/.test(path.basename(a.path)) ? order : -order;
+}

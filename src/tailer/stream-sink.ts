@@ -1,0 +1,150 @@
+import { randomInt } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isLogboomError } from '../base/errors.js';
+import { isRetryable } from '../client/common/errors.js';
+import type { Limits, LogboomClient, ProducerState } from '../client/index.js';
+import type { Sink } from './sink.js';
+
+export interface Patience {
+  /** For one call; Infinity waits without end. */
+  readonly giveUpAfterMs: number;
+  readonly onInterruption: (error: Error) => void;
+  readonly onResumption: () => void;
+}
+
+export interface StreamSinkOptions extends Patience {
+  readonly stream: string;
+  readonly producerId: string;
+  readonly fencingToken: string | undefined;
+  readonly codec: 'zstd' | 'none';
+  /** Ends the wait for everything but `send`. */
+  readonly signal: AbortSignal;
+}
+
+/** Encoding adds this much to a value at most: the field's tag and its length. */
+export const encodingBytesMax = 6;
+const comparedRecordsMax = 5000;
+/** Shorter interruptions, such as an election, are not worth a notice. */
+const quietMs = 1000;
+
+/** Calls again while the server is absent or refuses for now. Only for calls that do no harm when they are repeated. */
+export async function patiently<Result>(
+  call: () => Promise<Result>,
+  patience: Patience,
+  signal: AbortSignal,
+): Promise<Result> {
+  const startedMs = performance.now();
+  let isTold = false;
+  for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 2000))
+    try {
+      const result = await call();
+      if (isTold) patience.onResumption();
+      return result;
+    } catch (error) {
+      const waitedMs = performance.now() - startedMs;
+      const mayPass = isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
+      if (!mayPass || waitedMs >= patience.giveUpAfterMs) throw error;
+      signal.throwIfAborted();
+      if (!isTold && waitedMs >= quietMs) {
+        isTold = true;
+        patience.onInterruption(error as Error);
+      }
+      await sleep(pauseMs, undefined, { signal });
+    }
+}
+
+/** A producer of a Logboom stream. */
+export class StreamSink implements Sink {
+  readonly nextNumber: number;
+  readonly lineBytesMax: number;
+  readonly batchLinesMax: number;
+  readonly batchBytes: number;
+  /** Whose numbers these are: a checkpoint holds for no other cluster, and for no later stream of the same name. */
+  readonly key: object;
+  /** What this sink has stored. */
+  appendedRecords = 0;
+  appendedBytes = 0;
+  firstSeq: number | undefined;
+  lastSeq: number | undefined;
+  readonly #client: LogboomClient;
+  readonly #options: StreamSinkOptions;
+  readonly #streamEpoch: number;
+  readonly #epoch: number;
+  readonly #lastSeqAtOpen: number | undefined;
+
+  static async open(client: LogboomClient, options: StreamSinkOptions): Promise<StreamSink> {
+    const { stream, producerId, signal } = options;
+    const [cluster, producer] = await patiently(
+      () => Promise.all([client.cluster.describe({ signal }), client.producer(stream, producerId, { signal })]),
+      // Only a follower waits for a server that it has never seen.
+      { ...options, giveUpAfterMs: options.giveUpAfterMs === Infinity ? Infinity : 0 },
+      signal,
+    );
+    return new StreamSink(client, options, cluster, producer);
+  }
+
+  private constructor(
+    client: LogboomClient,
+    options: StreamSinkOptions,
+    { clusterId, limits }: { clusterId: string; limits: Limits },
+    producer: ProducerState,
+  ) {
+    this.#client = client;
+    this.#options = options;
+    this.#streamEpoch = producer.streamEpoch;
+    // Fences earlier runs. The step is random so that two runs that start together do not get the same epoch.
+    this.#epoch = producer.epoch + randomInt(1, 1001);
+    this.#lastSeqAtOpen = producer.lastSeq;
+    this.nextNumber = producer.nextRecordNumber;
+    this.lineBytesMax = limits.recordBytes - encodingBytesMax;
+    this.batchLinesMax = limits.batchRecords;
+    this.batchBytes = Math.max(1, Math.min(4 * 1024 * 1024, limits.batchBytes - limits.recordBytes - encodingBytesMax));
+    this.key = { clusterId, stream: options.stream, streamEpoch: producer.streamEpoch, producer: options.producerId };
+  }
+
+  async send(
+    firstRecordNumber: number,
+    values: readonly Buffer[],
+    signal: AbortSignal,
+  ): Promise<'stored' | 'forgotten'> {
+    const { stream, producerId: id, fencingToken, codec } = this.#options;
+    const producer = { id, epoch: this.#epoch, firstRecordNumber };
+    const options = { producer, fencingToken, codec, expectedEpoch: this.#streamEpoch, signal };
+    try {
+      const stored = await patiently(() => this.#client.append(stream, values, options), this.#options, signal);
+      this.firstSeq ??= stored.firstSeq;
+      this.lastSeq = stored.lastSeq;
+    } catch (error) {
+      const next = isLogboomError(error) ? Number(error.facts['next_record_number']) : undefined;
+      if (isLogboomError(error, 'PRODUCER_GAP') && next === 0) return 'forgotten';
+      // An attempt whose answer was lost has stored them, and retention has deleted them since.
+      if (!isLogboomError(error, 'PRODUCER_OVERLAP') || next !== firstRecordNumber + values.length) throw error;
+    }
+    this.appendedRecords += values.length;
+    for (const value of values) this.appendedBytes += value.length;
+    return 'stored';
+  }
+
+  lastValues(): Promise<Buffer[]> {
+    const { stream, signal } = this.#options;
+    const lastSeq = this.lastSeq ?? this.#lastSeqAtOpen;
+    return patiently(() => lastValuesOf(this.#client, stream, lastSeq, signal), this.#options, signal);
+  }
+}
+
+/** The newest records of the producer whose last one is at `lastSeq`, oldest first; none when retention has deleted them. */
+export async function lastValuesOf(
+  client: LogboomClient,
+  stream: string,
+  lastSeq: number | undefined,
+  signal: AbortSignal,
+): Promise<Buffer[]> {
+  if (lastSeq === undefined) return [];
+  try {
+    const around = { before: comparedRecordsMax - 1, after: 0, sameProducer: true, signal };
+    return (await client.context(stream, lastSeq, around)).records.map(({ value }) => Buffer.from(value));
+  } catch (error) {
+    if (isLogboomError(error, 'RECORD_TRIMMED')) return [];
+    throw error;
+  }
+}

@@ -1,0 +1,349 @@
+import path from 'node:path';
+import type { TailerEvent } from './events.js';
+import { fingerprintOf, noEdges } from './fingerprint.js';
+import type { Generation, GenerationRecord } from './generation.js';
+import { copiedPart, placeGenerations } from './identity.js';
+import type { Place, Placement } from './identity.js';
+import { LogFile } from './log-file.js';
+import { findByInode, isAbsence, listFiles, sourcesOf } from './paths.js';
+import type { Entry, History, Listing, Obstacle } from './paths.js';
+
+/** What a checkpoint keeps of the files. */
+export interface TrackedFiles {
+  /** The sources that were looked at before. Unknown rotated files of these are new; those of others are history. */
+  readonly sources: readonly string[];
+  readonly generations: readonly GenerationRecord[];
+}
+
+export interface TrackerOptions {
+  readonly paths: readonly string[];
+  /** Which rotated files of a new source are passed over. Default: all that the first scan finds. */
+  readonly history: History | undefined;
+  /** Whether files that were given are decompressed. Rotated files that were found always are. */
+  readonly decompress: boolean;
+  /** How long a rotated or deleted file stays open after it last grew. */
+  readonly lingerMs: number;
+  readonly onEvent: (event: TailerEvent) => void;
+}
+
+/** Generations that are remembered in case their files come back. */
+const missingMax = 100;
+
+type NewRecord = Pick<GenerationRecord, 'position' | 'isHistory' | 'copyOf' | 'finishedStamp'>;
+
+/** Keeps track of the generations of some logs, by looking at their files again and again. */
+export class Tracker {
+  generations: Generation[];
+  /** Of the last scan. */
+  obstacles: readonly Obstacle[] = [];
+  readonly #options: TrackerOptions;
+  readonly #sourceOfPath: ReadonlyMap<string, string>;
+  readonly #sources: ReadonlySet<string>;
+  readonly #seenSources: Set<string>;
+  /** By inode. */
+  readonly #files = new Map<string, LogFile>();
+  #told = new Set<string>();
+  #nextId: number;
+
+  constructor(options: TrackerOptions, saved: TrackedFiles = { sources: [], generations: [] }) {
+    this.#options = options;
+    this.#sourceOfPath = sourcesOf(options.paths);
+    this.#sources = new Set(this.#sourceOfPath.values());
+    this.#seenSources = new Set(saved.sources);
+    this.generations = saved.generations.map((record) => ({
+      record: { ...record },
+      entry: undefined,
+      file: undefined,
+      activeAtMs: -Infinity,
+    }));
+    this.#nextId = saved.generations.reduce((next, { id }) => Math.max(next, id + 1), 0);
+  }
+
+  snapshot(): TrackedFiles {
+    return { sources: [...this.#seenSources], generations: this.generations.map(({ record }) => ({ ...record })) };
+  }
+
+  /** The generations that may have lines to read: in the order of the given paths, each after its rotated files. */
+  readable(): Generation[] {
+    const sources = [...this.#sourceOfPath.values()];
+    const rank = ({ entry, record }: Generation): number => entry?.givenIndex ?? sources.indexOf(record.source) - 0.5;
+    return this.generations
+      .filter(({ file, record }) => file && record.copyOf === undefined && record.finishedStamp !== file.facts.stamp)
+      .sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** Whether the writer has gone on to a newer file, so that this one is not expected to grow. */
+  isSuperseded({ record, entry }: Generation): boolean {
+    const isNewer = (other: Generation): boolean =>
+      other.record.source === record.source &&
+      other.record.copyOf === undefined &&
+      (other.entry?.bytes ?? 0) > 0 &&
+      other.entry?.isLive === true;
+    return entry?.isLive !== true && this.generations.some(isNewer);
+  }
+
+  /** Looks at the files. False when they were being rotated at that moment: then nothing may be read before another scan. */
+  async scan(): Promise<boolean> {
+    // A copy stands for lines that were taken from its original. One that reaches further is judged anew.
+    const offsets = new Map(this.generations.map(({ record }) => [record.id, record.position.offset]));
+    this.generations = this.generations.filter(
+      ({ record }) => record.position.offset <= (offsets.get(record.copyOf ?? record.id) ?? Infinity),
+    );
+    try {
+      return await this.#scan();
+    } finally {
+      const needed = new Set(this.generations.map(({ file }) => file));
+      for (const [inode, file] of this.#files)
+        if (!needed.has(file)) {
+          this.#files.delete(inode);
+          await file.close();
+        }
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const file of this.#files.values()) await file.close();
+    this.#files.clear();
+  }
+
+  async #scan(): Promise<boolean> {
+    const listing = await listFiles(this.#sourceOfPath);
+    const resting = this.#restingGenerations(listing);
+    const restingEntries = new Set(resting.values());
+    const entries = listing.entries.filter((entry) => !restingEntries.has(entry));
+    const obstacles = [...listing.obstacles];
+    const unreadable: Entry[] = [];
+    for (const entry of entries)
+      try {
+        if (!(await this.#open(entry.path, entry.inode, entry.givenIndex !== undefined))) return false;
+      } catch (error) {
+        if (isAbsence(error)) return false;
+        obstacles.push({ source: entry.source, path: entry.path, error: error as Error });
+        unreadable.push(entry);
+      }
+    await this.#openRenamed(listing);
+    // Live files first, and the names last: whenever a live file has changed after it was copied, the whole copy is seen.
+    const byInode = new Map(entries.map((entry) => [entry.inode, entry]));
+    const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
+    for (const file of [...this.#files.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
+    if (namesOf(await listFiles(this.#sourceOfPath)) !== namesOf(listing)) return false;
+
+    const restingInodes = new Set([...restingEntries].map(({ inode }) => inode));
+    const indexOf = ({ entry }: Place): number => (entry ? entries.indexOf(entry) : -1);
+    const places = [...this.#files]
+      .filter(([inode]) => !restingInodes.has(inode))
+      .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) }))
+      .sort((a, b) => isLive(a.file) - isLive(b.file) || indexOf(a) - indexOf(b));
+    const unrested = this.generations.filter((generation) => !resting.has(generation));
+    const placed = await placeGenerations(unrested, places, this.#sources);
+    const taken = new Set([...placed.values()].map(({ file }) => file));
+    const added = await this.#judgeUnknown(
+      places.filter((place) => !taken.has(place.file)),
+      placed,
+    );
+    // After a truncation in the middle of this scan, the copy would have been taken for a new generation.
+    for (const { file } of places) if (!file.isCompressed && !(await file.has(file.seen))) return false;
+
+    this.obstacles = obstacles;
+    for (const [generation, entry] of resting) this.#rest(generation, entry);
+    for (const [generation, place] of placed) this.#move(generation, place);
+    for (const generation of unrested) if (!placed.has(generation)) this.#lose(generation, added);
+    this.generations.push(...added);
+    for (const entry of unreadable)
+      if (this.#isHistory(entry))
+        this.generations.push(
+          this.#make(entry, undefined, { ...fromStart, isHistory: true, finishedStamp: entry.stamp }),
+        );
+    this.#tellAbout(listing);
+    this.#forget();
+    for (const source of this.#sources) this.#seenSources.add(source);
+    return true;
+  }
+
+  /** Finished generations whose files have not changed. */
+  #restingGenerations({ entries }: Listing): Map<Generation, Entry> {
+    const byStamp = new Map(entries.filter(({ isLive }) => !isLive).map((entry) => [entry.stamp, entry]));
+    const resting = new Map<Generation, Entry>();
+    for (const generation of this.generations) {
+      const { finishedStamp = '', copyOf, isHistory, lines, state } = generation.record;
+      const entry = byStamp.get(finishedStamp);
+      if (!entry || copyOf !== undefined || state === 'live') continue;
+      if (isHistory && lines === 0 && entry.givenIndex !== undefined) continue;
+      resting.set(generation, entry);
+      byStamp.delete(finishedStamp);
+    }
+    return resting;
+  }
+
+  /** False when another file is at that path by now. */
+  async #open(at: string, inode: string, isGiven: boolean): Promise<boolean> {
+    if (this.#files.has(inode)) return true;
+    const file = await LogFile.open(at, this.#options.decompress || !isGiven);
+    if (file.facts.inode === inode) this.#files.set(inode, file);
+    else await file.close();
+    return this.#files.has(inode);
+  }
+
+  /** Finds files that got an unusual name, or lost their symbolic link, while nobody had them open. */
+  async #openRenamed({ entries }: Listing): Promise<void> {
+    for (const { record, file } of this.generations) {
+      const isFinished = record.state !== 'live' && record.finishedStamp !== undefined;
+      if (file || isFinished || record.state === 'missing' || !this.#sources.has(record.source)) continue;
+      if (entries.some(({ inode }) => inode === record.inode)) continue;
+      const found = await findByInode(path.dirname(record.path), record.inode);
+      // If it cannot be opened it is reported as lost.
+      if (found !== undefined) await this.#open(found, record.inode, false).catch(() => false);
+    }
+  }
+
+  /** A file that holds no known generation is a new one, a copy of another, or history. */
+  async #judgeUnknown(unknown: readonly Place[], placed: ReadonlyMap<Generation, Place>): Promise<Generation[]> {
+    const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
+    const live: Generation[] = [];
+    const rotated: Generation[] = [];
+    for (const { entry, file } of unknown)
+      if (entry?.isLive) {
+        const generation = this.#make(entry, file, fromStart);
+        live.push(generation);
+        originals.push({ record: generation.record, file, entry });
+      }
+    for (const { entry, file } of unknown) {
+      // An empty one may be a copy that has just been begun.
+      if (!entry || entry.isLive || file.facts.bytes === 0) continue;
+      let start: NewRecord | undefined;
+      if (entry.givenIndex === undefined || this.#seenSources.has(entry.source))
+        for (const original of originals) {
+          if (start || original.record.source !== entry.source || original.record.copyOf !== undefined) continue;
+          const position = await copiedPart(file, original);
+          if (position) start = { position, copyOf: original.record.id };
+        }
+      if (!start && this.#isHistory(entry)) {
+        // An archive is known by its stamp: it is not worth decompressing.
+        start = {
+          position: file.isCompressed ? fromStart.position : file.seen,
+          isHistory: true,
+          finishedStamp: file.facts.stamp,
+        };
+      }
+      rotated.push(this.#make(entry, file, start ?? fromStart));
+    }
+    return [...rotated, ...live];
+  }
+
+  #isHistory(entry: Entry): boolean {
+    if (entry.givenIndex !== undefined || this.#seenSources.has(entry.source)) return false;
+    return this.#options.history?.(entry) ?? true;
+  }
+
+  #make(entry: Entry, file: LogFile | undefined, start: NewRecord): Generation {
+    const record: GenerationRecord = {
+      id: this.#nextId++,
+      source: entry.source,
+      path: entry.path,
+      inode: entry.inode,
+      born: String(entry.bornNs),
+      state: entry.isLive ? 'live' : 'rotated',
+      lines: 0,
+      seen: file === undefined || start.isHistory || start.copyOf !== undefined ? start.position : file.seen,
+      mayHaveHole: this.#seenSources.has(entry.source),
+      ...start,
+    };
+    return { record, entry, file, activeAtMs: entry.isLive ? performance.now() : -Infinity };
+  }
+
+  #rest(generation: Generation, entry: Entry): void {
+    Object.assign(generation.record, { path: entry.path, inode: entry.inode, source: entry.source, state: 'rotated' });
+    generation.entry = entry;
+    if (this.#hasLingered(generation) || generation.file?.facts.inode !== entry.inode) generation.file = undefined;
+  }
+
+  #move(generation: Generation, { file, entry, isWhole }: Placement): void {
+    const { record } = generation;
+    const { inode, bornNs } = file.facts;
+    if (record.state === 'live' && !entry?.isLive && generation.file) {
+      const isCopied = generation.file.facts.inode !== inode && !file.isCompressed;
+      this.#options.onEvent({ type: isCopied ? 'truncated' : 'replaced', file: record.source });
+    }
+    if (!isWhole) {
+      // A shorter copy lacks what was written between the copy and the truncation.
+      const isShortCopy = inode !== record.inode && !file.isCompressed && file.seen.offset < record.seen.offset;
+      const { offset } = isShortCopy ? file.seen : record.position;
+      const bytes = record.seen.offset - offset;
+      this.#options.onEvent({ type: 'loss', file: record.path, cause: 'truncated', bytes, offset });
+      record.seen = record.position;
+    }
+    if (record.state === 'live' || file.seen.offset > record.seen.offset) generation.activeAtMs = performance.now();
+    if (record.isHistory && record.lines === 0 && entry?.givenIndex !== undefined)
+      Object.assign(record, fromStart, { seen: file.seen, isHistory: false, finishedStamp: undefined });
+    // A live file may be rewritten to the same size within one tick of the clock.
+    if (entry?.isLive && !file.isCompressed) record.finishedStamp = undefined;
+    Object.assign(record, { inode, born: String(bornNs), state: entry?.isLive ? 'live' : 'rotated' });
+    if (entry) Object.assign(record, { path: entry.path, source: entry.source });
+    if (!file.isCompressed) record.seen = file.seen;
+    generation.entry = entry;
+    generation.file = file;
+  }
+
+  /** No file holds this generation. */
+  #lose(generation: Generation, added: readonly Generation[]): void {
+    const { record, file } = generation;
+    generation.entry = generation.file = undefined;
+    if (record.state === 'missing' || this.obstacles.some(({ source }) => source === record.source)) return;
+    const { offset } = record.position;
+    const wasLive = record.state === 'live';
+    record.state = 'missing';
+    const successors = added.filter((other) => other.record.source === record.source);
+    const isTruncated =
+      file !== undefined ||
+      successors.some((other) => other.record.born === record.born && other.record.inode === record.inode);
+    // What is known to be gone cannot come back.
+    if (isTruncated || offset === 0 || record.copyOf !== undefined)
+      this.generations = this.generations.filter((other) => other !== generation);
+    if (!this.#sources.has(record.source) || record.copyOf !== undefined || record.isHistory) return;
+    const bytes = record.finishedStamp === undefined || wasLive ? Math.max(0, record.seen.offset - offset) : 0;
+    if (bytes === 0 && !wasLive) return;
+    const cause = isTruncated ? 'truncated' : 'deleted';
+    this.#options.onEvent({ type: 'loss', file: record.path, cause, bytes, offset });
+  }
+
+  #tellAbout({ entries }: Listing): void {
+    const events: TailerEvent[] = this.obstacles.map(({ path: file, error }) => ({ type: 'unreadable', file, error }));
+    for (const file of this.#sources) {
+      const isThere = entries.some((entry) => entry.source === file && entry.isLive);
+      if (!isThere && !this.obstacles.some(({ source }) => source === file)) events.push({ type: 'absent', file });
+    }
+    const keyOf = ({ type, file }: TailerEvent): string => `${type} ${file}`;
+    for (const event of events) if (!this.#told.has(keyOf(event))) this.#options.onEvent(event);
+    this.#told = new Set(events.map(keyOf));
+  }
+
+  /** Lets go of deleted files that are read to their end, so that their space is freed, and bounds what is remembered. */
+  #forget(): void {
+    for (const generation of this.generations) {
+      const { record, entry, file } = generation;
+      const isDone = file && !entry && (record.finishedStamp === file.facts.stamp || record.copyOf !== undefined);
+      if (!isDone || !this.isSuperseded(generation) || !this.#hasLingered(generation)) continue;
+      record.state = 'missing';
+      generation.file = undefined;
+    }
+    const missing = this.generations.filter(({ record }) => record.state === 'missing');
+    const forgotten = new Set(missing.slice(0, -missingMax));
+    this.generations = this.generations.filter((generation) => !forgotten.has(generation));
+    const present = new Set(this.generations.map(({ record }) => record.state !== 'missing' && record.id));
+    for (const { record } of this.generations)
+      if (record.copyOf !== undefined && !present.has(record.copyOf)) record.copyOf = undefined;
+  }
+
+  #hasLingered({ activeAtMs }: Generation): boolean {
+    return performance.now() - activeAtMs >= this.#options.lingerMs;
+  }
+}
+
+const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
+
+function namesOf({ entries }: Listing): string {
+  return entries
+    .map((entry) => `${entry.inode} ${entry.path}`)
+    .sort()
+    .join('\n');
+}

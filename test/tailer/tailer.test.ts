@@ -1,0 +1,216 @@
+/** Situations that the model does not play, above all those in which something is lost and must be reported. */
+import fs from 'node:fs';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { expect, onTestFinished, test } from 'vitest';
+import { TakenOverError } from '../../src/tailer/events.js';
+import type { TailerOptions } from '../../src/tailer/tailer.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { MemoryStream, TailerRun } from './memory-stream.js';
+
+async function scene(content: string | Buffer) {
+  const directory = await temporaryDirectory();
+  const log = path.join(directory, 'app.log');
+  const state = path.join(directory, 'state');
+  const stream = new MemoryStream();
+  fs.writeFileSync(log, content);
+  const follow = (options: Partial<TailerOptions> = {}): TailerRun => {
+    const run = new TailerRun(stream, state, { paths: [log], ...options });
+    onTestFinished(() => run.kill().catch(() => {}));
+    return run;
+  };
+  const once = async (options: Partial<TailerOptions> = {}): Promise<TailerRun> => {
+    const run = follow({ follow: false, ...options });
+    await run.ended;
+    return run;
+  };
+  const stored = (...lines: string[]): Promise<void> => expect.poll(() => stream.lines, { interval: 2 }).toEqual(lines);
+  return { directory, log, state, stream, follow, once, stored };
+}
+
+test('files that were rotated before the first run are read only when they are given, also once compressed', async () => {
+  const { log, stream, once } = await scene('new\n');
+  fs.writeFileSync(`${log}.2.gz`, gzipSync('oldest\n'));
+  fs.writeFileSync(`${log}.1`, 'old\n');
+  await once();
+  fs.renameSync(`${log}.2.gz`, `${log}.3.gz`);
+  fs.writeFileSync(`${log}.2.gz`, gzipSync('old\n'));
+  fs.rmSync(`${log}.1`);
+  await once();
+  expect(stream.lines).toEqual(['new']);
+  await once({ paths: [`${log}.3.gz`, `${log}.2.gz`, log] });
+  expect(stream.lines).toEqual(['new', 'oldest', 'old']);
+});
+
+test('logs of other programs with similar names are not read', async () => {
+  const { directory, stream, once } = await scene('one\n');
+  await once();
+  for (const name of ['app-2.log', 'app.log.lock', 'app.logger', 'app.error.log'])
+    fs.writeFileSync(path.join(directory, name), 'other\n');
+  await once();
+  expect(stream.lines).toEqual(['one']);
+});
+
+test('a file that got any other name in its directory between two runs is finished', async () => {
+  const { directory, log, stream, once } = await scene('one\n');
+  await once();
+  fs.appendFileSync(log, 'two');
+  fs.renameSync(log, path.join(directory, 'kept'));
+  fs.writeFileSync(log, 'three\n');
+  expect((await once()).events).toEqual([]);
+  expect(stream.lines).toEqual(['one', 'two', 'three']);
+});
+
+test('a file that is replaced by a longer version of itself is continued', async () => {
+  const one = 'x'.repeat(5000);
+  const { log, follow, stored } = await scene(`${one}\n`);
+  follow();
+  await stored(one);
+  fs.writeFileSync(`${log}~`, `${one}\ntwo\n`);
+  fs.renameSync(`${log}~`, log);
+  await stored(one, 'two');
+});
+
+test('a new file with the same lines as the renamed one is read', async () => {
+  const { log, follow, stored } = await scene('started\n');
+  follow();
+  await stored('started');
+  fs.renameSync(log, `${log}.1`);
+  fs.writeFileSync(log, 'started\n');
+  await stored('started', 'started');
+});
+
+test('files that are rotated and deleted during an outage are read afterwards', async () => {
+  const { log, stream, follow, stored } = await scene('0\n');
+  stream.isAway = true;
+  const run = follow({ lingerMs: 0 });
+  for (const line of ['1', '2', '3']) {
+    await run.looked();
+    fs.rmSync(log);
+    fs.writeFileSync(log, `${line}\n`);
+  }
+  stream.isAway = false;
+  await stored('0', '1', '2', '3');
+});
+
+test('what a truncation without a copy destroys is reported with its size', async () => {
+  const { log, stream, follow, stored } = await scene('one\n');
+  stream.isAway = true;
+  const run = follow();
+  await run.looked();
+  await run.looked();
+  fs.appendFileSync(log, 'never read\n');
+  await run.looked();
+  fs.writeFileSync(log, 'longer than all that was there\n');
+  await run.looked();
+  stream.isAway = false;
+  await stored('one', 'longer than all that was there');
+  expect(run.events).toEqual([{ type: 'loss', file: fs.realpathSync(log), cause: 'truncated', bytes: 11, offset: 4 }]);
+});
+
+test('lines that were read between the copy and the truncation are not read again from the copy', async () => {
+  const { log, follow, stored } = await scene('one\n');
+  const run = follow();
+  await stored('one');
+  fs.copyFileSync(log, `${log}.1`);
+  fs.appendFileSync(log, 'in the gap\n');
+  await stored('one', 'in the gap');
+  fs.writeFileSync(log, 'two\n');
+  await run.looked();
+  await stored('one', 'in the gap', 'two');
+});
+
+test('the hole that a writer without O_APPEND leaves after a truncation is no line', async () => {
+  const { log, follow, stored } = await scene('');
+  const writer = fs.openSync(log, 'w');
+  fs.writeSync(writer, 'first line\n');
+  follow();
+  await stored('first line');
+  fs.truncateSync(log);
+  fs.writeSync(writer, 'second\n');
+  fs.closeSync(writer);
+  await stored('first line', 'second');
+});
+
+test('a damaged rotated file is reported once, and the others are read', async () => {
+  const { log, stream, once } = await scene('one\n');
+  await once();
+  fs.renameSync(log, `${log}.2`);
+  fs.writeFileSync(`${log}.1.gz`, gzipSync('two\n').subarray(0, -4));
+  fs.writeFileSync(log, 'three\n');
+  expect((await once()).events).toMatchObject([{ type: 'loss', cause: 'damaged', offset: 4 }]);
+  expect((await once()).events).toEqual([]);
+  expect(stream.lines).toEqual(['one', 'two', 'three']);
+});
+
+test('a file that cannot be read for a while is continued, not taken for lost', async () => {
+  const { directory, log, follow, once, stored } = await scene('one\n');
+  await once();
+  const hidden = path.join(directory, 'state', 'hidden');
+  fs.renameSync(log, hidden);
+  // Unlike a lack of permission, this stops root too.
+  fs.symlinkSync(log, log);
+  const run = follow();
+  await run.looked();
+  fs.appendFileSync(hidden, 'two\n');
+  fs.renameSync(hidden, log);
+  await stored('one', 'two');
+  expect(run.events.map(({ type }) => type)).toEqual(['unreadable']);
+});
+
+test('UTF-16 is resumed at its own offsets', async () => {
+  const { log, stream, once } = await scene(Buffer.from('\ufeffüno\ndo', 'utf16le'));
+  await once();
+  fs.appendFileSync(log, Buffer.from('s\n', 'utf16le'));
+  await once();
+  expect(stream.lines).toEqual(['üno', 'dos']);
+});
+
+test('a batch that was not confirmed at a stop is sent by the next run, even if its file is gone', async () => {
+  const { log, stream, follow, once } = await scene('one\n');
+  stream.isAway = true;
+  const run = follow();
+  await run.looked();
+  await run.looked();
+  await run.stop();
+  expect(run.totals.unsentLines).toBe(1);
+  fs.rmSync(log);
+  stream.isAway = false;
+  await once();
+  expect(stream.lines).toEqual(['one']);
+});
+
+test('a producer that expires under a running follower goes on', async () => {
+  const { log, stream, follow, stored } = await scene('one\n');
+  follow();
+  await stored('one');
+  stream.expireProducer();
+  fs.appendFileSync(log, 'two\n');
+  await stored('one', 'two');
+});
+
+test('a damaged checkpoint is not trusted: the stored lines say where to go on', async () => {
+  const { log, state, stream, once } = await scene('one\ntwo\n');
+  await once();
+  const checkpoint = path.join(state, fs.readdirSync(state).join());
+  fs.writeFileSync(checkpoint, fs.readFileSync(checkpoint, 'utf8').replace('"offset":8', '"offset":4'));
+  fs.appendFileSync(log, 'three\n');
+  await once();
+  expect(stream.lines).toEqual(['one', 'two', 'three']);
+});
+
+test('a follower ends when another process has written its checkpoint', async () => {
+  const { directory, log, state, stream, follow, once, stored } = await scene('one\n');
+  const first = follow();
+  await stored('one');
+  await expect
+    .poll(() => fs.readFileSync(path.join(state, fs.readdirSync(state).sort()[0] ?? ''), 'utf8'))
+    .toMatch(/}\n$/);
+  fs.writeFileSync(path.join(directory, 'other.log'), 'two\n');
+  await once({ paths: [log, path.join(directory, 'other.log')] });
+  fs.appendFileSync(log, 'three\n');
+  await expect(first.ended).rejects.toThrow(TakenOverError);
+  expect(stream.lines).toEqual(['one', 'two']);
+  await once();
+  expect(stream.lines).toEqual(['one', 'two', 'three']);
+});
