@@ -98,8 +98,8 @@ describe('append and read', () => {
     expect((await raw('long', '--last', '1')).length).toBe(1_048_571);
   });
 
-  test('with a producer the end of an archive ends the last line, and so does --complete', async () => {
-    await run(['append', 'closed', '--producer', 'pipe', '--complete'], { stdin: 'a\nb' });
+  test('with a producer the end of a pipe or an archive ends the last line, and so does --complete', async () => {
+    await run(['append', 'closed', '--producer', 'pipe'], { stdin: 'a\nb' });
     await run(['append', 'closed', await file('closed.gz', gzipSync('c\nd')), '--producer', 'archive']);
     await run(['append', 'closed', await file('closed.log', 'e\nf'), '--producer', 'file', '--complete']);
     expect((await raw('closed')).toString()).toBe('a\nb\nc\nd\ne\nf\n');

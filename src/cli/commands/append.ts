@@ -43,8 +43,8 @@ to UTF-8. Both are recognized by the first bytes, not by the file name.
 
 With --producer the same command again appends only what is missing, also after
 a kill or any number of rotations. It keeps a checkpoint in the --state-dir
-($XDG_STATE_HOME/logboom or ~/.local/state/logboom). A last line without LF may
-still grow, and is left for the next run unless you give --complete.
+($XDG_STATE_HOME/logboom or ~/.local/state/logboom). A file's last line without
+LF may still grow, and is left for the next run unless you give --complete.
 
 With --follow all FILEs are read on as they grow and are rotated, until Ctrl-C.
 It waits for a FILE that is missing, and for a server that is away.

@@ -1,3 +1,4 @@
+import { ReadStream } from 'node:fs';
 import { access, constants, open, stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { compressionOf, decompressed, headBytes } from '../../tailer/content/compression.js';
@@ -9,7 +10,7 @@ export interface Source {
   readonly name: string;
   /** Undefined when it is not known how much will come. */
   readonly totalBytes: number | undefined;
-  /** Whether a later run may find its last line longer: not of an archive, but of a pipe, as in `cat app.log |`. */
+  /** Whether a later run may find its last line longer: not of an archive, nor of a pipe that was closed. */
   readonly mayGrow: boolean;
   /** Whether it can be read again at any offset, under its name. */
   readonly isRegularFile: boolean;
@@ -33,7 +34,7 @@ export async function fileSource(path: string, binary: boolean): Promise<Source>
   return {
     name: path,
     totalBytes: isPlainFile ? facts.size : undefined,
-    mayGrow: isPlainFile || !facts.isFile(),
+    mayGrow: isPlainFile,
     // Those of the kernel have no size, and a redirected standard input may have no name.
     isRegularFile: facts.isFile() && !/^\/(proc\/|sys\/|dev\/(fd\/|stdin$))/.test(path),
     chunks: (signal) => contentOf(readFile(path, signal), binary, signal),
@@ -44,7 +45,8 @@ export function streamSource(name: string, stream: Readable, binary: boolean): S
   return {
     name,
     totalBytes: undefined,
-    mayGrow: true,
+    // Node gives standard input this type when it is redirected from a file.
+    mayGrow: stream instanceof ReadStream,
     isRegularFile: false,
     chunks: (signal) => contentOf(readStream(stream, signal), binary, signal),
   };

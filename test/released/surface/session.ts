@@ -69,7 +69,7 @@ export async function sessionFacts(commandLine: Build, server: Build): Promise<s
   );
   const directory = temporaryDirectory();
 
-  await useStreams(session, await commandLine.client({ address: cluster.node(1).address }));
+  await useStreams(session, await commandLine.client({ address: cluster.node(1).address }), directory);
   await useSnapshots(session, repository, directory);
   await administer(session, cluster, directory);
   const http = await Promise.all(cluster.hosts.map(httpFacts));
@@ -79,9 +79,11 @@ export async function sessionFacts(commandLine: Build, server: Build): Promise<s
   return [...session.facts, ...http.flat()];
 }
 
-async function useStreams(session: Session, client: LogboomClient): Promise<void> {
+async function useStreams(session: Session, client: LogboomClient, directory: string): Promise<void> {
   await session.run('stream create', ['web', '--retention-age', '7d']);
-  await session.run('append', ['web', '--producer', 'shipper'], { stdin: 'one\ntwo\nunfinished' });
+  const log = path.join(directory, 'web.log');
+  writeFileSync(log, 'one\ntwo\nunfinished');
+  await session.run('append', ['web', log, '--producer', 'shipper'], { env: { XDG_STATE_HOME: directory } });
   await client.append('web', [{ value: Buffer.of(0xff), timestampNanos: 1n, attributes: { level: 'warn' } }]);
   await session.run('read', ['web']);
   await session.run('read', ['web', '--limit', '1']);
