@@ -67,7 +67,7 @@ const parts = {
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',
-    services: ['s3'],
+    services: ['s3', 'python', 'logrotate', 'grpcurl', 'promtool'],
     commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
   },
   upgrade: {
