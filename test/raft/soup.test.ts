@@ -8,12 +8,23 @@ import { rounds } from '../support/rounds.js';
 const seeds = rounds(200, 1000);
 const steps = 4000;
 
-/** Nodes are no part of the soup, so its groups never fall quiet, and it has no metadata: the cluster simulator catches these. */
+/**
+ * Nodes are no part of the soup, so its groups never fall quiet; it has no metadata and no streams; and it sees a wrong election only
+ * when harm comes of it. The cluster simulator catches these.
+ */
 const uncaught = [
   'epoch-is-never-withdrawn',
   'quiet-although-a-follower-lags',
   'quiet-under-a-dead-leader',
   'replicas-move-at-once',
+  'append-time-goes-back',
+  'fenced-producer-appends',
+  'fencing-token-is-optional',
+  'fencing-token-replaced-blindly',
+  'other-content-is-a-repeat',
+  'position-before-producer',
+  'campaign-without-pre-vote',
+  'joint-election-by-all-voters',
 ] as const;
 type SoupMutant = Exclude<SourceMutant, (typeof uncaught)[number]>;
 
@@ -30,6 +41,8 @@ const caughtAt: Record<SoupMutant, number> = {
   'accept-append-below-snapshot': 233,
   'campaign-with-unapplied-conf-change': 5,
   'ignore-durability-term': 7,
+  'vote-for-a-shorter-log': 3,
+  'joint-election-by-new-voters': 676,
 };
 
 describe('consensus under random schedules', () => {
