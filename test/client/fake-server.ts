@@ -57,7 +57,11 @@ export class Refusal extends Error {
 /** Thrown by a hook: the connection of the call dies without an answer. */
 export class Drop extends Error {}
 
+/** Thrown by a hook: the call ends as it does when the timer of a grpc-js server fires. */
+export class Expiry extends Error {}
+
 function serviceError(error: unknown): Partial<ServiceError> {
+  if (error instanceof Expiry) return { code: 4, details: 'Deadline exceeded' };
   if (!(error instanceof Refusal)) return { code: 14, details: `connection dropped: ${String(error)}` };
   const code = errorRegistry[error.reason].status;
   const hint = error.retryAfterMs > 0 ? { retryAfterMs: error.retryAfterMs } : {};

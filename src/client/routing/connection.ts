@@ -381,7 +381,11 @@ export class Connection {
       if (signal?.aborted) return reject(abortError(signal));
       let abandoned: Error | undefined;
       const onAbort = (): void => call.cancel();
+      const startedMs = this.clock.monotonicMs();
       const finish = (error: ServiceError | null, response?: Buffer): void => {
+        // The server's timer may fire before ours, and its words lack the time.
+        if (error?.details === 'Deadline exceeded')
+          error.details += ` after ${((this.clock.monotonicMs() - startedMs) / 1000).toFixed(3)}s`;
         watch?.end();
         signal?.removeEventListener('abort', onAbort);
         if (!error) resolve(response as Buffer);

@@ -5,7 +5,7 @@ import { isClientError, isLogboomError, LogboomClient } from '../../../src/clien
 import type { ClientOptions } from '../../../src/client/index.js';
 import { retryDelayMs, defaultRetry } from '../../../src/client/common/retry.js';
 import { LogboomError } from '../../../src/base/errors.js';
-import { Drop, FakeServer, Refusal } from '../fake-server.js';
+import { Drop, Expiry, FakeServer, Refusal } from '../fake-server.js';
 import { isSoak } from '../../support/rounds.js';
 
 let server: FakeServer;
@@ -189,6 +189,11 @@ describe('deadlines and signals', () => {
     await expect(client.streams.get('s', { deadlineMs: 50 })).rejects.toThrow(
       /the deadline passed after 0\.\d+ s without an answer \(127\.0\.0\.1:\d+\)$/,
     );
+  });
+
+  test('a deadline that the server notices first is told in the same words', async () => {
+    server.before = () => Promise.reject(new Expiry());
+    await expect(client.streams.get('s')).rejects.toThrow(/the deadline passed after \d+\.\d+ s without an answer/);
   });
 
   test('a deadline that passes in a later attempt tells the time of all of them, and what the one before met', async () => {
