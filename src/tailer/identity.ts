@@ -109,10 +109,12 @@ function mayMove(
   { file, entry }: Place,
   sources: ReadonlySet<string>,
 ): boolean {
+  // A rename does not compress: that is a copy of its archive, in an inode that was used again.
+  if (entry === undefined && file.isCompressed && record.state === 'live') return false;
   const isSameInode = file.facts.inode === record.inode;
   if (isSameInode && String(file.facts.bornNs) === record.born) return true;
   if (offset === 0) return false;
-  if (entry === undefined) return isSameInode;
+  if (entry === undefined) return isSameInode && !file.isCompressed;
   if (entry.source !== record.source && sources.has(record.source) && !isSameInode) return false;
   if (offset > distinctiveBytes) return true;
   return record.state === 'live' || (record.state === 'rotated' && (!entry.isLive || entry.source !== record.source));

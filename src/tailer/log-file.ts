@@ -20,6 +20,7 @@ export class LogFile {
   readonly #mayDecompress: boolean;
   /** By the offset that was asked for, because each costs a pass over the archive. */
   readonly #archiveEdges = new Map<number, Edges>();
+  #rememberedOffset = -1;
 
   static async open(path: string, mayDecompress: boolean): Promise<LogFile> {
     const file = new LogFile(await open(path, 'r'), mayDecompress);
@@ -75,8 +76,9 @@ export class LogFile {
 
   /** Spares an archive another pass to where its reader stands. */
   remember(edges: Edges): void {
-    if (!this.isCompressed) return;
-    if (this.#archiveEdges.size >= 16) this.#archiveEdges.clear();
+    if (!this.isCompressed || this.#archiveEdges.has(edges.offset)) return;
+    this.#archiveEdges.delete(this.#rememberedOffset);
+    this.#rememberedOffset = edges.offset;
     this.#archiveEdges.set(edges.offset, edges);
   }
 

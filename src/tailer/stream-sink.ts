@@ -117,8 +117,10 @@ export class StreamSink implements Sink {
     } catch (error) {
       const next = isLogboomError(error) ? Number(error.facts['next_record_number']) : undefined;
       if (isLogboomError(error, 'PRODUCER_GAP') && next === 0) return 'forgotten';
-      // An attempt whose answer was lost has stored them, and retention has deleted them since.
       if (!isLogboomError(error, 'PRODUCER_OVERLAP') || next !== firstRecordNumber + values.length) throw error;
+      // An attempt whose answer was lost has stored them, and retention has deleted them since. Records that are still there
+      // would have been answered as a repeat: they are another process's.
+      if (await patiently(() => this.#hasRecords(signal), this.#options, signal)) throw error;
     }
     this.appendedRecords += values.length;
     for (const value of values) this.appendedBytes += value.length;
@@ -129,6 +131,12 @@ export class StreamSink implements Sink {
     const { stream, signal } = this.#options;
     const lastSeq = this.lastSeq ?? this.#lastSeqAtOpen;
     return patiently(() => lastValuesOf(this.#client, stream, lastSeq, signal), this.#options, signal);
+  }
+
+  async #hasRecords(signal: AbortSignal): Promise<boolean> {
+    const { stream, producerId } = this.#options;
+    const { lastSeq } = await this.#client.producer(stream, producerId, { signal });
+    return (await lastValuesOf(this.#client, stream, lastSeq, signal)).length > 0;
   }
 }
 

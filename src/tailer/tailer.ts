@@ -6,8 +6,11 @@ import type { Checkpoints } from './checkpoints.js';
 import { ContentError } from './content/content-error.js';
 import type { LineReader, LineReaderOptions } from './content/line-reader.js';
 import { Delivery } from './delivery.js';
+import { MismatchError } from './events.js';
 import type { TailerEvent } from './events.js';
+import { edgeBytes } from './fingerprint.js';
 import type { Generation, GenerationRecord } from './generation.js';
+import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
 import { GenerationReader } from './reader.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
@@ -116,6 +119,7 @@ class Run implements LineConsumer {
     if (saved) {
       this.#tracker = this.#newTracker(saved);
       await this.#scan();
+      if (!this.#options.follow) this.#refuseEdited(saved);
       const known = this.#tracker.generations.filter(({ entry, record }) => record.lines > 0 && entry);
       for (const { entry, record } of known) {
         if (entry?.givenIndex === undefined) continue;
@@ -166,6 +170,22 @@ class Run implements LineConsumer {
     await this.#tracker.close();
   }
 
+  /**
+   * A live file that is nowhere to be found, and a new one in its place with the same beginning: most likely it was edited, and
+   * reading it from the start would store its lines again.
+   */
+  #refuseEdited(saved: TrackedFiles): void {
+    const { generations } = this.#tracker;
+    for (const { id, source, state, position } of saved.generations) {
+      const isFound = generations.some(({ record }) => record.id === id && record.state !== 'missing');
+      if (isFound || state !== 'live' || position.offset <= edgeBytes) continue;
+      const isEdited = generations.some(
+        ({ record, entry }) => entry?.isLive && record.source === source && record.seen.head === position.head,
+      );
+      if (isEdited) throw new MismatchError(`${source} begins as before, but what was appended of it has changed`);
+    }
+  }
+
   #newTracker(saved: TrackedFiles | undefined): Tracker {
     const { binary, history, lingerMs = 30_000, onEvent } = this.#options;
     return new Tracker({ paths: this.#paths, history, decompress: !binary, lingerMs, onEvent }, saved);
@@ -207,9 +227,13 @@ class Run implements LineConsumer {
 
   async #readAll(): Promise<ReadOutcome> {
     const { follow, isComplete = false } = this.#options;
+    // `app.log*` names the live file before its rotated ones.
+    const sources = sourcesOf(this.#paths);
+    const lastLiveIndex = this.#paths.findLastIndex((given) => sources.get(given) === given);
     for (const generation of this.#tracker.readable()) {
       const givenIndex = generation.entry?.givenIndex;
-      const isGivenAsComplete = givenIndex !== undefined && (isComplete || givenIndex < this.#paths.length - 1);
+      const isLast = givenIndex === this.#paths.length - 1 || givenIndex === lastLiveIndex;
+      const isGivenAsComplete = givenIndex !== undefined && (isComplete || !isLast);
       const endsLine =
         generation.file?.isCompressed === true ||
         this.#tracker.isSuperseded(generation) ||

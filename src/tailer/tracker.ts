@@ -210,6 +210,9 @@ export class Tracker {
     for (const { entry, file } of unknown) {
       // An empty one may be a copy that has just been begun.
       if (!entry || entry.isLive || file.facts.bytes === 0) continue;
+      // So may an archive that shows no content yet, while a file of that source is open under a temporary name.
+      const isBegun = file.isCompressed && file.seen.offset === 0;
+      if (isBegun && originals.some((other) => !other.entry && other.record.source === entry.source)) continue;
       let start: NewRecord | undefined;
       if (entry.givenIndex === undefined || this.#seenSources.has(entry.source))
         for (const original of originals) {

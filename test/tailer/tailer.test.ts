@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
-import { TakenOverError } from '../../src/tailer/events.js';
+import { MismatchError, TakenOverError } from '../../src/tailer/events.js';
 import type { TailerOptions } from '../../src/tailer/tailer.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { MemoryStream, TailerRun } from './memory-stream.js';
@@ -213,4 +213,61 @@ test('a follower ends when another process has written its checkpoint', async ()
   expect(stream.lines).toEqual(['one', 'two']);
   await once();
   expect(stream.lines).toEqual(['one', 'two', 'three']);
+});
+
+const numbers = Array.from({ length: 1500 }, (_, index) => String(index));
+const numbersText = `${numbers.join('\n')}\n`;
+
+test('a file that was edited between two runs is refused, not stored again', async () => {
+  const { log, stream, once } = await scene(numbersText);
+  await once();
+  fs.writeFileSync(`${log}~`, numbersText.replace('\n1400\n', '\n'));
+  fs.renameSync(`${log}~`, log);
+  await expect(once()).rejects.toThrow(MismatchError);
+  await expect(once()).rejects.toThrow(MismatchError);
+  expect(stream.lines).toEqual(numbers);
+});
+
+test('an archive that is first seen with only its header is still known as the copy of its file', async () => {
+  const { directory, log, follow, stored } = await scene(numbersText);
+  let scans = 0;
+  const run = follow({ onScan: () => void (scans += 1), lingerMs: 60_000 });
+  const scanned = async (): Promise<void> => {
+    const before = scans;
+    await expect.poll(() => scans, { interval: 2 }).toBeGreaterThan(before + 2);
+  };
+  await stored(...numbers);
+  const [temporary, archive, bytes] = [path.join(directory, 'tmp'), `${log}.1.gz`, gzipSync(numbersText)];
+  fs.renameSync(log, temporary);
+  fs.writeFileSync(log, 'new\n');
+  fs.writeFileSync(archive, bytes.subarray(0, 10));
+  await scanned();
+  fs.appendFileSync(archive, bytes.subarray(10));
+  fs.rmSync(temporary);
+  await scanned();
+  fs.appendFileSync(log, 'last\n');
+  await stored(...numbers, 'new', 'last');
+  expect(run.events.filter(({ type }) => type === 'loss')).toEqual([]);
+});
+
+test('a copy of an archive in the inode of its file is not taken for that file', async () => {
+  const { directory, log, stream, once } = await scene(numbersText);
+  await once();
+  // The same inode under another name, with the archive as its content.
+  const backup = path.join(directory, 'backup.gz');
+  fs.renameSync(log, backup);
+  fs.writeFileSync(backup, gzipSync(numbersText));
+  fs.writeFileSync(`${log}.1.gz`, gzipSync(numbersText));
+  fs.writeFileSync(log, 'new\n');
+  await once();
+  expect(stream.lines).toEqual([...numbers, 'new']);
+});
+
+test('the last line of a live file waits for its end, also when its rotated files are named after it', async () => {
+  const { log, stream, once } = await scene('one\nhal');
+  fs.writeFileSync(`${log}.1`, 'old\n');
+  await once({ paths: [log, `${log}.1`] });
+  fs.appendFileSync(log, 'f\n');
+  await once({ paths: [log, `${log}.1`] });
+  expect(stream.lines).toEqual(['one', 'old', 'half']);
 });

@@ -65,7 +65,7 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .argument('[files...]', 'files; - or none: standard input')
     .option('-f, --follow', 'go on as the files grow, until interrupted')
     .option('-p, --producer <id>', 'append every line once, also over several runs')
-    .option('--state-dir <directory>', 'with --producer: where checkpoints are kept')
+    .option('--state-dir <dir>', 'with --producer: where checkpoints are kept')
     .addOption(new Option('--complete', 'with --producer: append a last line without LF too').conflicts('follow'))
     .option('--encoding <name>', 'convert from this encoding to UTF-8', parseEncoding)
     .addOption(
