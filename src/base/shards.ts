@@ -1,0 +1,47 @@
+/**
+ * A topic of N shards is the streams `web`, `web#1` ... `web#N-1`. No name that a user can give has a `#`, so a shard's name
+ * says which topic it belongs to, and every other stream is the first shard of a topic.
+ */
+import { encodeUtf8 } from './bytes.js';
+
+export const topicShardsMax = 256;
+
+/** One spelling for each shard: no sign, no leading zero, and no `#0`. */
+const shardSuffix = /#([1-9][0-9]{0,2})$/;
+
+/** The stream that is shard `index` of a topic; shard 0 has the topic's own name. */
+export function shardName(topic: string, index: number): string {
+  return index === 0 ? topic : `${topic}#${index}`;
+}
+
+/** Which shard of its topic a stream is. 0 also for a name that no shard can have, such as `web#01`. */
+export function shardIndexOf(stream: string): number {
+  if (!stream.includes('#')) return 0;
+  const index = Number(shardSuffix.exec(stream)?.[1] ?? 0);
+  return index < topicShardsMax ? index : 0;
+}
+
+export function topicOfStream(stream: string): string {
+  return shardIndexOf(stream) === 0 ? stream : stream.slice(0, stream.lastIndexOf('#'));
+}
+
+/** The shard of a key, 0 to `count` - 1, as Kafka's default partitioner chooses it. Text counts as its UTF-8. Never to be changed. */
+export function shardOfKey(key: string | Uint8Array, count: number): number {
+  return (murmur2(typeof key === 'string' ? encodeUtf8(key) : key) & 0x7fff_ffff) % count;
+}
+
+/** MurmurHash2 with Kafka's seed, as a signed 32-bit number. */
+function murmur2(bytes: Uint8Array): number {
+  const multiplier = 0x5bd1_e995;
+  const wordAt = (at: number): number =>
+    (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16) | ((bytes[at + 3] ?? 0) << 24);
+  let hash = 0x9747_b28c ^ bytes.length;
+  let at = 0;
+  for (; at + 4 <= bytes.length; at += 4) {
+    const word = Math.imul(wordAt(at), multiplier);
+    hash = Math.imul(hash, multiplier) ^ Math.imul(word ^ (word >>> 24), multiplier);
+  }
+  if (at < bytes.length) hash = Math.imul(hash ^ wordAt(at), multiplier);
+  hash = Math.imul(hash ^ (hash >>> 13), multiplier);
+  return hash ^ (hash >>> 15);
+}
