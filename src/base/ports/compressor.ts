@@ -1,5 +1,8 @@
-/** Batch codecs; the numbers are on disk and on the wire (`logboom.v1.Codec`). */
-export const Codec = { none: 0, zstd: 1 } as const;
+/**
+ * Batch codecs; the numbers are on disk and on the wire (`logboom.v1.Codec`). `zstdLabels` is compressed like `zstd`, and its
+ * RecordSet may have label sets.
+ */
+export const Codec = { none: 0, zstd: 1, zstdLabels: 2 } as const;
 export type Codec = (typeof Codec)[keyof typeof Codec];
 
 /** Compression off the JavaScript thread. */

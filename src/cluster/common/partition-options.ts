@@ -21,6 +21,10 @@ export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLi
     batchRecordsMax: limits.batchRecords,
     attributesPerRecordMax: limits.attributesPerRecord,
     attributeBytesPerRecordMax: limits.attributeBytesPerRecord,
+    labelledAttributesPerRecordMax: Math.max(
+      defaultStreamsLimits.labelledAttributesPerRecordMax,
+      limits.attributesPerRecord,
+    ),
     // Of the node, and so of each partition as well; the node's own count is checked before.
     streamsMax: limits.streams,
     producersPerStreamMax: limits.producersPerStream,

@@ -11,6 +11,15 @@ export interface StreamsLimits {
   readonly attributesPerRecordMax: number;
   /** Keys and values of a record's attributes together, in bytes of UTF-8. */
   readonly attributeBytesPerRecordMax: number;
+  /** Labels of one label set. */
+  readonly labelsPerSetMax: number;
+  /** Keys and values of one label set together, in bytes of UTF-8. */
+  readonly labelBytesPerSetMax: number;
+  /**
+   * In a batch of the codec `zstdLabels` this replaces `attributesPerRecordMax`, and only `recordBytesMax` bounds the bytes
+   * of attributes: OpenTelemetry senders bring hundreds of attributes, and stack traces as values. Labels count for neither.
+   */
+  readonly labelledAttributesPerRecordMax: number;
   readonly streamNameBytesMax: number;
   readonly fencingTokenBytesMax: number;
   readonly producerIdBytesMax: number;
@@ -27,6 +36,9 @@ export const defaultStreamsLimits: StreamsLimits = {
   batchRecordsMax: 10_000,
   attributesPerRecordMax: 64,
   attributeBytesPerRecordMax: 16 * 1024,
+  labelsPerSetMax: 1024,
+  labelBytesPerSetMax: 64 * 1024,
+  labelledAttributesPerRecordMax: 1024,
   streamNameBytesMax: 255,
   fencingTokenBytesMax: 256,
   producerIdBytesMax: 128,
