@@ -141,9 +141,9 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     return cluster.leaders.run(replica.partitionId, { signal, isForwarded: false }, { local: ask, remote: ask });
   };
   const bounds = new ReadBounds({ clock, confirm });
-  const writing = { environment, router, admission, limits: streamsLimitsOf(configuration) };
   const { featureLevel } = cluster;
-  const streams = new StreamMethods({ ...writing, featureLevel, streamsMax: limits.streams, bounds, confirm });
+  const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
+  const streams = new StreamMethods({ ...writing, streamsMax: limits.streams, bounds, confirm });
   const appender = new Appender(writing);
   const localAppends = new LocalAppends(appender, sessionError);
   const sessionOptions = {

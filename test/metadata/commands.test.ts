@@ -332,13 +332,13 @@ describe('settings, feature level and repository', () => {
     expect(cluster.accept({ ...raise, level: 1 }).changed).toBe(false);
     expect(cluster.state.featureLevel).toBe(2);
     expect(cluster.reasonOf(register(4)), 'an older build').toBe('FEATURE_LEVEL_UNSUPPORTED');
-    const older = new MetadataMachine();
+    const older = new MetadataMachine({ supportedFeatureLevel: 1 });
     const failure: unknown = await older.load(cluster.store).catch((error: unknown) => error);
     expect(isLogboomError(failure, 'FEATURE_LEVEL_UNSUPPORTED')).toBe(true);
   });
 
   test('a build that said it supports what it does not stops', () => {
-    const cluster = Cluster.of(1);
+    const cluster = Cluster.of(1, { supported: 1 });
     cluster.accept(register(1, { zone: 'zone-1', featureLevel: 2 }));
     expect(() => cluster.apply({ type: 'raise-feature-level', level: 2 })).toThrow(/this build supports 1/);
   });

@@ -26,6 +26,8 @@ export interface AppenderParts {
   readonly router: Router;
   readonly admission: AppendAdmission;
   readonly limits: StreamsLimits;
+  /** The cluster's: what may be written to the log. */
+  readonly featureLevel: () => number;
 }
 
 export class Appender {
@@ -33,6 +35,7 @@ export class Appender {
   readonly #router: Router;
   readonly #admission: AppendAdmission;
   readonly #limits: StreamsLimits;
+  readonly #featureLevel: () => number;
   readonly #producerLimit: ProducerLimit;
   readonly #records: Counter;
   readonly #bytes: Counter;
@@ -44,6 +47,7 @@ export class Appender {
     this.#router = parts.router;
     this.#admission = parts.admission;
     this.#limits = parts.limits;
+    this.#featureLevel = parts.featureLevel;
     this.#producerLimit = new ProducerLimit(parts.environment.clock, parts.limits);
     const { metrics } = parts.environment;
     this.#records = metrics.counter('logboom_append_records_total', 'Records appended through this node.');
@@ -119,7 +123,8 @@ export class Appender {
         producersMax: await orAborted(this.#producerLimit.producersMax(replica, stream), signal),
       };
     }
-    const proposed = replica.propose(encodeCommand(command, { timeMs: Math.floor(clock.wallMs()) }));
+    const stamp = { timeMs: clock.wallMs(), featureLevel: this.#featureLevel() };
+    const proposed = replica.propose(encodeCommand(command, stamp));
     turn?.done();
     const { result } = await proposed;
     return {

@@ -23,6 +23,7 @@ function streamWithLimit(producersPerStreamMax: number) {
     propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
   };
   const appender = new Appender({
+    featureLevel: () => 1,
     environment: { clock, crc32: crc, compressor: testCompressor, metrics: noMetrics } as unknown as Environment,
     router: { replicaOfStream: () => replica } as unknown as Router,
     admission: new AppendAdmission({ inFlightBytesMax: 1 << 20, inFlightItemsMax: 10 }),

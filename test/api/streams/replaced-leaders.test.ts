@@ -33,11 +33,10 @@ function servicesOf(partition: TestPartition, confirm: () => void) {
   };
   const router = { replicaOfStream: () => replica } as unknown as Router;
   const admission = new AppendAdmission({ inFlightBytesMax: 1 << 20, inFlightItemsMax: 10 });
-  const shared = { environment, router, admission, limits: defaultStreamsLimits };
+  const shared = { environment, router, admission, featureLevel: () => 1, limits: defaultStreamsLimits };
   const appender = new Appender(shared);
   const streams = new StreamMethods({
     ...shared,
-    featureLevel: () => 1,
     streamsMax: 10,
     bounds: undefined as never,
     confirm: undefined as never,

@@ -5,6 +5,7 @@ import { credentials } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
 import { asNodeId, asPartitionId } from '../../../src/base/ids.js';
+import { supportedFeatureLevel } from '../../../src/metadata/index.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
 import { isLogboomError } from '../../../src/base/errors.js';
@@ -196,7 +197,7 @@ test('strangers on links: without a certificate, of another authority, or not on
     nodeId: asNodeId(2),
     incarnation: two?.incarnation ?? '',
     clusterId: described.clusterId,
-    featureLevel: 1,
+    featureLevel: supportedFeatureLevel,
   };
   const target = { host: '127.0.0.1', port: cluster.node(1).port + 2 };
   const tlsOf = ({ certificate, key }: IssuedCertificate): LinkTls => ({

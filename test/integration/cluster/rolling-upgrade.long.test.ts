@@ -3,6 +3,7 @@
  * written only when every node can read it, and the old build cannot come back then.
  */
 import { expect, test } from 'vitest';
+import { supportedFeatureLevel as level } from '../../../src/metadata/index.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { editedBuild } from '../support/edited-build.js';
 import type { Edit } from '../support/edited-build.js';
@@ -16,13 +17,14 @@ const settings: Settings = {
   disk: { lowWaterMarkBytes: 0 },
   shutdown: { drainMs: '10s' },
 };
+const nextLevel = level + 1;
 /**
  * The release after this one: it supports one more feature level, and has one more command, which it writes in the place of
  * `update-stream` once the cluster's level allows it. Whoever asks sees which one was applied: the new one adds a millisecond
  * to the retention. To a build that does not know it, it is an entry that it cannot read.
  */
 const nextBuildEdits: readonly Edit[] = [
-  { file: 'metadata/feature-level.js', from: 'supportedFeatureLevel = 1;', to: 'supportedFeatureLevel = 2;' },
+  { file: 'metadata/feature-level.js', from: 'supportedFeatureLevel = ', to: 'supportedFeatureLevel = 1 + ' },
   {
     file: 'streams/commands/codec.js',
     from: 'function decoderOf(type) {',
@@ -44,13 +46,13 @@ const nextBuildEdits: readonly Edit[] = [
   {
     file: 'streams/commands/codec.js',
     from: "'update-stream': 1,",
-    to: "'update-stream': 1,\n    'update-stream-2': 2,",
+    to: `'update-stream': 1,\n    'update-stream-2': ${nextLevel},`,
   },
   {
     file: 'api/streams/stream-service.js',
     from: 'async #propose(replica, command) {',
     to: `async #propose(replica, command) {
-        if (command.type === 'update-stream' && this.#parts.featureLevel() >= 2)
+        if (command.type === 'update-stream' && this.#parts.featureLevel() >= ${nextLevel})
             command = { ...command, type: 'update-stream-2' };`,
   },
 ];
@@ -111,20 +113,20 @@ test('a build with one more command takes over node by node, and uses it when al
   await upgrade(3);
   await everywhere();
   const half = await client.cluster.membership();
-  expect(half.featureLevel).toBe(1);
-  expect(half.members.map(({ featureLevel }) => featureLevel)).toEqual([2, 1, 2]);
+  expect(half.featureLevel).toBe(level);
+  expect(half.members.map(({ featureLevel }) => featureLevel)).toEqual([nextLevel, level, nextLevel]);
 
   // While one node is old, the new ones can go back.
   await restart(1);
   await upgrade(1);
 
   // An operator who wants to be able to go back a little longer.
-  await client.cluster.setSetting('feature-level-max', '1');
+  await client.cluster.setSetting('feature-level-max', String(level));
   await upgrade(2);
   await pause(3000);
   await everywhere();
   await client.cluster.setSetting('feature-level-max', undefined);
-  await until(async () => (await client.cluster.membership()).featureLevel === 2);
+  await until(async () => (await client.cluster.membership()).featureLevel === nextLevel);
   await until(async () => (await updatedAges(client)).every((age) => age === retentionAgeMs + 1));
   expect(await updatedAges(client)).toEqual(next);
 

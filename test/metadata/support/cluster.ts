@@ -29,7 +29,7 @@ export function describeNode(id: number, fields: Partial<NodeDescription> = {}):
     advertisedAddresses: [`node-${id}.example:7440`],
     linkAddress: `10.0.0.${id}:7441`,
     softwareVersion: '1.0.0',
-    featureLevel: supportedFeatureLevel,
+    featureLevel: 1,
     repositoryId: '',
     ...fields,
   };
