@@ -27,6 +27,7 @@ const layers = {
   raft: ['base'],
   streams: ['base'],
   metadata: ['base'],
+  parsers: ['base'],
   wal: ['base', 'raft/types.ts'],
   'state-store': ['base'],
   'object-store': ['base'],
