@@ -11,10 +11,19 @@ export interface Loss {
   readonly detail?: string;
 }
 
+/** A file is an edited version of one that was read. */
+export interface Edit {
+  readonly type: 'edited';
+  readonly file: string;
+  /** It is read behind these. Undefined when its new lines cannot be told, so that it is read from its start. */
+  readonly keptLines: number | undefined;
+}
+
 /** What the user should know. Each is told once, when it begins. */
 export type TailerEvent =
   | Loss
   | { readonly type: 'absent' | 'replaced' | 'truncated'; readonly file: string }
+  | Edit
   | { readonly type: 'unreadable'; readonly file: string; readonly error: Error };
 
 /** The files are not the ones that the producer has appended, or that cannot be proved. Nothing of them was appended. */

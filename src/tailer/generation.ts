@@ -1,3 +1,4 @@
+import type { Trail } from './edits.js';
 import type { Fingerprint } from './fingerprint.js';
 import type { LogFile } from './log-file.js';
 import type { Entry } from './paths.js';
@@ -14,8 +15,13 @@ export interface GenerationRecord {
   /** Behind the last line that was taken. */
   position: Fingerprint;
   lines: number;
+  /** Of a live file: finds the position again after an edit. */
+  trail?: Trail | undefined;
   /** As far as the content is known. It tells generations apart before they are read, and measures a loss. */
   seen: Fingerprint;
+  /** The time of the last write to what was seen, in nanoseconds, and whether it was seen a second or more after that. */
+  modified?: string;
+  isQuiet?: boolean;
   /** While its file has this stamp there is nothing to read, and it need not be opened. */
   finishedStamp?: string | undefined;
   /** The last line was taken without its line feed, which is no empty line if it still comes. */
@@ -27,6 +33,10 @@ export interface GenerationRecord {
   /** A copy of the beginning of that generation; its lines are read there. */
   copyOf?: number | undefined;
 }
+
+/** Where reading begins in a file that is new to the tracker. */
+export type NewRecord = Pick<GenerationRecord, 'position'> &
+  Partial<Pick<GenerationRecord, 'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'finishedStamp'>>;
 
 /** One content of a log, from its first byte until rotation ends it, through renames, copies and compression. */
 export interface Generation {

@@ -52,7 +52,8 @@ export async function placeGenerations(
     const isWhole = claim.fingerprint.offset >= record.seen.offset;
     const place = byInode.get(record.inode);
     if (!file || !place || !isWhole || record.copyOf !== undefined) continue;
-    if (record.state === 'live' && !place.entry) await tryPlace(claim, await longerVersionOf(file, free));
+    if (record.state === 'live' && !place.entry)
+      await tryPlace(claim, await longerVersionOf(file, record.source, free));
     await tryPlace(claim, place);
   }
 
@@ -82,11 +83,23 @@ export async function copiedPart(copy: LogFile, { file: original, entry }: Place
 }
 
 /** rsync and editors replace a file by a new one that has all its content. An archive of it shows a rotation instead. */
-async function longerVersionOf({ seen }: LogFile, places: ReadonlySet<Place>): Promise<Place | undefined> {
-  if (seen.offset <= distinctiveBytes) return undefined;
-  for (const place of places)
-    if (place.entry && (await place.file.has(seen))) return place.entry.isLive ? place : undefined;
+async function longerVersionOf(
+  { seen, facts }: LogFile,
+  source: string,
+  places: ReadonlySet<Place>,
+): Promise<Place | undefined> {
+  const isDistinctive = seen.offset > distinctiveBytes;
+  for (const place of places) {
+    const { entry, file } = place;
+    if (!entry || !(isDistinctive || (entry.source === source && seen.offset > 0)) || !(await file.has(seen))) continue;
+    return entry.isLive && (isDistinctive || hasReplaced(file.facts, facts)) ? place : undefined;
+  }
   return undefined;
+}
+
+/** Whether a file was there already when another was deleted, as when it is renamed over it. Deleting sets the time of change. */
+export function hasReplaced(file: FileFacts, old: FileFacts): boolean {
+  return old.isDeleted && file.bornNs <= old.changedNs;
 }
 
 function claimsOf(generation: Generation): Claim[] {

@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
-import { compressionOf, decompressed, headBytes } from './content/compression.js';
+import { compressionOf, decompressed, headBytes, isSupported } from './content/compression.js';
 import { ContentError } from './content/content-error.js';
 import { edgeBytes, extended, fingerprintOf, fits, hashOf, noEdges } from './fingerprint.js';
 import type { Edges, Fingerprint } from './fingerprint.js';
@@ -14,6 +14,8 @@ export class LogFile {
   /** As of the last `refresh`. Nothing beyond that size is read. */
   facts!: FileFacts;
   isCompressed = false;
+  /** It is compressed in a format that cannot be read. */
+  isOpaque = false;
   /** The end of the content at the last `refresh`. Of an archive only its beginning, which is cheap to get. */
   seen: Fingerprint = fingerprintOf(noEdges);
   readonly #handle: FileHandle;
@@ -21,6 +23,7 @@ export class LogFile {
   /** By the offset that was asked for, because each costs a pass over the archive. */
   readonly #archiveEdges = new Map<number, Edges>();
   #rememberedOffset = -1;
+  #changeSeenAtMs = 0;
 
   static async open(path: string, mayDecompress: boolean): Promise<LogFile> {
     const file = new LogFile(await open(path, 'r'), mayDecompress);
@@ -41,13 +44,21 @@ export class LogFile {
   async refresh(): Promise<void> {
     const before = this.facts as FileFacts | undefined;
     this.facts = factsOf(await this.#handle.stat({ bigint: true }));
+    if (before?.changedNs !== this.facts.changedNs) this.#changeSeenAtMs = performance.now();
     if (before?.stamp === this.facts.stamp && this.isCompressed) return;
     this.#archiveEdges.clear();
-    this.isCompressed = this.#mayDecompress && compressionOf(await this.#read(0, headBytes)) !== undefined;
+    const compression = this.#mayDecompress ? compressionOf(await this.#read(0, headBytes)) : undefined;
+    this.isCompressed = compression !== undefined;
+    this.isOpaque = compression !== undefined && !isSupported(compression);
     const edges = await (this.isCompressed ? this.#edgesOfArchive(edgeBytes) : this.edgesAt(this.facts.bytes));
     // It was truncated just now, or claims a size that it does not have, as files of /sys do.
     if (!edges) this.facts = { ...this.facts, bytes: 0 };
     this.seen = fingerprintOf(edges ?? noEdges);
+  }
+
+  /** For how long it has been neither written nor renamed. Our own clock counts too, as a file server's may be ahead. */
+  get quietMs(): number {
+    return Math.max(Date.now() - Number(this.facts.changedNs / 1_000_000n), performance.now() - this.#changeSeenAtMs);
   }
 
   /** Whether this is the content that the fingerprint was taken of, or a continuation of it. */
@@ -72,6 +83,12 @@ export class LogFile {
     const head = await this.#read(0, length);
     const tail = offset === length ? head : await this.#read(offset - length, length);
     return head.length === length && tail.length === length ? { offset, head, tail } : undefined;
+  }
+
+  /** Of a file that is not compressed. */
+  bytesBefore(offset: number, lengthMax: number): Promise<Buffer> {
+    const length = Math.min(offset, lengthMax);
+    return this.#read(offset - length, length);
   }
 
   /** Spares an archive another pass to where its reader stands. */

@@ -12,6 +12,8 @@ export interface FileFacts {
   readonly modifiedNs: bigint;
   readonly changedNs: bigint;
   readonly bytes: number;
+  /** It has no name any more. */
+  readonly isDeleted: boolean;
   /** Survives a rename and a reboot, but no write. */
   readonly stamp: string;
 }
@@ -77,6 +79,7 @@ export function factsOf(stats: BigIntStats): FileFacts {
     modifiedNs: stats.mtimeNs,
     changedNs: stats.ctimeNs,
     bytes: Number(stats.size),
+    isDeleted: stats.nlink === 0n,
     stamp: `${stats.ino}:${stats.size}:${stats.mtimeNs}`,
   };
 }

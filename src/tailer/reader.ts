@@ -1,5 +1,6 @@
 import { LineReader } from './content/line-reader.js';
 import type { LineReaderOptions } from './content/line-reader.js';
+import { trailAt } from './edits.js';
 import { extended, fingerprintOf, fits } from './fingerprint.js';
 import type { Edges } from './fingerprint.js';
 import type { GenerationRecord } from './generation.js';
@@ -57,6 +58,8 @@ export class GenerationReader {
    */
   async read(consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
     if (this.#behind.offset > this.#takenOffset && !(await this.#isUnchanged())) return 'stale';
+    const record = this.#record;
+    const start = record.position;
     try {
       for (;;) {
         while (!consumer.isFull && this.#lines?.next()) this.#take(consumer, this.#lines);
@@ -73,11 +76,13 @@ export class GenerationReader {
       if (endsLine && this.incompleteBytes > 0 && (await this.file.endsAt(this.#behind.offset)))
         if (this.#lines?.finish()) {
           this.#take(consumer, this.#lines);
-          this.#record.lacksLineFeed = true;
+          record.lacksLineFeed = true;
         }
       return 'end';
     } finally {
       this.#savePosition();
+      if (record.position !== start && record.state === 'live')
+        record.trail = await trailAt(this.file, record.position);
     }
   }
 

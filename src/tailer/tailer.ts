@@ -6,9 +6,7 @@ import type { Checkpoints } from './checkpoints.js';
 import { ContentError } from './content/content-error.js';
 import type { LineReader, LineReaderOptions } from './content/line-reader.js';
 import { Delivery } from './delivery.js';
-import { MismatchError } from './events.js';
 import type { TailerEvent } from './events.js';
-import { edgeBytes } from './fingerprint.js';
 import type { Generation, GenerationRecord } from './generation.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
@@ -40,6 +38,8 @@ export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax'> {
   readonly onScan?: () => void;
   readonly pollMs?: number;
   readonly lingerMs?: number;
+  /** How long a rotated file must be left alone before its end ends a line. */
+  readonly halfLineMs?: number;
   readonly stopGraceMs?: number;
 }
 
@@ -86,9 +86,11 @@ class Run implements LineConsumer {
   batch = new Batch();
   readonly #options: TailerOptions;
   readonly #paths: readonly string[];
+  readonly #lastLiveIndex: number;
   readonly #delivery: Delivery;
   readonly #totals: TailerTotals;
   readonly #readers = new WeakMap<Generation, GenerationReader>();
+  readonly #waitingSinceMs = new WeakMap<Generation, number>();
   #tracker: Tracker;
   #sending: Promise<void> = Promise.resolve();
   #batchBytes = 0;
@@ -97,6 +99,9 @@ class Run implements LineConsumer {
   constructor(options: TailerOptions, delivery: Delivery, totals: TailerTotals) {
     this.#options = options;
     this.#paths = options.paths.map((given) => path.resolve(given));
+    // `app.log*` names the live file before its rotated ones.
+    const sources = sourcesOf(this.#paths);
+    this.#lastLiveIndex = this.#paths.findLastIndex((given) => sources.get(given) === given);
     this.#delivery = delivery;
     this.#totals = totals;
     this.#tracker = this.#newTracker(undefined);
@@ -119,7 +124,6 @@ class Run implements LineConsumer {
     if (saved) {
       this.#tracker = this.#newTracker(saved);
       await this.#scan();
-      if (!this.#options.follow) this.#refuseEdited(saved);
       const known = this.#tracker.generations.filter(({ entry, record }) => record.lines > 0 && entry);
       for (const { entry, record } of known) {
         if (entry?.givenIndex === undefined) continue;
@@ -138,7 +142,7 @@ class Run implements LineConsumer {
   async toEnd(): Promise<void> {
     const { follow, signal, pollMs = 200 } = this.#options;
     while (!signal.aborted) {
-      let outcome: ReadOutcome;
+      let outcome: ReadOutcome | 'waiting';
       try {
         await this.#scan();
         outcome = await this.#readAll();
@@ -149,7 +153,7 @@ class Run implements LineConsumer {
       if (outcome === 'end' && !follow) break;
       const isIdle = this.batch.count === 0;
       await this.#send();
-      if (outcome === 'full' || !follow) continue;
+      if (outcome === 'full' || (outcome === 'stale' && !follow)) continue;
       if (isIdle) await this.#sending;
       // A refusal ends the wait at once.
       const pause = sleep(pollMs, undefined, { signal }).catch(() => {});
@@ -168,22 +172,6 @@ class Run implements LineConsumer {
   async close(): Promise<void> {
     await this.#sending.catch(() => {});
     await this.#tracker.close();
-  }
-
-  /**
-   * A live file that is nowhere to be found, and a new one in its place with the same beginning: most likely it was edited, and
-   * reading it from the start would store its lines again.
-   */
-  #refuseEdited(saved: TrackedFiles): void {
-    const { generations } = this.#tracker;
-    for (const { id, source, state, position } of saved.generations) {
-      const isFound = generations.some(({ record }) => record.id === id && record.state !== 'missing');
-      if (isFound || state !== 'live' || position.offset <= edgeBytes) continue;
-      const isEdited = generations.some(
-        ({ record, entry }) => entry?.isLive && record.source === source && record.seen.head === position.head,
-      );
-      if (isEdited) throw new MismatchError(`${source} begins as before, but what was appended of it has changed`);
-    }
   }
 
   #newTracker(saved: TrackedFiles | undefined): Tracker {
@@ -225,23 +213,28 @@ class Run implements LineConsumer {
     return this.#options.judgeLine(line, file, lines + 1);
   }
 
-  async #readAll(): Promise<ReadOutcome> {
-    const { follow, isComplete = false } = this.#options;
-    // `app.log*` names the live file before its rotated ones.
-    const sources = sourcesOf(this.#paths);
-    const lastLiveIndex = this.#paths.findLastIndex((given) => sources.get(given) === given);
+  async #readAll(): Promise<ReadOutcome | 'waiting'> {
+    const { follow, isComplete = false, halfLineMs = 5000 } = this.#options;
+    // Their newer files wait too, which keeps the order of the lines.
+    const waitingSources = new Set<string>();
     for (const generation of this.#tracker.readable()) {
-      const givenIndex = generation.entry?.givenIndex;
-      const isLast = givenIndex === this.#paths.length - 1 || givenIndex === lastLiveIndex;
-      const isGivenAsComplete = givenIndex !== undefined && (isComplete || !isLast);
-      const endsLine =
-        generation.file?.isCompressed === true ||
-        this.#tracker.isSuperseded(generation) ||
-        (!follow && isGivenAsComplete);
+      const { record, entry, file } = generation;
+      if (!file || waitingSources.has(record.source)) continue;
+      const givenIndex = entry?.givenIndex;
+      const isLast = givenIndex === this.#paths.length - 1 || givenIndex === this.#lastLiveIndex;
+      const isGivenAsComplete = !follow && givenIndex !== undefined && (isComplete || !isLast);
+      const isSuperseded = this.#tracker.isSuperseded(generation);
+      // The writer of a file that was rotated a moment ago may still finish its line.
+      const endsLine = file.isCompressed || isGivenAsComplete || (isSuperseded && file.quietMs >= halfLineMs);
       const outcome = await this.#read(generation, this, endsLine);
       if (outcome !== 'end') return outcome;
+      if (!isSuperseded || !this.#readers.get(generation)?.incompleteBytes) continue;
+      // Not for longer, because a writer that goes on with the old file may never stop at the end of a line.
+      const sinceMs = this.#waitingSinceMs.get(generation) ?? performance.now();
+      this.#waitingSinceMs.set(generation, sinceMs);
+      if (performance.now() - sinceMs < 2 * halfLineMs) waitingSources.add(record.source);
     }
-    return 'end';
+    return waitingSources.size > 0 ? 'waiting' : 'end';
   }
 
   async #read(generation: Generation, consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {

@@ -1,12 +1,14 @@
 import path from 'node:path';
+import { MismatchError } from './events.js';
 import type { TailerEvent } from './events.js';
 import { fingerprintOf, noEdges } from './fingerprint.js';
-import type { Generation, GenerationRecord } from './generation.js';
+import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, placeGenerations } from './identity.js';
 import type { Place, Placement } from './identity.js';
 import { LogFile } from './log-file.js';
 import { findByInode, isAbsence, listFiles, sourcesOf } from './paths.js';
 import type { Entry, History, Listing, Obstacle } from './paths.js';
+import { findSuccessions } from './succession.js';
 
 /** What a checkpoint keeps of the files. */
 export interface TrackedFiles {
@@ -29,8 +31,6 @@ export interface TrackerOptions {
 /** Generations that are remembered in case their files come back. */
 const missingMax = 100;
 
-type NewRecord = Pick<GenerationRecord, 'position' | 'isHistory' | 'copyOf' | 'finishedStamp'>;
-
 /** Keeps track of the generations of some logs, by looking at their files again and again. */
 export class Tracker {
   generations: Generation[];
@@ -44,6 +44,7 @@ export class Tracker {
   readonly #files = new Map<string, LogFile>();
   #told = new Set<string>();
   #nextId: number;
+  #isFirstScan = true;
 
   constructor(options: TrackerOptions, saved: TrackedFiles = { sources: [], generations: [] }) {
     this.#options = options;
@@ -82,7 +83,11 @@ export class Tracker {
     return entry?.isLive !== true && this.generations.some(isNewer);
   }
 
-  /** Looks at the files. False when they were being rotated at that moment: then nothing may be read before another scan. */
+  /**
+   * Looks at the files. False when they were being rotated at that moment: then nothing may be read before another scan.
+   *
+   * @throws MismatchError at the first scan, when a file was edited so that its new lines cannot be told
+   */
   async scan(): Promise<boolean> {
     // A copy stands for lines that were taken from its original. One that reaches further is judged anew.
     const offsets = new Map(this.generations.map(({ record }) => [record.id, record.position.offset]));
@@ -137,17 +142,24 @@ export class Tracker {
     const unrested = this.generations.filter((generation) => !resting.has(generation));
     const placed = await placeGenerations(unrested, places, this.#sources);
     const taken = new Set([...placed.values()].map(({ file }) => file));
-    const added = await this.#judgeUnknown(
-      places.filter((place) => !taken.has(place.file)),
-      placed,
-    );
+    const unknown = places.filter((place) => !taken.has(place.file));
+    const nameless = unrested.filter((generation) => placed.get(generation)?.entry === undefined);
+    const { starts, predecessors, edits } = await findSuccessions(unknown, nameless, placed);
+    const added = await this.#judgeUnknown(unknown, placed, starts);
     // After a truncation in the middle of this scan, the copy would have been taken for a new generation.
     for (const { file } of places) if (!file.isCompressed && !(await file.has(file.seen))) return false;
 
+    const unclear = edits.find(({ keptLines }) => keptLines === undefined);
+    if (unclear && this.#isFirstScan)
+      throw new MismatchError(`${unclear.file} has many of the lines that were appended, but was changed among them`);
+    this.#isFirstScan = false;
     this.obstacles = obstacles;
+    for (const edit of edits) this.#options.onEvent(edit);
     for (const [generation, entry] of resting) this.#rest(generation, entry);
-    for (const [generation, place] of placed) this.#move(generation, place);
-    for (const generation of unrested) if (!placed.has(generation)) this.#lose(generation, added);
+    for (const [generation, place] of placed) this.#move(generation, place, predecessors.has(generation));
+    for (const generation of unrested)
+      if (!placed.has(generation) && !predecessors.has(generation)) this.#lose(generation, added);
+    this.generations = this.generations.filter((generation) => placed.has(generation) || !predecessors.has(generation));
     this.generations.push(...added);
     for (const entry of unreadable)
       if (this.#isHistory(entry))
@@ -197,13 +209,17 @@ export class Tracker {
   }
 
   /** A file that holds no known generation is a new one, a copy of another, or history. */
-  async #judgeUnknown(unknown: readonly Place[], placed: ReadonlyMap<Generation, Place>): Promise<Generation[]> {
+  async #judgeUnknown(
+    unknown: readonly Place[],
+    placed: ReadonlyMap<Generation, Place>,
+    starts: ReadonlyMap<LogFile, NewRecord>,
+  ): Promise<Generation[]> {
     const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
     const live: Generation[] = [];
     const rotated: Generation[] = [];
     for (const { entry, file } of unknown)
       if (entry?.isLive) {
-        const generation = this.#make(entry, file, fromStart);
+        const generation = this.#make(entry, file, starts.get(file) ?? fromStart);
         live.push(generation);
         originals.push({ record: generation.record, file, entry });
       }
@@ -211,9 +227,9 @@ export class Tracker {
       // An empty one may be a copy that has just been begun.
       if (!entry || entry.isLive || file.facts.bytes === 0) continue;
       // So may an archive that shows no content yet, while a file of that source is open under a temporary name.
-      const isBegun = file.isCompressed && file.seen.offset === 0;
+      const isBegun = file.isCompressed && !file.isOpaque && file.seen.offset === 0;
       if (isBegun && originals.some((other) => !other.entry && other.record.source === entry.source)) continue;
-      let start: NewRecord | undefined;
+      let start = starts.get(file);
       if (entry.givenIndex === undefined || this.#seenSources.has(entry.source))
         for (const original of originals) {
           if (start || original.record.source !== entry.source || original.record.copyOf !== undefined) continue;
@@ -249,6 +265,7 @@ export class Tracker {
       lines: 0,
       seen: file === undefined || start.isHistory || start.copyOf !== undefined ? start.position : file.seen,
       mayHaveHole: this.#seenSources.has(entry.source),
+      ...(file && timeOf(file)),
       ...start,
     };
     return { record, entry, file, activeAtMs: entry.isLive ? performance.now() : -Infinity };
@@ -260,10 +277,10 @@ export class Tracker {
     if (this.#hasLingered(generation) || generation.file?.facts.inode !== entry.inode) generation.file = undefined;
   }
 
-  #move(generation: Generation, { file, entry, isWhole }: Placement): void {
+  #move(generation: Generation, { file, entry, isWhole }: Placement, hasSuccessor: boolean): void {
     const { record } = generation;
     const { inode, bornNs } = file.facts;
-    if (record.state === 'live' && !entry?.isLive && generation.file) {
+    if (record.state === 'live' && !entry?.isLive && generation.file && !hasSuccessor) {
       const isCopied = generation.file.facts.inode !== inode && !file.isCompressed;
       this.#options.onEvent({ type: isCopied ? 'truncated' : 'replaced', file: record.source });
     }
@@ -283,6 +300,8 @@ export class Tracker {
     Object.assign(record, { inode, born: String(bornNs), state: entry?.isLive ? 'live' : 'rotated' });
     if (entry) Object.assign(record, { path: entry.path, source: entry.source });
     if (!file.isCompressed) record.seen = file.seen;
+    if (!entry?.isLive) record.trail = undefined;
+    Object.assign(record, timeOf(file));
     generation.entry = entry;
     generation.file = file;
   }
@@ -343,6 +362,10 @@ export class Tracker {
 }
 
 const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
+
+function timeOf({ facts: { modifiedNs } }: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet'> {
+  return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000 };
+}
 
 function namesOf({ entries }: Listing): string {
   return entries

@@ -55,7 +55,6 @@ export class ModelLog {
     }
     this.#rotated += 1;
     yield* this.#rotation === 'copytruncate' ? this.#copyAndTruncate() : this.#rename();
-    this.#needsHeader = true;
   }
 
   *compress(): Generator<string> {
@@ -85,6 +84,7 @@ export class ModelLog {
     fs.appendFileSync(`${this.path}.1`, content.subarray(half));
     yield 'copied';
     fs.truncateSync(this.path);
+    this.#needsHeader = true;
   }
 
   *#rename(): Generator<string> {
@@ -94,8 +94,16 @@ export class ModelLog {
     yield 'perhaps created';
     this.write();
     yield 'written to the old file';
-    this.close();
+    const [old, rest] = [this.#descriptor, this.#rest];
+    this.#rest = '';
     this.#open();
+    this.#needsHeader = true;
+    if (this.#random.below(2) === 0) {
+      this.write();
+      yield 'written to the new file before the old one is closed';
+    }
+    fs.writeSync(old, rest);
+    fs.closeSync(old);
   }
 
   #open(): void {

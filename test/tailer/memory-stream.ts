@@ -76,6 +76,7 @@ export class TailerRun {
           onScan: () => this.#onScan(),
           judgeLine: () => true,
           pollMs: 1,
+          halfLineMs: 20,
           stopGraceMs: 20,
           ...options,
         },

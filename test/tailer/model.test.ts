@@ -20,7 +20,7 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
   const logs = ['a.log', 'b.log'].slice(random.below(2)).map((name) => new ModelLog(directory, name, random));
   const stream = new MemoryStream();
   stream.batchLinesMax = random.pick([3, 20, 1000]);
-  const options = { paths: logs.map((log) => log.path), lingerMs: random.pick([0, 60_000]) };
+  const options = { paths: logs.map((log) => log.path), lingerMs: random.pick([0, 60_000]), halfLineMs: 60_000 };
   const runs: TailerRun[] = [];
   const start = (follow = true): TailerRun => {
     runs.push(new TailerRun(stream, path.join(directory, 'state'), { ...options, follow }));

@@ -2,31 +2,9 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { MismatchError, TakenOverError } from '../../src/tailer/events.js';
-import type { TailerOptions } from '../../src/tailer/tailer.js';
-import { temporaryDirectory } from '../support/temporary-directory.js';
-import { MemoryStream, TailerRun } from './memory-stream.js';
-
-async function scene(content: string | Buffer) {
-  const directory = await temporaryDirectory();
-  const log = path.join(directory, 'app.log');
-  const state = path.join(directory, 'state');
-  const stream = new MemoryStream();
-  fs.writeFileSync(log, content);
-  const follow = (options: Partial<TailerOptions> = {}): TailerRun => {
-    const run = new TailerRun(stream, state, { paths: [log], ...options });
-    onTestFinished(() => run.kill().catch(() => {}));
-    return run;
-  };
-  const once = async (options: Partial<TailerOptions> = {}): Promise<TailerRun> => {
-    const run = follow({ follow: false, ...options });
-    await run.ended;
-    return run;
-  };
-  const stored = (...lines: string[]): Promise<void> => expect.poll(() => stream.lines, { interval: 2 }).toEqual(lines);
-  return { directory, log, state, stream, follow, once, stored };
-}
+import { scene } from './scene.js';
 
 test('files that were rotated before the first run are read only when they are given, also once compressed', async () => {
   const { log, stream, once } = await scene('new\n');
@@ -270,4 +248,61 @@ test('the last line of a live file waits for its end, also when its rotated file
   fs.appendFileSync(log, 'f\n');
   await once({ paths: [log, `${log}.1`] });
   expect(stream.lines).toEqual(['one', 'old', 'half']);
+});
+
+test('the half line of a rotated file waits for its writer, and the new file waits behind it', async () => {
+  const { log, follow, stored } = await scene('one\nhal');
+  const run = follow({ halfLineMs: 60_000 });
+  await stored('one');
+  fs.renameSync(log, `${log}.1`);
+  fs.writeFileSync(log, 'new\n');
+  await run.looked();
+  fs.appendFileSync(`${log}.1`, 'f\n');
+  await stored('one', 'half', 'new');
+});
+
+/** Only the signature counts: the content of such an archive is never read. */
+function archive(file: string, signature: Buffer, modifiedSeconds: number): void {
+  fs.writeFileSync(`${file}.xz`, Buffer.concat([signature, fs.readFileSync(file)]));
+  fs.utimesSync(`${file}.xz`, modifiedSeconds, modifiedSeconds);
+  fs.rmSync(file);
+}
+const xz = Buffer.from('fd377a585a00', 'hex');
+
+test.each([
+  ['xz', xz, 1000.5],
+  ['bzip2, which keeps only the second,', Buffer.from('BZh91AY&SY'), 1000],
+])('an archive of %s is a loss only if its file was written after it was read', async (_, signature, archived) => {
+  const { log, stream, once } = await scene('one\n');
+  const rotate = (modifiedSeconds: number, next: string): void => {
+    if (fs.existsSync(`${log}.1.xz`)) fs.renameSync(`${log}.1.xz`, `${log}.2.xz`);
+    fs.renameSync(log, `${log}.1`);
+    fs.writeFileSync(log, next);
+    fs.utimesSync(log, 2000, 2000);
+    archive(`${log}.1`, signature, modifiedSeconds);
+  };
+  fs.utimesSync(log, 1000.5, 1000.5);
+  await once();
+  rotate(archived, 'two\n');
+  expect((await once()).events).toEqual([]);
+  fs.appendFileSync(log, 'never read\n');
+  rotate(2001, 'three\n');
+  const damaged = (await once()).events.filter((event) => event.type === 'loss' && event.bytes > 0);
+  expect(damaged).toMatchObject([{ file: fs.realpathSync(`${log}.1.xz`) }]);
+  expect(stream.lines).toEqual(['one', 'two', 'three']);
+});
+
+test('a follower that has read a file reports no loss when that is compressed with xz', async () => {
+  const { log, follow, stored } = await scene('one\n');
+  const run = follow({ lingerMs: 0 });
+  await stored('one');
+  fs.appendFileSync(log, 'two\n');
+  fs.utimesSync(log, 1000, 1000);
+  fs.renameSync(log, `${log}.1`);
+  archive(`${log}.1`, xz, 1000);
+  fs.writeFileSync(log, 'three\n');
+  await stored('one', 'two', 'three');
+  await run.looked();
+  await run.looked();
+  expect(run.events.filter(({ type }) => type === 'loss')).toEqual([]);
 });

@@ -97,6 +97,10 @@ function eventText(event: TailerEvent): string {
       return `${event.file} was replaced or moved; reading it to its end, and the new file from its beginning`;
     case 'truncated':
       return `${event.file} was cut; going on with its copy, and then from its beginning`;
+    case 'edited':
+      return event.keptLines === undefined
+        ? `${event.file} seems to have been edited; reading it from its beginning, so lines may be appended again`
+        : `${event.file} was edited; going on behind its line ${event.keptLines}, the last one that was read before`;
     case 'unreadable':
       return describeFileProblem(event.error) ?? `${event.file} cannot be read: ${event.error.message}`;
     case 'loss':

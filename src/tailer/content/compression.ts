@@ -27,6 +27,10 @@ export function compressionOf(head: Buffer): Compression | undefined {
   return signatures.find(([, magic]) => magic.equals(head.subarray(0, magic.length)))?.[0];
 }
 
+export function isSupported(compression: Compression): boolean {
+  return compression === 'gzip' || compression === 'zstd';
+}
+
 /**
  * The content of an input: decompressed if it begins like gzip or zstd, otherwise unchanged. Memory is bounded whatever the
  * compression ratio. A chunk, given or returned, is valid until the next one is asked for.
@@ -40,7 +44,7 @@ export async function* decompressed(chunks: AsyncIterable<Buffer>, nesting = 0):
     const whole = prepend(head, iterator);
     const compression = compressionOf(head);
     if (compression === undefined) yield* whole;
-    else if (compression !== 'gzip' && compression !== 'zstd')
+    else if (!isSupported(compression))
       throw new ContentError('FORMAT_UNSUPPORTED', `is compressed with ${compression}; only gzip and zstd are read`);
     else if (nesting === nestingMax)
       throw new ContentError('FORMAT_UNSUPPORTED', `is compressed more than ${nestingMax} times over`);
