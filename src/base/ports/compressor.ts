@@ -5,6 +5,9 @@
 export const Codec = { none: 0, zstd: 1, zstdLabels: 2 } as const;
 export type Codec = (typeof Codec)[keyof typeof Codec];
 
+export const isCodec = (value: number): value is Codec =>
+  value === Codec.none || value === Codec.zstd || value === Codec.zstdLabels;
+
 /** Compression off the JavaScript thread. */
 export interface Compressor {
   /** Compressed bytes that carry their uncompressed size. */

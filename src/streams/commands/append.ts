@@ -6,7 +6,7 @@ import { judgeProducer } from './judge-producer.js';
 import type { ProducerVerdict } from './judge-producer.js';
 import { InvariantViolation } from '../../base/assert.js';
 import { asSeq } from '../../base/ids.js';
-import { Codec } from '../../base/ports/compressor.js';
+import { isCodec, type Codec } from '../../base/ports/compressor.js';
 import { encodeBatchValue, encodeProducerBatchValue } from '../format/index-values.js';
 import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
@@ -56,7 +56,7 @@ export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendC
 }
 
 function decodeCodec(value: number): Codec {
-  if (value === Codec.none || value === Codec.zstd) return value;
+  if (isCodec(value)) return value;
   throw new InvariantViolation(`entry cannot be decoded: codec ${value} is not known to this version`);
 }
 

@@ -2,8 +2,9 @@
 import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../base/assert.js';
 import { encodeEntry, splitEntry } from '../../base/command-entry.js';
-import { firstFeatureLevel, requireFeatureLevel } from '../../base/feature-level.js';
+import { firstFeatureLevel, requireFeatureLevel, secondFeatureLevel } from '../../base/feature-level.js';
 import { readHeader, type HeaderField, type HeaderReader } from '../../base/header-reader.js';
+import { Codec } from '../../base/ports/compressor.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
 import type { StreamsCommand } from './commands.js';
 import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
@@ -33,6 +34,9 @@ export function encodeCommand(
   stamp: { readonly timeMs: number; readonly featureLevel?: number | undefined },
 ): Uint8Array {
   requireFeatureLevel(command.type, sinceFeatureLevels[command.type], stamp.featureLevel ?? firstFeatureLevel);
+  if (command.type === 'append' && command.codec === Codec.zstdLabels) {
+    requireFeatureLevel('a batch with labels', secondFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
+  }
   const { type, version, fields } = headerOf(command);
   const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields]);
   const payload = command.type === 'append' ? command.payload : nothing;

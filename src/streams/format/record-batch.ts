@@ -1,12 +1,12 @@
 /** A batch as the producer sent it: read in place, checked, and never turned into records. */
 import { LogboomError } from '../../base/errors.js';
-import { Codec, CompressionError } from '../../base/ports/compressor.js';
+import { Codec, CompressionError, isCodec } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
 import { declareContentBytes, limitWindow } from '../../base/zstd-frame.js';
 import type { StreamsLimits } from '../common/limits.js';
-import { checkRecordSet } from './record-walk.js';
+import { checkLabelledRecordSet, checkRecordSet } from './record-walk.js';
 
 /** A RecordBatch message, read but not yet checked against its content. */
 export interface RecordBatch {
@@ -38,10 +38,9 @@ export interface VerifiedBatch {
 export function parseRecordBatch(bytes: Uint8Array): RecordBatch {
   const fields = readFields(bytes);
   const { codec = Codec.none, records, compressed } = fields;
-  if (codec !== Codec.none && codec !== Codec.zstd) {
-    throw new LogboomError('CODEC_NOT_SUPPORTED', `Codec ${codec} is not known here; send none (0) or zstd (1).`, {
-      facts: { codec },
-    });
+  if (!isCodec(codec)) {
+    const message = `Codec ${codec} is not known here; send none (0), zstd (1) or zstd with labels (2).`;
+    throw new LogboomError('CODEC_NOT_SUPPORTED', message, { facts: { codec } });
   }
   if (records !== undefined && compressed !== undefined) throw malformed('both records and compressed are set');
   const payload = codec === Codec.none ? records : compressed;
@@ -127,7 +126,8 @@ function verifyRecordSet(batch: RecordBatch, recordSet: Uint8Array, { limits, cr
   if (batch.uncompressedBytes !== 0 && batch.uncompressedBytes !== recordSet.length) {
     throw malformed(`uncompressed_bytes says ${batch.uncompressedBytes}, there are ${recordSet.length}`);
   }
-  const recordCount = checkRecordSet(recordSet, limits);
+  const check = batch.codec === Codec.zstdLabels ? checkLabelledRecordSet : checkRecordSet;
+  const recordCount = check(recordSet, limits);
   if (recordCount === 0) throw new LogboomError('BATCH_EMPTY', 'The batch holds no record.');
   if (batch.recordCount !== 0 && batch.recordCount !== recordCount) {
     throw malformed(`record_count says ${batch.recordCount}, there are ${recordCount}`);

@@ -8,6 +8,14 @@
  *
  * Lengths and tags are varints; the byte values above are their shortest form, longer ones are taken too. Unknown fields
  * that are well-formed are kept where they are: one between two records belongs to the window of the record before it.
+ *
+ * With the codec `zstdLabels`, and only there:
+ *
+ *     RecordSet  = *( 0x0a length Record / 0x12 length LabelSet )
+ *     Record     = as above, with at most one ( 0x20 number of a LabelSet that came before, from 1 )
+ *     LabelSet   = *( 0x1a length Attribute )
+ *
+ * A LabelSet has no unknown fields: its bytes are copied into records, where they would be a value or a timestamp.
  */
 import { LogboomError } from '../../base/errors.js';
 import { isUtf8, ProtobufError, readVarint32, skipValue, skipVarint, WireType } from '../../base/protobuf.js';
@@ -77,10 +85,13 @@ class FieldCursor {
   }
 }
 
-type WalkLimits = Pick<
-  StreamsLimits,
-  'recordBytesMax' | 'batchRecordsMax' | 'attributesPerRecordMax' | 'attributeBytesPerRecordMax'
->;
+/** What the attributes of a record are held to. */
+interface RecordRules extends Pick<StreamsLimits, 'attributesPerRecordMax' | 'attributeBytesPerRecordMax'> {
+  /** How many came before the record; undefined where `label_set` is an unknown field. */
+  labelSets?: number;
+}
+
+type WalkLimits = RecordRules & Pick<StreamsLimits, 'recordBytesMax' | 'batchRecordsMax'>;
 
 /**
  * Checks an encoded RecordSet in full and answers its number of records, which may be 0.
@@ -108,7 +119,7 @@ export function checkRecordSet(bytes: Uint8Array, limits: WalkLimits): number {
       cursor.readLength(end);
       recordBytes = (count === 0 ? recordBytes : 0) + cursor.length;
       if (recordBytes > limits.recordBytesMax) throw recordTooLarge(count, recordBytes, limits);
-      if (count === limits.batchRecordsMax) throw tooManyRecords(limits);
+      if (count === limits.batchRecordsMax) throw tooMany('records', limits);
       at = cursor.position + cursor.length;
       checkRecord(cursor, cursor.position, at, count, limits);
       count += 1;
@@ -119,9 +130,44 @@ export function checkRecordSet(bytes: Uint8Array, limits: WalkLimits): number {
   return count;
 }
 
-function checkRecord(cursor: FieldCursor, start: number, end: number, index: number, limits: WalkLimits): void {
+/** As `checkRecordSet`, for the codec `zstdLabels`. */
+export function checkLabelledRecordSet(bytes: Uint8Array, limits: StreamsLimits): number {
+  const cursor = new FieldCursor(bytes);
+  const end = bytes.length;
+  const rules = {
+    attributesPerRecordMax: limits.labelledAttributesPerRecordMax,
+    attributeBytesPerRecordMax: limits.recordBytesMax,
+    labelSets: 0,
+  };
+  let count = 0;
+  try {
+    for (let at = 0; at < end;) {
+      cursor.readTag(at, end);
+      if (cursor.field > 2) throw new ProtobufError(`field ${cursor.field} is neither a record nor a label set`);
+      cursor.requireWireType(lengthDelimited);
+      cursor.readLength(end);
+      at = cursor.position + cursor.length;
+      if (cursor.field === 2) {
+        if (rules.labelSets === limits.batchRecordsMax) throw tooMany('label sets', limits);
+        rules.labelSets += 1;
+        checkLabelSet(cursor, cursor.position, at, rules.labelSets, limits);
+        continue;
+      }
+      if (cursor.length > limits.recordBytesMax) throw recordTooLarge(count, cursor.length, limits);
+      if (count === limits.batchRecordsMax) throw tooMany('records', limits);
+      checkRecord(cursor, cursor.position, at, count, rules);
+      count += 1;
+    }
+  } catch (error) {
+    throw malformed(error, count);
+  }
+  return count;
+}
+
+function checkRecord(cursor: FieldCursor, start: number, end: number, index: number, rules: RecordRules): void {
   let attributes = 0;
   let attributeBytes = 0;
+  let hasLabelSet = false;
   for (let at = start; at < end;) {
     cursor.readTag(at, end);
     switch (cursor.field) {
@@ -143,17 +189,59 @@ function checkRecord(cursor: FieldCursor, start: number, end: number, index: num
         break;
       default:
         at = cursor.skip(end);
+        if (cursor.field !== 4 || rules.labelSets === undefined) break;
+        if (hasLabelSet) throw new ProtobufError('label_set occurs twice');
+        hasLabelSet = true;
+        checkLabelSetNumber(cursor, end, rules.labelSets);
     }
   }
-  if (attributes > limits.attributesPerRecordMax) {
-    throw attributesTooLarge(index, `${attributes} attributes`, {
-      attributes,
-      attributes_max: limits.attributesPerRecordMax,
-    });
+  if (attributes > rules.attributesPerRecordMax) {
+    const facts = { record: index, attributes, attributes_max: rules.attributesPerRecordMax };
+    throw attributesTooLarge(`Record ${index}`, `${attributes} attributes`, facts);
   }
-  if (attributeBytes > limits.attributeBytesPerRecordMax) {
-    const facts = { bytes: attributeBytes, bytes_max: limits.attributeBytesPerRecordMax };
-    throw attributesTooLarge(index, `${attributeBytes} bytes of attributes`, facts);
+  if (attributeBytes > rules.attributeBytesPerRecordMax) {
+    const facts = { record: index, bytes: attributeBytes, bytes_max: rules.attributeBytesPerRecordMax };
+    throw attributesTooLarge(`Record ${index}`, `${attributeBytes} bytes of attributes`, facts);
+  }
+}
+
+function checkLabelSetNumber(cursor: FieldCursor, end: number, labelSets: number): void {
+  cursor.requireWireType(WireType.varint);
+  const number = readVarint32(cursor.bytes, cursor.position, end);
+  if (number < 0) throw new ProtobufError('label_set is no 32-bit varint');
+  if (number > labelSets) {
+    throw new ProtobufError(`label_set is ${number}, and ${labelSets} label sets come before the record`);
+  }
+}
+
+/** More than the tags and lengths of a label take. What it has beyond that, unknown fields for one, counts as its text. */
+const labelFramingBytes = 16;
+
+function checkLabelSet(cursor: FieldCursor, start: number, end: number, number: number, limits: StreamsLimits): void {
+  let labels = 0;
+  let bytes = 0;
+  try {
+    for (let at = start; at < end; labels += 1) {
+      const labelStart = at;
+      cursor.readTag(at, end);
+      if (cursor.field !== 3) throw new ProtobufError(`field ${cursor.field} is no label`);
+      cursor.requireWireType(lengthDelimited);
+      cursor.readLength(end);
+      at = cursor.position + cursor.length;
+      bytes += Math.max(checkAttribute(cursor, cursor.position, at), at - labelStart - labelFramingBytes);
+    }
+  } catch (error) {
+    if (!(error instanceof ProtobufError)) throw error;
+    const message = `Label set ${number} of the batch is malformed: ${error.message}.`;
+    throw new LogboomError('BATCH_MALFORMED', message, { facts: { label_set: number }, cause: error });
+  }
+  if (labels > limits.labelsPerSetMax) {
+    const facts = { label_set: number, attributes: labels, attributes_max: limits.labelsPerSetMax };
+    throw attributesTooLarge(`Label set ${number}`, `${labels} labels`, facts);
+  }
+  if (bytes > limits.labelBytesPerSetMax) {
+    const facts = { label_set: number, bytes, bytes_max: limits.labelBytesPerSetMax };
+    throw attributesTooLarge(`Label set ${number}`, `${bytes} bytes of labels`, facts);
   }
 }
 
@@ -203,13 +291,17 @@ export function recordOffsets(bytes: Uint8Array, recordCount: number): Uint32Arr
   } catch (error) {
     throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be walked: ${String(error)}`, { cause: error });
   }
-  if (count !== recordCount) {
-    throw new LogboomError('DATA_CORRUPT', `A stored batch has ${count} records, its header says ${recordCount}.`, {
-      facts: { records: count, records_declared: recordCount },
-    });
-  }
+  requireRecordCount(count, recordCount);
   offsets[recordCount] = end;
   return offsets;
+}
+
+/** @throws LogboomError DATA_CORRUPT */
+export function requireRecordCount(found: number, declared: number): void {
+  if (found === declared) return;
+  throw new LogboomError('DATA_CORRUPT', `A stored batch has ${found} records, its header says ${declared}.`, {
+    facts: { records: found, records_declared: declared },
+  });
 }
 
 /** The encoded records `[from, from + count)` as a RecordSet of their own, without copy. */
@@ -233,15 +325,13 @@ function recordTooLarge(record: number, bytes: number, limits: WalkLimits): Logb
   );
 }
 
-function tooManyRecords(limits: WalkLimits): LogboomError {
-  return new LogboomError('BATCH_TOO_LARGE', `The batch has more than ${limits.batchRecordsMax} records; split it.`, {
+function tooMany(what: string, limits: WalkLimits): LogboomError {
+  return new LogboomError('BATCH_TOO_LARGE', `The batch has more than ${limits.batchRecordsMax} ${what}; split it.`, {
     facts: { records_max: limits.batchRecordsMax },
   });
 }
 
-function attributesTooLarge(record: number, what: string, facts: Record<string, number>): LogboomError {
+function attributesTooLarge(who: string, what: string, facts: Record<string, number>): LogboomError {
   const limit = facts['attributes_max'] ?? facts['bytes_max'] ?? 0;
-  return new LogboomError('ATTRIBUTES_TOO_LARGE', `Record ${record} of the batch has ${what}, the limit is ${limit}.`, {
-    facts: { record, ...facts },
-  });
+  return new LogboomError('ATTRIBUTES_TOO_LARGE', `${who} of the batch has ${what}, the limit is ${limit}.`, { facts });
 }

@@ -15,7 +15,7 @@
  * Flags: bit 0, the append named a producer (otherwise id len, epoch and number are 0). Integers are big-endian.
  */
 import { LogboomError } from '../../base/errors.js';
-import { Codec } from '../../base/ports/compressor.js';
+import { Codec, isCodec } from '../../base/ports/compressor.js';
 import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter } from '../../base/fixed-layout.js';
 import type { ProducerPosition } from '../common/types.js';
@@ -73,7 +73,7 @@ export function decodeStoredRecords(bytes: Uint8Array): StoredRecords {
   const codec = reader.uint8();
   const flags = reader.uint8();
   const producerIdBytes = reader.uint8();
-  if (codec !== Codec.none && codec !== Codec.zstd) throw reader.corrupt(`unknown codec ${codec}`);
+  if (!isCodec(codec)) throw reader.corrupt(`unknown codec ${codec}`);
   if ((flags & ~withProducer) !== 0) throw reader.corrupt(`unknown flags ${flags}`);
   const recordCount = reader.uint32();
   const uncompressedBytes = reader.uint32();

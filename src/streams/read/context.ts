@@ -13,7 +13,7 @@ import type { BatchEntry } from '../state/batch-index.js';
 import { loadBatches } from './batch-loader.js';
 import { readLimits } from '../common/limits.js';
 import { inRange, pageBytes } from './read-options.js';
-import { compressedSlice, cutPlain, fit, sliceBytes, sliceOverheadBytes } from './slice-cutter.js';
+import { compressedSlice, fit, isWholeRecordSet, sliceBytes, sliceOverheadBytes } from './slice-cutter.js';
 import type { LoadedBatch, SliceCutter, Window } from './slice-cutter.js';
 import type { ContextPage, ContextRequest, PageSlice, StreamView } from '../common/types.js';
 import { asLsn } from '../../base/ids.js';
@@ -126,7 +126,8 @@ async function gather(
       const window = isDown ? { from: recordCount - taken, to: recordCount } : { from: 0, to: taken };
       batches.push({ batch, window });
       recordsLeft -= taken;
-      bytes += await neededBytes(source.cutter, batch, window, bytesMax);
+      // A side that wants more than a page gets the same share, however much more it is.
+      if (bytes < bytesMax) bytes += await neededBytes(source.cutter, batch, window, bytesMax);
     }
   }
   const outermost = batches.at(-1);
@@ -135,19 +136,13 @@ async function gather(
   return { batches, bytes, hasMore: isInside || (await cursor.hasMore()) };
 }
 
-async function neededBytes(
-  cutter: SliceCutter,
-  batch: LoadedBatch,
-  { from, to }: Window,
-  bytesMax: number,
-): Promise<number> {
-  const { payload, uncompressedBytes, recordCount } = batch.records;
+async function neededBytes(cutter: SliceCutter, batch: LoadedBatch, window: Window, bytesMax: number): Promise<number> {
+  const { payload, uncompressedBytes } = batch.records;
   const overhead = sliceOverheadBytes(batch);
   if (cutter.staysCompressed(batch) && overhead + payload.length <= bytesMax) return overhead + payload.length;
-  if (to - from === recordCount) return overhead + uncompressedBytes;
-  // The outermost batch of a side only. Its records may be of any size.
-  const { offsets } = await cutter.plain(batch);
-  return overhead + (offsets[to] ?? 0) - (offsets[from] ?? 0);
+  if (isWholeRecordSet(batch, window)) return overhead + uncompressedBytes;
+  // The outermost batch of a side, whose records may be of any size, or one with labels.
+  return overhead + (await cutter.open(batch)).bytesOf(window);
 }
 
 interface OwnSlice {
@@ -173,22 +168,21 @@ async function cutTarget(
     const [bytesBefore, bytesAfter] = share(bytesLeft, wanted.before, wanted.after);
     if (bytesLeft >= 0) return { slice, window, bytesBefore, bytesAfter };
   }
-  const plain = await cutter.plain(batch);
-  const { offsets } = plain;
-  const bytesOf = ({ from, to }: Window): number => (offsets[to] ?? 0) - (offsets[from] ?? 0);
+  const open = await cutter.open(batch);
+  const bytesOf = (part: Window): number => open.bytesOf(part);
   const down = { from: window.from, to: at };
   const up = { from: at + 1, to: window.to };
   const bytesLeft = Math.max(0, bytesMax - sliceOverheadBytes(batch) - bytesOf({ from: at, to: at + 1 }));
   const [shareDown, shareUp] = share(bytesLeft, wanted.before + bytesOf(down), wanted.after + bytesOf(up));
-  const fitDown = fit(offsets, down, shareDown, true, 0);
+  const fitDown = fit(open, down, shareDown, true, 0);
   // A side that its own batch has cut short leaves what it could not use to the other.
   const isDownCut = fitDown.from > down.from;
   const forUp = isDownCut ? bytesLeft - bytesOf(fitDown) : shareUp;
-  const fitUp = fit(offsets, up, forUp, false, 0);
+  const fitUp = fit(open, up, forUp, false, 0);
   const forDown = isDownCut ? bytesOf(fitDown) : fitUp.to < up.to ? bytesLeft - bytesOf(fitUp) : shareDown;
   const own = { from: fitDown.from, to: fitUp.to };
   return {
-    slice: cutPlain(plain, own),
+    slice: await open.slice(own),
     window: own,
     bytesBefore: forDown - bytesOf(fitDown),
     bytesAfter: forUp - bytesOf(fitUp),

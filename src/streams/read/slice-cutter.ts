@@ -6,6 +6,7 @@ import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { encodeUtf8 } from '../../base/bytes.js';
 import { limitWindow } from '../../base/zstd-frame.js';
+import { LabelledRecords } from '../format/labelled-records.js';
 import { recordOffsets, sliceRecords } from '../format/record-walk.js';
 import type { StoredRecords } from '../format/stored-records.js';
 import type { PageSlice } from '../common/types.js';
@@ -23,10 +24,10 @@ export interface Window {
 }
 
 /** A batch whose records can be cut apart. */
-export interface PlainBatch extends LoadedBatch {
-  readonly recordSet: Uint8Array;
-  /** As `recordOffsets` answers them. */
-  readonly offsets: Uint32Array;
+export interface OpenBatch {
+  /** Payload bytes of the slice of a window: exact, or for one that is compressed again at most. */
+  bytesOf(window: Window): number;
+  slice(window: Window): PageSlice | Promise<PageSlice>;
 }
 
 /** What a page has left. */
@@ -76,13 +77,56 @@ export class SliceCutter {
       if (bytes <= bytesMax) return undefined;
     }
     const { records } = batch;
-    if (records.codec === Codec.none) return cutRecordSet(batch, records.payload, window, budget);
-    return this.#recordSet(records).then((recordSet) => cutRecordSet(batch, recordSet, window, budget));
+    if (records.codec === Codec.none) return this.#cutRecordSet(batch, records.payload, window, budget);
+    return this.#recordSet(records).then((recordSet) => this.#cutRecordSet(batch, recordSet, window, budget));
   }
 
-  /** The batch with its records' offsets, decompressed where it is compressed. */
-  async plain(batch: LoadedBatch): Promise<PlainBatch> {
-    return plainBatch(batch, await this.#recordSet(batch.records));
+  /** Decompresses the batch where it is compressed, and finds its records. */
+  async open(batch: LoadedBatch): Promise<OpenBatch> {
+    return this.#open(batch, await this.#recordSet(batch.records));
+  }
+
+  #cutRecordSet(
+    batch: LoadedBatch,
+    recordSet: Uint8Array,
+    window: Window,
+    { bytesLeft, bytesMax, fromEnd }: PageBudget,
+  ): PageSlice | undefined | Promise<PageSlice> {
+    const payloadBytesMax = bytesLeft - sliceOverheadBytes(batch);
+    if (isWholeRecordSet(batch, window) && recordSet.length <= payloadBytesMax) {
+      return windowSlice(batch, recordSet, window);
+    }
+    const open = this.#open(batch, recordSet);
+    const fitting = fit(open, window, payloadBytesMax, fromEnd, bytesLeft === bytesMax ? 1 : 0);
+    return fitting.to === fitting.from ? undefined : open.slice(fitting);
+  }
+
+  #open(batch: LoadedBatch, recordSet: Uint8Array): OpenBatch {
+    const { codec, recordCount } = batch.records;
+    if (codec !== Codec.zstdLabels) {
+      const offsets = recordOffsets(recordSet, recordCount);
+      return {
+        bytesOf: ({ from, to }) => (offsets[to] ?? 0) - (offsets[from] ?? 0),
+        slice: (window) =>
+          windowSlice(batch, sliceRecords(recordSet, offsets, window.from, window.to - window.from), window),
+      };
+    }
+    const records = new LabelledRecords(recordSet, recordCount);
+    if (!this.staysCompressed(batch)) {
+      return {
+        bytesOf: ({ from, to }) => records.expandedBytes(from, to),
+        slice: (window) => windowSlice(batch, records.expanded(window.from, window.to), window),
+      };
+    }
+    // Whether labels come as labels must not depend on the size of a page.
+    return {
+      bytesOf: ({ from, to }) => compressedBytesMax(records.labelledBytesMax(from, to)),
+      slice: async (window) => {
+        const content = records.labelled(window.from, window.to);
+        const payload = await this.#compressor.compress(codec, content);
+        return { ...windowSlice(batch, content, window), codec, payload };
+      },
+    };
   }
 
   async #recordSet(records: StoredRecords): Promise<Uint8Array> {
@@ -104,29 +148,12 @@ export class SliceCutter {
   }
 }
 
-function plainBatch(batch: LoadedBatch, recordSet: Uint8Array): PlainBatch {
-  return { ...batch, recordSet, offsets: recordOffsets(recordSet, batch.records.recordCount) };
-}
+/** What zstd makes of content that it cannot make smaller. */
+const compressedBytesMax = (bytes: number): number => (bytes === 0 ? 0 : bytes + Math.ceil(bytes / 256) + 64);
 
-function cutRecordSet(
-  batch: LoadedBatch,
-  recordSet: Uint8Array,
-  window: Window,
-  { bytesLeft, bytesMax, fromEnd }: PageBudget,
-): PageSlice | undefined {
-  const payloadBytesMax = bytesLeft - sliceOverheadBytes(batch);
-  const { records } = batch;
-  if (window.from === 0 && window.to === records.recordCount && records.uncompressedBytes <= payloadBytesMax) {
-    return plainSlice(batch, recordSet, window);
-  }
-  const plain = plainBatch(batch, recordSet);
-  const fitting = fit(plain.offsets, window, payloadBytesMax, fromEnd, bytesLeft === bytesMax ? 1 : 0);
-  return fitting.to === fitting.from ? undefined : cutPlain(plain, fitting);
-}
-
-/** The slice of a window of a batch that is not compressed any more; without copy. */
-export function cutPlain(batch: PlainBatch, window: Window): PageSlice {
-  return plainSlice(batch, sliceRecords(batch.recordSet, batch.offsets, window.from, window.to - window.from), window);
+/** Whether the stored RecordSet, unchanged, is the plain slice of the window. */
+export function isWholeRecordSet({ records }: LoadedBatch, { from, to }: Window): boolean {
+  return records.codec !== Codec.zstdLabels && to - from === records.recordCount;
 }
 
 /** A compressed batch with a window. */
@@ -146,7 +173,8 @@ export function compressedSlice({ lsn, records }: LoadedBatch, window: Window): 
   };
 }
 
-function plainSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window: Window): PageSlice {
+/** The slice whose payload is the RecordSet of just this window. */
+function windowSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window: Window): PageSlice {
   const { producer } = records;
   return {
     firstSeq: asSeq(records.firstSeq + window.from),
@@ -166,23 +194,15 @@ function plainSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window: 
  * The part of the window that has at most `bytesMax` bytes, from its beginning or from its end; at least `recordsMin`
  * records of it.
  */
-export function fit(
-  offsets: Uint32Array,
-  window: Window,
-  bytesMax: number,
-  fromEnd: boolean,
-  recordsMin: number,
-): Window {
-  const bytesOf = (count: number): number =>
-    fromEnd
-      ? (offsets[window.to] ?? 0) - (offsets[window.to - count] ?? 0)
-      : (offsets[window.from + count] ?? 0) - (offsets[window.from] ?? 0);
+export function fit(batch: OpenBatch, window: Window, bytesMax: number, fromEnd: boolean, recordsMin: number): Window {
+  const partOf = (count: number): Window =>
+    fromEnd ? { from: window.to - count, to: window.to } : { from: window.from, to: window.from + count };
   let low = Math.min(recordsMin, window.to - window.from);
   let high = window.to - window.from;
   while (low < high) {
     const middle = Math.ceil((low + high) / 2);
-    if (bytesOf(middle) <= bytesMax) low = middle;
+    if (batch.bytesOf(partOf(middle)) <= bytesMax) low = middle;
     else high = middle - 1;
   }
-  return fromEnd ? { from: window.to - low, to: window.to } : { from: window.from, to: window.from + low };
+  return partOf(low);
 }

@@ -48,7 +48,7 @@ export class TestPartition {
 
   /** Applies commands as one group and publishes it. */
   group(commands: readonly StreamsCommand[]): StreamsResult[] {
-    const entries = commands.map((command) => encodeCommand(command, { timeMs: this.timeMs }));
+    const entries = commands.map((command) => encodeCommand(command, { timeMs: this.timeMs, featureLevel: 2 }));
     return this.applyEntries(entries);
   }
 

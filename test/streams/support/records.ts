@@ -1,6 +1,6 @@
 /** Record batches for tests: encoded with the wire writer, decoded with it and, independently, with protobufjs. */
 import { crc32, deflateRawSync, inflateRawSync } from 'node:zlib';
-import { loadSync } from '@grpc/proto-loader';
+import { fromJSON, loadSync } from '@grpc/proto-loader';
 import type { MessageTypeDefinition } from '@grpc/proto-loader';
 import { Codec, CompressionError } from '../../../src/base/ports/compressor.js';
 import type { Compressor } from '../../../src/base/ports/compressor.js';
@@ -11,8 +11,23 @@ import type { PageSlice, VerifiedBatch } from '../../../src/streams/index.js';
 export const crc = (bytes: Uint8Array, seed = 0): number => crc32(bytes, seed);
 
 const proto = loadSync('proto/logboom/v1/streams.proto', { longs: Number, bytes: Buffer });
+/** Of the codecs without labels, in which `label_sets` and `label_set` are unknown fields. */
+const withoutLabels = {
+  nested: {
+    RecordSet: { fields: { records: { id: 1, type: 'Record', rule: 'repeated' } } },
+    Record: {
+      fields: {
+        value: { id: 1, type: 'bytes' },
+        timestampUnixNanos: { id: 2, type: 'int64' },
+        attributes: { id: 3, type: 'Attribute', rule: 'repeated' },
+      },
+    },
+    Attribute: { fields: { key: { id: 1, type: 'string' }, value: { id: 2, type: 'string' } } },
+  },
+};
+const plainProto = fromJSON(withoutLabels, { longs: Number, bytes: Buffer });
 /** Messages as protobufjs reads and writes them. */
-export const RecordSetType = proto['logboom.v1.RecordSet'] as MessageTypeDefinition<object, DecodedRecordSet>;
+export const RecordSetType = plainProto['RecordSet'] as MessageTypeDefinition<object, DecodedRecordSet>;
 export const RecordBatchType = proto['logboom.v1.RecordBatch'] as MessageTypeDefinition<object, object>;
 const BatchSliceType = proto['logboom.v1.BatchSlice'] as MessageTypeDefinition<object, object>;
 

@@ -9,6 +9,11 @@ export const Codec = {
   CODEC_NONE: 0,
   /** CODEC_ZSTD - One zstd frame without a dictionary. Those that the server sends declare their content size. */
   CODEC_ZSTD: 1,
+  /**
+   * CODEC_ZSTD_LABELS - As CODEC_ZSTD, and the RecordSet may have label sets. Needs feature level 2. Readers that do not accept it get the labels
+   * of each record as its first attributes.
+   */
+  CODEC_ZSTD_LABELS: 2,
 } as const;
 
 export type Codec = typeof Codec[keyof typeof Codec];
@@ -16,6 +21,7 @@ export type Codec = typeof Codec[keyof typeof Codec];
 export namespace Codec {
   export type CODEC_NONE = typeof Codec.CODEC_NONE;
   export type CODEC_ZSTD = typeof Codec.CODEC_ZSTD;
+  export type CODEC_ZSTD_LABELS = typeof Codec.CODEC_ZSTD_LABELS;
 }
 
 export const Durability = {
@@ -74,6 +80,14 @@ export interface Record {
   /** The producer's own time. The server stores it and does not look at it. */
   readonly timestampUnixNanos?: number | undefined;
   readonly attributes: readonly Attribute[];
+  /** Only with CODEC_ZSTD_LABELS: which of the batch's label sets it has, counted from 1; 0 for none. */
+  readonly labelSet: number;
+}
+
+/** Attributes that describe a source and are shared by its records. */
+export interface LabelSet {
+  /** The number is that of Record.attributes, so that the bytes of a LabelSet can be copied into a Record. */
+  readonly labels: readonly Attribute[];
 }
 
 export interface Attribute {
@@ -83,6 +97,11 @@ export interface Attribute {
 
 export interface RecordSet {
   readonly records: readonly Record[];
+  /**
+   * Only with CODEC_ZSTD_LABELS. Each is encoded before the first record that uses it. Generated code writes field 1 first:
+   * encode a RecordSet of the label sets and one of the records, and join the bytes.
+   */
+  readonly labelSets: readonly LabelSet[];
 }
 
 /** The records of one append. The server checks, counts and slices the encoded bytes, and stores them as they came. */
@@ -470,7 +489,7 @@ export interface GetContextResponse {
 }
 
 function createBaseRecord(): Record {
-  return { value: Buffer.alloc(0), timestampUnixNanos: undefined, attributes: [] };
+  return { value: Buffer.alloc(0), timestampUnixNanos: undefined, attributes: [], labelSet: 0 };
 }
 
 export const Record: MessageFns<Record> = {
@@ -483,6 +502,9 @@ export const Record: MessageFns<Record> = {
     }
     for (const v of message.attributes) {
       Attribute.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.labelSet !== 0) {
+      writer.uint32(32).uint32(message.labelSet);
     }
     return writer;
   },
@@ -524,6 +546,14 @@ export const Record: MessageFns<Record> = {
             message.attributes.push(Attribute.decode(reader, reader.uint32()));
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.labelSet = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -544,6 +574,62 @@ export const Record: MessageFns<Record> = {
     message.value = object.value ?? Buffer.alloc(0);
     message.timestampUnixNanos = object.timestampUnixNanos ?? undefined;
     message.attributes = object.attributes?.map((e) => Attribute.fromPartial(e)) || [];
+    message.labelSet = object.labelSet ?? 0;
+    return message;
+  },
+};
+
+function createBaseLabelSet(): LabelSet {
+  return { labels: [] };
+}
+
+export const LabelSet: MessageFns<LabelSet> = {
+  encode(message: LabelSet, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.labels) {
+      Attribute.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LabelSet {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLabelSet() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.labels.push(Attribute.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LabelSet>): LabelSet {
+    return LabelSet.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LabelSet>): LabelSet {
+    const message = createBaseLabelSet() as any;
+    message.labels = object.labels?.map((e) => Attribute.fromPartial(e)) || [];
     return message;
   },
 };
@@ -616,13 +702,16 @@ export const Attribute: MessageFns<Attribute> = {
 };
 
 function createBaseRecordSet(): RecordSet {
-  return { records: [] };
+  return { records: [], labelSets: [] };
 }
 
 export const RecordSet: MessageFns<RecordSet> = {
   encode(message: RecordSet, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.records) {
       Record.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.labelSets) {
+      LabelSet.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -648,6 +737,14 @@ export const RecordSet: MessageFns<RecordSet> = {
             message.records.push(Record.decode(reader, reader.uint32()));
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.labelSets.push(LabelSet.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -666,6 +763,7 @@ export const RecordSet: MessageFns<RecordSet> = {
   fromPartial(object: DeepPartial<RecordSet>): RecordSet {
     const message = createBaseRecordSet() as any;
     message.records = object.records?.map((e) => Record.fromPartial(e)) || [];
+    message.labelSets = object.labelSets?.map((e) => LabelSet.fromPartial(e)) || [];
     return message;
   },
 };
