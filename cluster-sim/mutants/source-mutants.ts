@@ -202,7 +202,7 @@ export const sourceMutants = {
   'append-time-goes-back': {
     description: "entries take their leader's time, also when it is behind that of the entry before",
     patches: [
-      replace('src/streams/streams-state-machine.ts', 'Math.max(this.#entryTimeMs, stamped.timeMs)', 'stamped.timeMs'),
+      replace('src/streams/state/entry-time.ts', 'Math.max(this.#floorMs(stamped), stamped.timeMs)', 'stamped.timeMs'),
     ],
   },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;

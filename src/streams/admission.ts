@@ -8,6 +8,7 @@ import type {
   AppendCommand,
   CreateStreamCommand,
   DeleteStreamCommand,
+  ResetTimeCommand,
   UpdateStreamCommand,
 } from './commands/commands.js';
 import { encodeUtf8 } from '../base/bytes.js';
@@ -77,6 +78,12 @@ export function updateStreamCommand(
     fencingToken: request.fencingToken,
     expectedFencingToken: request.expectedFencingToken,
   };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function resetTimeCommand(stream: StreamView, callerTimeMs: number): ResetTimeCommand {
+  requireUnsigned('reset_append_time_unix_ms', callerTimeMs);
+  return { type: 'reset-time', streamId: stream.id, callerTimeMs };
 }
 
 /** @throws LogboomError STREAM_EPOCH_MISMATCH */

@@ -30,7 +30,13 @@ export { encodeCommand } from './commands/codec.js';
 export type { AppendCommand, StreamsCommand } from './commands/commands.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
-export { appendCommand, createStreamCommand, deleteStreamCommand, updateStreamCommand } from './admission.js';
+export {
+  appendCommand,
+  createStreamCommand,
+  deleteStreamCommand,
+  resetTimeCommand,
+  updateStreamCommand,
+} from './admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { requireEpoch, requireStream } from './state/stream-table.js';
 export { slotOf } from '../base/hash-slot.js';

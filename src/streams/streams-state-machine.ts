@@ -11,11 +11,11 @@ import type { StreamsCommand } from './commands/commands.js';
 import { applyCreateStream } from './commands/create-stream.js';
 import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
+import { applyResetTime } from './commands/reset-time.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
-import { encodeNumberValue } from './format/index-values.js';
-import { entryTimeKey } from './format/keys.js';
+import { EntryTime } from './state/entry-time.js';
 import { loadStreams } from './state/load.js';
 import { logicalViewOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
@@ -41,8 +41,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   readonly clearing = new ClearingWork();
   readonly #streams = new StreamTable();
   readonly #producers: ProducerTable;
-  /** Time of the last entry that changed something; the next entry's is not below it. */
-  #entryTimeMs = 0;
+  readonly #time = new EntryTime(this.#streams);
   #appliedLsn = 0;
 
   constructor(options: StreamsStateMachineOptions = {}) {
@@ -53,7 +52,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     this.#producers.clear();
     this.clearing.clear();
     this.#streams.clear();
-    this.#entryTimeMs = await loadStreams(reader, this.#streams, this.clearing);
+    this.#time.load(reader, await loadStreams(reader, this.#streams, this.clearing));
     this.#appliedLsn = reader.appliedLsn;
     this.#streams.publishLoaded();
   }
@@ -61,7 +60,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): StreamsResult {
     assert(lsn > this.#appliedLsn, () => `entry ${lsn} is applied after ${this.#appliedLsn}`);
     const stamped = decodeCommand(command);
-    const timeMs = Math.max(this.#entryTimeMs, stamped.timeMs);
+    const timeMs = this.#time.of(stamped);
     const context = {
       lsn,
       timeMs,
@@ -72,7 +71,8 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     };
     const result = applyCommand(stamped.command, context);
     this.#appliedLsn = lsn;
-    this.#keepTime(result, context);
+    const isUnchanged = result.type === 'refused' || (result.type === 'appended' && result.repeated);
+    if (!isUnchanged) this.#time.keep(stamped, timeMs, transaction);
     return result;
   }
 
@@ -128,11 +128,9 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#producers.cachedCount;
   }
 
-  /** Entry time never goes back, also over restarts: an append's is stored with its batch, any other's under its own key. */
-  #keepTime(result: StreamsResult, { timeMs, transaction }: ApplyContext): void {
-    if (result.type === 'refused' || (result.type === 'appended' && result.repeated)) return;
-    this.#entryTimeMs = timeMs;
-    if (result.type !== 'appended') transaction.putIndex(entryTimeKey, encodeNumberValue(timeMs));
+  /** The longest time without an append, from the last one that was loaded until `nowMs`: a sign of a wrong clock. */
+  longestGapMs(nowMs: number): number {
+    return this.#time.longestGapMs(nowMs);
   }
 }
 
@@ -146,6 +144,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyDeleteStream(command, context);
     case 'append':
       return applyAppend(command, context);
+    case 'reset-time':
+      return applyResetTime(command, context);
     case 'set-first-seq':
       return applySetFirstSeq(command, context);
     case 'drop-producers':

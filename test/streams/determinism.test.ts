@@ -71,6 +71,7 @@ const command: fc.Arbitrary<StreamsCommand> = fc.oneof(
       payload: fc.constantFrom(Uint8Array.from([1, 2, 3, 4, 5])),
     }),
   },
+  { weight: 1, arbitrary: fc.record({ type: fc.constant('reset-time' as const), streamId, callerTimeMs: small }) },
   {
     weight: 3,
     arbitrary: fc.record({ type: fc.constant('set-first-seq' as const), streamId, firstSeq: fc.nat({ max: 12 }) }),
@@ -166,7 +167,13 @@ describe('the state machine', () => {
         fc.array(fc.tuple(command, fc.nat({ max: 40 })), { minLength: 20, maxLength: 120, size: 'max' }),
         schedule,
         async (commands, other) => {
-          const entries = [...streams, ...commands].map(([one, timeMs]) => encodeCommand(one, { timeMs }));
+          // Mostly clocks that are set, and entries of both feature levels.
+          const entries = [...streams, ...commands].map(([one, drawnMs]) =>
+            encodeCommand(one, {
+              timeMs: drawnMs % 8 === 0 ? drawnMs : Date.UTC(2026, 0, 1) + drawnMs,
+              featureLevel: one.type === 'reset-time' || drawnMs === 39 ? 2 : 1,
+            }),
+          );
           const expected = await run(entries, atOnce);
           const actual = await run(entries, other);
           expect(actual.results).toEqual(expected.results);

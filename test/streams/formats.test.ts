@@ -166,7 +166,11 @@ test('golden file', () => {
 
 describe('what is encoded is decoded', () => {
   test.each(Object.entries(commands))('%s', (_name, command) => {
-    expect(decodeCommand(encodeCommand(command, { timeMs: 12.9 }))).toEqual({ timeMs: 12, command });
+    expect(decodeCommand(encodeCommand(command, { timeMs: 12.9 }))).toEqual({
+      timeMs: 12,
+      isTimePerStream: false,
+      command,
+    });
   });
 
   test('an append keeps its payload in place', () => {

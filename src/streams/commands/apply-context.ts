@@ -10,7 +10,7 @@ import type { RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;
-  /** Entry time: the leader's stamp, but never before that of an entry that changed something. */
+  /** Entry time: the leader's stamp, or later; see state/entry-time.ts. */
   readonly timeMs: number;
   readonly transaction: StateTransaction;
   readonly streams: StreamTable;

@@ -10,6 +10,7 @@ import type { StreamsCommand } from './commands.js';
 import { createStreamType, createStreamVersion, decodeCreateStream, encodeCreateStream } from './create-stream.js';
 import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDeleteStream } from './delete-stream.js';
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
+import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import { decodeUpdateStream, encodeUpdateStream, updateStreamType, updateStreamVersion } from './update-stream.js';
 
@@ -17,9 +18,13 @@ const packr = new Packr({ useRecords: false });
 
 const nothing = new Uint8Array(0);
 
+/** Added to the type of every command from feature level 2 on: all replicas change the rule of time at the same entry. */
+const timePerStreamFlag = 0x40;
+
 /** A command and the time that its leader gave to it. */
 export interface StampedCommand {
   readonly timeMs: number;
+  readonly isTimePerStream: boolean;
   readonly command: StreamsCommand;
 }
 
@@ -40,7 +45,8 @@ export function encodeCommand(
   const { type, version, fields } = headerOf(command);
   const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields]);
   const payload = command.type === 'append' ? command.payload : nothing;
-  return encodeEntry({ type, header, payload });
+  const flag = (stamp.featureLevel ?? firstFeatureLevel) >= secondFeatureLevel ? timePerStreamFlag : 0;
+  return encodeEntry({ type: type | flag, header, payload });
 }
 
 /** Since when builds know a command. A new one gets the next level, and `supportedFeatureLevel` is raised to it. */
@@ -51,6 +57,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   append: 1,
   'set-first-seq': 1,
   'drop-producers': 1,
+  'reset-time': secondFeatureLevel,
 };
 
 function headerOf(command: StreamsCommand): { type: number; version: number; fields: readonly HeaderField[] } {
@@ -63,6 +70,8 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
       return { type: deleteStreamType, version: deleteStreamVersion, fields: encodeDeleteStream(command) };
     case 'append':
       return { type: appendType, version: appendVersion, fields: encodeAppend(command) };
+    case 'reset-time':
+      return { type: resetTimeType, version: resetTimeVersion, fields: encodeResetTime(command) };
     case 'set-first-seq':
       return { type: setFirstSeqType, version: setFirstSeqVersion, fields: encodeSetFirstSeq(command) };
     case 'drop-producers':
@@ -91,7 +100,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
   }
   const command = decoder.decode(header, payload);
   header.end();
-  return { timeMs, command };
+  return { timeMs, isTimePerStream: (type & timePerStreamFlag) !== 0, command };
 }
 
 interface CommandDecoder {
@@ -101,7 +110,7 @@ interface CommandDecoder {
 }
 
 function decoderOf(type: number): CommandDecoder {
-  const decoder = decoders.get(type);
+  const decoder = decoders.get(type & ~timePerStreamFlag);
   if (decoder !== undefined) return decoder;
   throw new InvariantViolation(`entry was written by a newer version: command type ${type} is not known to this node`);
 }
@@ -111,6 +120,7 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [updateStreamType, { version: updateStreamVersion, hasPayload: false, decode: decodeUpdateStream }],
   [deleteStreamType, { version: deleteStreamVersion, hasPayload: false, decode: decodeDeleteStream }],
   [appendType, { version: appendVersion, hasPayload: true, decode: decodeAppend }],
+  [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],
   [setFirstSeqType, { version: setFirstSeqVersion, hasPayload: false, decode: decodeSetFirstSeq }],
   [dropProducersType, { version: dropProducersVersion, hasPayload: false, decode: decodeDropProducers }],
 ]);

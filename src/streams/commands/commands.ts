@@ -67,10 +67,19 @@ export interface DropProducersCommand {
   readonly idleMs: number;
 }
 
+/** Sets the append times of a stream that lie in the future back to the present. */
+export interface ResetTimeCommand {
+  readonly type: 'reset-time';
+  readonly streamId: number;
+  /** The present is the later of this and the leader's time. */
+  readonly callerTimeMs: number;
+}
+
 export type StreamsCommand =
   | CreateStreamCommand
   | UpdateStreamCommand
   | DeleteStreamCommand
   | AppendCommand
+  | ResetTimeCommand
   | SetFirstSeqCommand
   | DropProducersCommand;

@@ -71,6 +71,7 @@ function newStream(command: CreateStreamCommand, { lsn, timeMs }: ApplyContext):
     bytesBefore: 0,
     bytesThrough: 0,
     lastAppendMs: 0,
+    timeResets: [],
     producerCount: 0,
     forks: [],
   };

@@ -4,7 +4,7 @@ import type { ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { asSeq } from '../../base/ids.js';
 import { encodeNumberValue } from '../format/index-values.js';
-import { deletedStreamKey, streamKey } from '../format/keys.js';
+import { deletedStreamKey, streamKey, timeResetsKey } from '../format/keys.js';
 import type { StreamsResult } from '../common/types.js';
 
 export const deleteStreamType = 3;
@@ -27,6 +27,7 @@ export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyCo
     return epochMismatch(stream, command.expectedEpoch);
   }
   transaction.deleteIndex(streamKey(stream.id));
+  if (stream.timeResets.length > 0) transaction.deleteIndex(timeResetsKey(stream.id));
   transaction.putIndex(deletedStreamKey(stream.id), encodeNumberValue(lsn));
   streams.remove(stream);
   context.clearing.streamDeleted(lsn, stream.id);

@@ -3,6 +3,7 @@ import { streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DropProducersCommand } from './commands.js';
 import type { ProducerValue } from '../format/index-values.js';
+import { appendTimeOf, type StreamWithResets } from '../common/time-reset.js';
 import type { StreamsResult } from '../common/types.js';
 
 export const dropProducersType = 6;
@@ -26,7 +27,7 @@ export function applyDropProducers(command: DropProducersCommand, context: Apply
   let count = 0;
   for (const producerId of command.producerIds) {
     const producer = producers.get(stream.id, producerId, transaction);
-    if (producer === undefined || !isExpired(producer, stream.firstSeq, timeMs, command.idleMs)) continue;
+    if (producer === undefined || !isExpired(producer, stream, timeMs, command.idleMs)) continue;
     producers.delete(stream.id, producerId, transaction);
     count += 1;
   }
@@ -38,6 +39,16 @@ export function applyDropProducers(command: DropProducersCommand, context: Apply
 }
 
 /** No record of it is retained, and it has been idle for so long, in entry time. */
-export function isExpired(producer: ProducerValue, firstSeq: number, timeMs: number, idleMs: number): boolean {
-  return producer.lastSeq < firstSeq && timeMs - producer.lastAppendMs >= idleMs;
+export function isExpired(
+  producer: ProducerValue,
+  stream: StreamWithResets & { readonly firstSeq: number },
+  timeMs: number,
+  idleMs: number,
+): boolean {
+  return producer.lastSeq < stream.firstSeq && isIdle(producer, stream, timeMs - idleMs);
+}
+
+/** It has appended nothing after `sinceMs`. */
+export function isIdle(producer: ProducerValue, stream: StreamWithResets, sinceMs: number): boolean {
+  return appendTimeOf(stream, producer.lastSeq, producer.lastAppendMs) <= sinceMs;
 }

@@ -7,6 +7,7 @@ import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { ProducerPosition, RefusedResult, StreamsResult } from '../common/types.js';
 import { refused } from './apply-context.js';
+import { appendTimeOf } from '../common/time-reset.js';
 import type { ApplyContext } from './apply-context.js';
 import type { AppendCommand } from './commands.js';
 
@@ -90,7 +91,7 @@ function repeated(stream: StreamState, stored: ProducerBatchValue, { transaction
     firstSeq: asSeq(stored.firstSeq),
     lastSeq: asSeq(stored.firstSeq + stored.recordCount - 1),
     lsn: asLsn(stored.lsn),
-    appendTimeMs: decodeBatchValue(bytes).appendTimeMs,
+    appendTimeMs: appendTimeOf(stream, stored.firstSeq, decodeBatchValue(bytes).appendTimeMs),
     repeated: true,
   };
 }

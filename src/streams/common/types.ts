@@ -3,6 +3,7 @@ import type { Reason, ErrorFacts } from '../../base/errors.js';
 import type { Lsn, Seq } from '../../base/ids.js';
 import type { Codec } from '../../base/ports/compressor.js';
 import type { StreamFork } from './fork.js';
+import type { StreamWithResets } from './time-reset.js';
 
 export interface StreamConfig {
   /** Records older than this, by append time, are deleted; 0 keeps them. */
@@ -12,7 +13,7 @@ export interface StreamConfig {
 }
 
 /** One stream as readers see it: immutable, replaced when the stream changes. */
-export interface StreamView {
+export interface StreamView extends StreamWithResets {
   /** LSN of the entry that created it: unique in its partition for all time. The topic of `publish` and `watch`. */
   readonly id: number;
   readonly name: string;

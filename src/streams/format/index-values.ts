@@ -186,7 +186,7 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   return { ...value, forks };
 }
 
-/** One number: the entry time, the LSN of a deletion, or the seq below which all is cleared. */
+/** One number: the LSN of a deletion, or the seq below which all is cleared. */
 export function encodeNumberValue(value: number): Uint8Array {
   return new LayoutWriter(version, 9).uint64(value).finish();
 }

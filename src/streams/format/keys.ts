@@ -9,6 +9,7 @@
  *     0x14 | stream id u64 | producer LSN u64 | first number u64       producer's batch
  *     0x15 | stream id u64                                             deleted stream, to be cleared
  *     0x16 | stream id u64                                             local: batches below this seq are cleared
+ *     0x17 | stream id u64                                             time resets of a stream
  *
  * Stream ids, and producer LSNs (the LSN that made the producer's state), are never used twice. So a physical deletion,
  * which runs beside apply, never meets a key that apply may write again.
@@ -23,6 +24,7 @@ export const Keyspace = {
   producerBatch: 0x14,
   deletedStream: 0x15,
   cleared: 0x16,
+  timeResets: 0x17,
 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];
 
@@ -41,6 +43,7 @@ export const producerBatchKey = (streamId: number, producerLsn: number, firstNum
   integerKey(Keyspace.producerBatch, streamId, producerLsn, firstNumber);
 export const deletedStreamKey = (streamId: number): Uint8Array => integerKey(Keyspace.deletedStream, streamId);
 export const clearedKey = (streamId: number): Uint8Array => integerKey(Keyspace.cleared, streamId);
+export const timeResetsKey = (streamId: number): Uint8Array => integerKey(Keyspace.timeResets, streamId);
 
 export function producerKey(streamId: number, producerId: string): Uint8Array {
   const id = encodeUtf8(producerId);

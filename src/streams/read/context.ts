@@ -85,7 +85,7 @@ async function loadTarget(
     recordCount: entry.recordCount,
     bytes: entry.storedBytes,
   };
-  const [batch] = await loadBatches(reader, stream.id, [ref]);
+  const [batch] = await loadBatches(reader, stream, [ref]);
   if (batch === undefined) throw new RecordsGone(seq);
   return { entry, batch };
 }
@@ -120,7 +120,7 @@ async function gather(
   while (recordsLeft > 0 && bytes < bytesMax) {
     const refs = await cursor.take(recordsLeft, bytesMax - bytes);
     if (refs.length === 0) break;
-    for (const batch of await loadBatches(source.reader, source.stream.id, refs)) {
+    for (const batch of await loadBatches(source.reader, source.stream, refs)) {
       const { recordCount } = batch.records;
       const taken = Math.min(recordsLeft, recordCount);
       const window = isDown ? { from: recordCount - taken, to: recordCount } : { from: 0, to: taken };

@@ -147,7 +147,7 @@ export class PageReader {
         page.recordsLeft,
         acceptsAll ? page.bytesLeft : Math.min(page.bytesLeft, decompressedReadBytes),
       );
-      for (const batch of await loadBatches(reader, page.stream.id, refs)) {
+      for (const batch of await loadBatches(reader, page.stream, refs)) {
         const window = page.windowOf(batch.records);
         if (window.to <= window.from) return;
         const cutting = cutter.cut(batch, window, page.budget);

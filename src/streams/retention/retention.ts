@@ -3,9 +3,10 @@ import type { StateReader } from '../../base/state-machine.js';
 import { findBatch, scanBatches, seqAtTime } from '../state/batch-index.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import type { DropProducersCommand, SetFirstSeqCommand } from '../commands/commands.js';
-import { isExpired } from '../commands/drop-producers.js';
+import { isExpired, isIdle } from '../commands/drop-producers.js';
 import { decodeProducerValue } from '../format/index-values.js';
 import { keyProducerId, Keyspace, producerKey, streamRange } from '../format/keys.js';
+import { appendTimeOf } from '../common/time-reset.js';
 import type { StreamsLimits } from '../common/limits.js';
 import type { StreamView } from '../common/types.js';
 
@@ -29,7 +30,7 @@ export async function retentionCommand(
   const isTooLarge = retentionBytes > 0 && stream.storedBytes > retentionBytes;
   if (stream.firstSeq === stream.nextSeq || (retentionAgeMs === 0 && !isTooLarge)) return undefined;
   const before = known.get(stream.id);
-  const isYoung = before?.firstSeq === stream.firstSeq && before.appendTimeMs >= nowMs - retentionAgeMs;
+  const isYoung = before?.firstSeq === stream.firstSeq && timeOf(stream, before) >= nowMs - retentionAgeMs;
   if (isYoung && !isTooLarge) return undefined;
   const [oldest] = await scanBatches(reader, stream.id, stream.firstSeq, stream.nextSeq, 1);
   // Another first seq was set meanwhile; the next round sees it.
@@ -42,6 +43,9 @@ export async function retentionCommand(
   return firstSeq > stream.firstSeq ? { type: 'set-first-seq', streamId: stream.id, firstSeq } : undefined;
 }
 
+const timeOf = (stream: StreamView, batch: Pick<BatchEntry, 'firstSeq' | 'appendTimeMs'>): number =>
+  appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs);
+
 /** Looks at the oldest batch first: in most rounds it is not old enough. */
 async function firstSeqByAge(
   reader: StateReader,
@@ -49,7 +53,7 @@ async function firstSeqByAge(
   oldest: BatchEntry,
   fromMs: number,
 ): Promise<number> {
-  return oldest.appendTimeMs >= fromMs ? stream.firstSeq : seqAtTime(reader, stream, fromMs);
+  return timeOf(stream, oldest) >= fromMs ? stream.firstSeq : seqAtTime(reader, stream, fromMs);
 }
 
 async function firstSeqByBytes(reader: StateReader, stream: StreamView, oldest: BatchEntry): Promise<number> {
@@ -84,7 +88,7 @@ export async function expiredProducers(
   const idleMs = limits.producerIdleMs;
   const { entries, next } = await scanProducers(reader, stream, after);
   const producerIds = entries
-    .filter(({ value }) => isExpired(decodeProducerValue(value), stream.firstSeq, nowMs, idleMs))
+    .filter(({ value }) => isExpired(decodeProducerValue(value), stream, nowMs, idleMs))
     .map(({ key }) => keyProducerId(key));
   return {
     command:
@@ -99,7 +103,7 @@ export async function countIdleProducers(reader: StateReader, stream: StreamView
   let after: string | undefined;
   do {
     const { entries, next } = await scanProducers(reader, stream, after);
-    count += entries.filter(({ value }) => decodeProducerValue(value).lastAppendMs <= sinceMs).length;
+    count += entries.filter(({ value }) => isIdle(decodeProducerValue(value), stream, sinceMs)).length;
     after = next;
   } while (after !== undefined);
   return count;

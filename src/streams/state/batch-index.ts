@@ -3,6 +3,7 @@ import type { IndexEntry, StateReader } from '../../base/state-machine.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import type { BatchValue } from '../format/index-values.js';
 import { batchKey, batchRange, keyFirstSeq } from '../format/keys.js';
+import { appendTimeOf } from '../common/time-reset.js';
 import type { StreamView } from '../common/types.js';
 
 export interface BatchEntry extends BatchValue {
@@ -95,5 +96,5 @@ export async function findBatch(
 /** First seq of the oldest retained batch that was appended at or after `timeMs`, or the end of the stream. */
 export async function seqAtTime(reader: StateReader, stream: StreamView, timeMs: number): Promise<number> {
   if (stream.lastAppendMs < timeMs) return stream.nextSeq;
-  return findBatch(reader, stream, (batch) => batch.appendTimeMs >= timeMs);
+  return findBatch(reader, stream, (batch) => appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) >= timeMs);
 }

@@ -2,42 +2,51 @@
 import type { IndexEntry, StateReader } from '../../base/state-machine.js';
 import type { ClearingWork } from './clearing-work.js';
 import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
-import { entryTimeKey, keyFirstSeq, Keyspace, keyspaceRange, keyStreamId, streamRange } from '../format/keys.js';
+import { keyFirstSeq, Keyspace, keyspaceRange, keyStreamId, streamRange } from '../format/keys.js';
+import { decodeTimeResetsValue } from '../format/time-values.js';
+import type { TimeReset } from '../common/time-reset.js';
 import type { StreamState, StreamTable } from './stream-table.js';
 
 const scanLimit = 1000;
 /** Streams whose newest batch is looked up at the same time. */
 const concurrency = 64;
 
-/** Fills the tables and answers the entry time. */
+/** Fills the tables and answers the time of the latest append. */
 export async function loadStreams(reader: StateReader, streams: StreamTable, clearing: ClearingWork): Promise<number> {
-  const stored = reader.getIndex(entryTimeKey);
-  let entryTimeMs = stored === undefined ? 0 : decodeNumberValue(stored);
+  let lastAppendMs = 0;
+  const resets = new Map<number, TimeReset[]>();
+  await forEachEntry(reader, Keyspace.timeResets, async (entries) => {
+    for (const { key, value } of entries) resets.set(keyStreamId(key), decodeTimeResetsValue(value));
+  });
   await forEachEntry(reader, Keyspace.cleared, async (entries) => {
     for (const { key, value } of entries) clearing.clearedBelow(keyStreamId(key), decodeNumberValue(value));
   });
   await forEachEntry(reader, Keyspace.stream, async (entries) => {
     for (let from = 0; from < entries.length; from += concurrency) {
       const loaded = await Promise.all(
-        entries.slice(from, from + concurrency).map((entry) => loadStream(reader, entry)),
+        entries.slice(from, from + concurrency).map((entry) => loadStream(reader, entry, resets)),
       );
       for (const stream of loaded) {
         streams.add(stream);
         if (stream.firstSeq > 0) clearing.firstSeqSet(0, stream.id, stream.firstSeq);
-        entryTimeMs = Math.max(entryTimeMs, stream.lastAppendMs);
+        lastAppendMs = Math.max(lastAppendMs, stream.lastAppendMs);
       }
     }
   });
   await forEachEntry(reader, Keyspace.deletedStream, async (entries) => {
     for (const { key } of entries) clearing.streamDeleted(0, keyStreamId(key));
   });
-  return entryTimeMs;
+  return lastAppendMs;
 }
 
 /** The stored stream, brought up to its newest batch. */
-async function loadStream(reader: StateReader, entry: IndexEntry): Promise<StreamState> {
+async function loadStream(
+  reader: StateReader,
+  entry: IndexEntry,
+  resets: ReadonlyMap<number, TimeReset[]>,
+): Promise<StreamState> {
   const id = keyStreamId(entry.key);
-  const state = { id, ...decodeStreamValue(entry.value) };
+  const state = { id, timeResets: resets.get(id) ?? [], ...decodeStreamValue(entry.value) };
   const [newest] = await reader.scanIndex({ ...streamRange(Keyspace.batch, id), reverse: true, limit: 1 });
   if (newest === undefined) return state;
   const firstSeq = keyFirstSeq(newest.key);

@@ -18,6 +18,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
       switch (key[0]) {
         case Keyspace.entryTime:
         case Keyspace.stream:
+        case Keyspace.timeResets:
           return true;
         case Keyspace.batch:
           return keyFirstSeq(key) >= (firstSeqOf(key) ?? Infinity);

@@ -4,6 +4,7 @@ import { asSeq } from '../../base/ids.js';
 import { decodeProducerValue, encodeProducerValue } from '../format/index-values.js';
 import type { ProducerValue } from '../format/index-values.js';
 import { producerKey } from '../format/keys.js';
+import { appendTimeOf } from '../common/time-reset.js';
 import type { ProducerView, StreamView } from '../common/types.js';
 
 /**
@@ -72,6 +73,6 @@ export function getProducer(reader: StateReader, stream: StreamView, producerId:
     epoch: value.epoch,
     nextRecordNumber: value.nextNumber,
     lastSeq: asSeq(value.lastSeq),
-    lastAppendMs: value.lastAppendMs,
+    lastAppendMs: appendTimeOf(stream, value.lastSeq, value.lastAppendMs),
   };
 }

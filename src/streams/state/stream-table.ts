@@ -12,7 +12,10 @@ import { streamKey } from '../format/keys.js';
 import type { StreamView } from '../common/types.js';
 
 /** A stream as apply sees and changes it. */
-export type StreamState = { -readonly [Field in keyof StreamValue]: StreamValue[Field] } & { readonly id: number };
+export type StreamState = { -readonly [Field in keyof StreamValue]: StreamValue[Field] } & {
+  readonly id: number;
+  timeResets: StreamView['timeResets'];
+};
 
 export class StreamTable {
   readonly #applyingById = new Map<number, StreamState>();
@@ -144,6 +147,7 @@ export function viewOf(state: StreamState): StreamView {
     storedBytes: state.bytesThrough - state.bytesBefore,
     createdMs: state.createdMs,
     lastAppendMs: state.lastAppendMs,
+    timeResets: state.timeResets,
     producerCount: state.producerCount,
   };
 }

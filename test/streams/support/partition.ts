@@ -30,6 +30,7 @@ export class TestPartition {
   machine: StreamsStateMachine;
   /** The leader's clock. */
   timeMs = 1_000_000;
+  featureLevel = 2;
   readonly limits: StreamsLimits;
   pages: PageReader;
   readonly #producersCachedMax: number;
@@ -48,7 +49,9 @@ export class TestPartition {
 
   /** Applies commands as one group and publishes it. */
   group(commands: readonly StreamsCommand[]): StreamsResult[] {
-    const entries = commands.map((command) => encodeCommand(command, { timeMs: this.timeMs, featureLevel: 2 }));
+    const entries = commands.map((command) =>
+      encodeCommand(command, { timeMs: this.timeMs, featureLevel: this.featureLevel }),
+    );
     return this.applyEntries(entries);
   }
 
