@@ -43,9 +43,22 @@ const layers = {
   auth: ['base', 'transport', 'config'],
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster'],
-  protocols: ['base', 'proto', 'client/common/pings.ts', 'platform', 'auth', 'api'],
+  ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
+  protocols: ['base', 'proto', 'client/common/pings.ts', 'config', 'platform', 'auth', 'api', 'ingest'],
   restore: [...core, 'config', 'platform', 'cluster'],
-  node: [...core, ...nodeChannels, 'transport', 'config', 'platform', 'auth', 'cluster', 'api', 'protocols', 'restore'],
+  node: [
+    ...core,
+    ...nodeChannels,
+    'transport',
+    'config',
+    'platform',
+    'auth',
+    'cluster',
+    'api',
+    'ingest',
+    'protocols',
+    'restore',
+  ],
   cli: ['base', 'client', 'tailer', 'api/diagnosis', 'config', 'auth', 'node'],
 };
 
@@ -67,7 +80,7 @@ const rooms = {
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'admin'],
-  protocols: ['grpc', 'http'],
+  protocols: ['common', 'grpc', 'http'],
   cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };
 
@@ -86,6 +99,7 @@ const confinedPackages = [
     package: '(@grpc/[^/]+|grpc-health-check)',
     importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-)|auth/|protocols/grpc/|client/)',
   },
+  { name: 'threads', package: 'piscina', importers: '^src/platform/' },
   { name: 'logging', package: 'pino', importers: '^src/platform/' },
   { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },

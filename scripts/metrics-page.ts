@@ -17,6 +17,7 @@ const patterns = [
 
 const components: readonly (readonly [prefix: string, title: string])[] = [
   ['logboom_append_', 'Appends'],
+  ['logboom_ingest_', 'Ingest'],
   ['logboom_read_', 'Reads'],
   ['logboom_tail', 'Tails'],
   ['logboom_grpc_', 'gRPC'],

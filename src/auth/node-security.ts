@@ -1,6 +1,6 @@
 /** What secures a node's listeners, from its files: read at the start, and again as they change. */
 import { createSecureContext } from 'node:tls';
-import type { SecureContextOptions } from 'node:tls';
+import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { LogboomError } from '../base/errors.js';
@@ -102,6 +102,14 @@ export class NodeSecurity {
 
   get serverCredentials(): ServerCredentials {
     return this.#grpc?.server ?? ServerCredentials.createInsecure();
+  }
+
+  /** For the listeners beside gRPC, which show the same certificate; undefined: plain. `onGrpcRenewal` tells of a change. */
+  get serverTlsOptions(): TlsOptions | undefined {
+    if (this.#grpc === undefined) return undefined;
+    const { tls } = this.#grpc;
+    const requestCert = tls.clientCa !== undefined;
+    return { ...contextOf(tls), requestCert, rejectUnauthorized: requestCert };
   }
 
   /** For calls to the gRPC of other nodes. Where clients need a certificate, the node shows its own. */

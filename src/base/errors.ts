@@ -61,6 +61,16 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'The server does not know this compression codec.',
   },
+  REQUEST_TOO_LARGE: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: "A sender's request exceeds the limit that the error names; send less at a time.",
+  },
+  WORKER_FAILED: {
+    status: GrpcStatus.internal,
+    retryable: false,
+    explanation: 'A worker thread ran out of memory or failed on this request. Other requests are not affected.',
+  },
   STREAM_NAME_INVALID: {
     status: GrpcStatus.invalidArgument,
     retryable: false,

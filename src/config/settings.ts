@@ -3,6 +3,7 @@
  * the type {@link Configuration} all come from this table.
  */
 import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decision.js';
+import { listenerSettings } from './listener-settings.js';
 import {
   addresses,
   bytes,
@@ -154,10 +155,10 @@ export const settings = {
       description:
         'Tokens file: who may do what (docs/security.md). With it gRPC calls need a token; changes are in force within a second or two.',
     }),
-    allowInsecureListen: someOf(['grpc', 'http', 'links'], {
+    allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'syslog', 'lumberjack'], {
       default: [],
       description:
-        'Listeners that may be reached from other machines although they are not secured: whoever reaches grpc or links can then read, write and delete everything, or replace it; http shows metrics.',
+        'Listeners that may be reached from other machines although they are not secured: whoever reaches grpc, api or links can then read, write and delete everything, or replace it; syslog and lumberjack take records; http shows metrics.',
     }),
   },
   tls: {
@@ -176,6 +177,7 @@ export const settings = {
         'Authorities that certificates of gRPC of other nodes must be signed by where requests are forwarded to them, PEM.',
     }),
   },
+  ...listenerSettings,
   limits: {
     recordBytes: bytes({
       default: mib,

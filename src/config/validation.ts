@@ -1,6 +1,8 @@
 /** Settings that are right by themselves and wrong together. */
 import { formatBytes } from '../base/units.js';
 import { parseObjectStoreLocation } from '../object-store/index.js';
+import { listenerViolations } from './listener-validation.js';
+import type { Violation } from './listener-validation.js';
 import type { Configuration } from './settings.js';
 import { isLoopback } from '../base/loopback.js';
 
@@ -76,7 +78,17 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...diskViolations(configuration),
     ...snapshotViolations(configuration),
     ...clusterViolations(configuration),
+    ...listenerViolations(configuration, takenPorts(configuration)),
   ];
+}
+
+function takenPorts(configuration: Configuration): Map<number, string> {
+  const { port, httpPort } = configuration;
+  return new Map([
+    [linkListenAddress(configuration)?.port ?? 0, 'cluster.linkPort'],
+    [httpPort ?? (port === 0 ? 0 : port + 1), 'httpPort'],
+    [port, 'port'],
+  ]);
 }
 
 function listenViolations({ port, httpPort }: Configuration): Violation[] {
@@ -138,11 +150,6 @@ function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violat
     found.push({ keys: ['snapshots.repository'], message: error instanceof Error ? error.message : String(error) });
   }
   return found;
-}
-interface Violation {
-  /** Keys of the settings, all of which the message names. */
-  readonly keys: readonly string[];
-  readonly message: string;
 }
 
 /** A listener that other machines can reach is secured, or the configuration says that it need not be. */

@@ -13,14 +13,16 @@ import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
+import { Listeners } from './listeners.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../auth/node-security.js';
 import { StopSequence } from './stop-sequence.js';
+import type { Sink } from '../ingest/sink.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { MakeLinks } from '../transport/index.js';
 import type { Logger } from '../base/ports/logger.js';
-import type { Configuration } from '../config/index.js';
+import type { Configuration, ListenerName } from '../config/index.js';
 import type { NodeIdentity } from '../cluster/common/data-directory.js';
 import type { Api } from '../api/api.js';
 
@@ -38,7 +40,8 @@ export interface StartOptions {
 export interface RunningNode {
   /** For callers in this process. */
   readonly api: Api;
-  readonly addresses: {
+  readonly sink: Sink;
+  readonly addresses: Partial<Record<ListenerName, string>> & {
     /** `HOST:PORT` of gRPC. */
     readonly grpc: string;
     /** `http://HOST:PORT` of metrics and health. */
@@ -94,7 +97,7 @@ class NodeProcess implements RunningNode {
   readonly version = version;
   readonly name: string;
   readonly dataDirectory: string;
-  addresses = { grpc: '', http: '', links: '', advertised: [] as readonly string[] };
+  addresses: RunningNode['addresses'] = { grpc: '', http: '', links: '', advertised: [] };
   startMs = 0;
   readonly #configuration: Configuration;
   readonly #options: StartOptions;
@@ -104,6 +107,8 @@ class NodeProcess implements RunningNode {
   readonly #replay: ReplayReporter;
   readonly #stops: StopSequence;
   #server: NodeServer | undefined;
+  #listeners: Listeners | undefined;
+  #draining: Promise<void> | undefined;
   #stopping: Promise<void> | undefined;
 
   constructor(configuration: Configuration, options: StartOptions) {
@@ -126,6 +131,10 @@ class NodeProcess implements RunningNode {
 
   get api(): Api {
     return this.#started.api;
+  }
+
+  get sink(): Sink {
+    return started(this.#listeners).parts.sink;
   }
 
   get identity(): NodeIdentity {
@@ -162,6 +171,7 @@ class NodeProcess implements RunningNode {
     this.#replay.finish();
     this.addresses = {
       ...this.addresses,
+      ...started(this.#listeners).addresses,
       grpc,
       links: server.linkAddress,
       advertised: server.advertisedAddresses,
@@ -170,6 +180,7 @@ class NodeProcess implements RunningNode {
     logger.info('the node serves', {
       grpc: this.addresses.grpc,
       http: this.addresses.http,
+      ...started(this.#listeners).addresses,
       dataDirectory: this.dataDirectory,
       version,
       clusterId: this.clusterId,
@@ -185,7 +196,8 @@ class NodeProcess implements RunningNode {
   }
 
   drain(): Promise<void> {
-    return this.#started.drain();
+    this.#draining ??= this.#runDrain();
+    return this.#draining;
   }
 
   stop(): Promise<void> {
@@ -194,8 +206,7 @@ class NodeProcess implements RunningNode {
   }
 
   get #started(): NodeServer {
-    if (this.#server === undefined) throw new Error('the node has not started');
-    return this.#server;
+    return started(this.#server);
   }
 
   #makeServer(security: NodeSecurity): NodeServer {
@@ -216,6 +227,7 @@ class NodeProcess implements RunningNode {
       version,
       memoryRssBytes: () => process.memoryUsage.rss(),
       onDirectory: () => this.#startHttp(),
+      onApi: () => this.#startListeners(security),
       onReplay: (progress) => this.#replay.report(progress),
       onFatal: (error, what) => this.#onFatal(error, what),
     });
@@ -237,6 +249,33 @@ class NodeProcess implements RunningNode {
     logger.info('the node starts', { http: address, version });
   }
 
+  async #startListeners(security: NodeSecurity): Promise<void> {
+    const server = this.#started;
+    const tls = security.serverTlsOptions && {
+      options: () => started(security.serverTlsOptions),
+      onRenewal: (callback: () => void) => security.onGrpcRenewal(callback),
+    };
+    const listeners = new Listeners({
+      environment: this.#environment,
+      configuration: this.#configuration,
+      api: server.api,
+      authenticator: security.authenticator,
+      tls,
+      isReady: () => server.health.readiness.healthy,
+      featureLevel: () => started(server.storage.member).view.featureLevel,
+      version,
+    });
+    this.#listeners = listeners;
+    this.#stops.push(() => listeners.stop());
+    await listeners.run();
+  }
+
+  async #runDrain(): Promise<void> {
+    this.#started.health.setPhase('draining');
+    await this.#listeners?.drain();
+    await this.#started.drain();
+  }
+
   async #runStop(): Promise<void> {
     await this.drain();
     await this.#stops.run();
@@ -248,4 +287,9 @@ class NodeProcess implements RunningNode {
     if (this.#options.onFatal) this.#options.onFatal(error);
     else process.exit(1);
   }
+}
+
+function started<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw new Error('the node has not started');
+  return part;
 }

@@ -37,6 +37,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
+  /** Called when `api` can be used, before gRPC listens and the node is ready. */
+  readonly onApi?: () => Promise<void>;
 }
 
 export class NodeServer {
@@ -81,7 +83,7 @@ export class NodeServer {
     return this.#storage;
   }
 
-  /** From the end of `start` on. */
+  /** From `onApi` on. */
   get api(): Api {
     return opened(this.#api);
   }
@@ -109,6 +111,7 @@ export class NodeServer {
     this.#stops.push(() => this.#storage.stop());
     await this.#storage.start();
     await this.#startServices(opened(this.#storage.member));
+    await this.#parts.onApi?.();
     const address = await this.#listen();
     this.#health.setPhase('serving');
     return address;

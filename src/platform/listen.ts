@@ -15,7 +15,11 @@ export function reachableAddress(host: string, port: number): string {
 }
 
 /** The error of a failed bind, naming the setting that changes the address. */
-export function listenError(error: unknown, address: string, setting: 'port' | 'httpPort'): LogboomError {
+export function listenError(
+  error: unknown,
+  address: string,
+  setting: 'port' | 'httpPort' | `${string}.port`,
+): LogboomError {
   const detail = error instanceof Error ? error.message : String(error);
   const code = error instanceof Error && 'code' in error ? String(error.code) : '';
   const facts = { address, setting };
@@ -31,7 +35,7 @@ export function listenError(error: unknown, address: string, setting: 'port' | '
   }
   return new LogboomError(
     'CONFIGURATION_INVALID',
-    `cannot listen on ${address}: ${detail}; change ${setting === 'port' ? 'host' : 'httpHost'} or ${setting}`,
+    `cannot listen on ${address}: ${detail}; change ${setting.replace(/port$/, 'host').replace(/Port$/, 'Host')} or ${setting}`,
     {
       facts,
       cause: error,

@@ -46,6 +46,33 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'tls.keyFile': ['server.key', 'server.key'],
   'tls.clientCaFile': ['clients.pem', 'clients.pem'],
   'tls.nodeCaFile': ['nodes.pem', 'nodes.pem'],
+  'api.enabled': ['yes', true],
+  'api.host': ['127.0.0.2', '127.0.0.2'],
+  'api.port': ['5514', 5514],
+  'syslog.enabled': ['yes', true],
+  'syslog.host': ['127.0.0.2', '127.0.0.2'],
+  'syslog.port': ['5514', 5514],
+  'syslog.topic': ['hosts', 'hosts'],
+  'syslog.tokenFile': ['/etc/syslog.token', '/etc/syslog.token'],
+  'lumberjack.enabled': ['yes', true],
+  'lumberjack.host': ['127.0.0.2', '127.0.0.2'],
+  'lumberjack.port': ['5514', 5514],
+  'lumberjack.topic': ['hosts', 'hosts'],
+  'lumberjack.tokenFile': ['/etc/lumberjack.token', '/etc/lumberjack.token'],
+  'otlp.grpc': ['true', true],
+  'ingest.topic': ['all', 'all'],
+  'ingest.newTopic.shards': ['4', 4],
+  'ingest.newTopic.retentionAgeMs': ['1h', 3_600_000],
+  'ingest.newTopic.retentionBytes': ['1GiB', 2 ** 30],
+  'ingest.bodyBytes': ['1MiB', 2 ** 20],
+  'ingest.nesting': ['8', 8],
+  'ingest.inFlightBytes': ['1GiB', 2 ** 30],
+  'ingest.waitMs': ['5s', 5000],
+  'ingest.connections': ['10', 10],
+  'ingest.receiveTimeoutMs': ['5s', 5000],
+  'workers.threads': ['4', 4],
+  'workers.heapBytes': ['1GiB', 2 ** 30],
+  'workers.timeoutMs': ['5s', 5000],
   'limits.recordBytes': ['2MiB', 2 * mib],
   'limits.batchBytes': ['4MiB', 4 * mib],
   'limits.batchRecords': ['500', 500],
@@ -190,7 +217,14 @@ describe('precedence', () => {
     expect(loadConfiguration(file('{"wal":{"spareSegments":5}}')).configuration.wal.spareSegments).toBe(5);
     expect(loadConfiguration(file('wal.spareSegments: 6')).configuration.wal.spareSegments).toBe(6);
     const flags = ['--security-allow-insecure-listen', '--host', '0.0.0.0'];
-    expect(loadConfiguration({ flags }).configuration.security.allowInsecureListen).toEqual(['grpc', 'http', 'links']);
+    expect(loadConfiguration({ flags }).configuration.security.allowInsecureListen).toEqual([
+      'grpc',
+      'http',
+      'links',
+      'api',
+      'syslog',
+      'lumberjack',
+    ]);
     const off = ['--security-allow-insecure-listen', 'false', '--port', '1'];
     expect(loadConfiguration({ flags: off }).configuration.security.allowInsecureListen).toEqual([]);
   });

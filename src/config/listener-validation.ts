@@ -1,0 +1,76 @@
+/** Where the listeners for senders listen, and what is wrong with their settings taken together. */
+import { isLoopback } from '../base/loopback.js';
+import { validateStreamName } from '../streams/index.js';
+import { listenerPortOffsets } from './listener-settings.js';
+import type { ListenerName } from './listener-settings.js';
+import type { Configuration } from './settings.js';
+
+export interface Violation {
+  /** Keys of the settings, all of which the message names. */
+  readonly keys: readonly string[];
+  readonly message: string;
+}
+
+const portMax = 65_535;
+
+export function listenerAddress(
+  configuration: Configuration,
+  name: ListenerName,
+): { readonly host: string; readonly port: number } {
+  const { host, port } = configuration[name];
+  const usualPort = configuration.port === 0 ? 0 : configuration.port + listenerPortOffsets[name];
+  return { host: host === '' ? configuration.host : host, port: port ?? usualPort };
+}
+
+/** @param taken the ports of the node's other listeners, by setting */
+export function listenerViolations(configuration: Configuration, taken: ReadonlyMap<number, string>): Violation[] {
+  const found = topicViolations(configuration);
+  const ports = new Map(taken);
+  for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
+    if (!configuration[name].enabled) continue;
+    const key = `${name}.port`;
+    const { port } = listenerAddress(configuration, name);
+    const other = port === 0 ? undefined : ports.get(port);
+    if (other !== undefined) found.push({ keys: [other, key], message: `${other} and ${key} are both ${port}` });
+    if (port > portMax) found.push({ keys: ['port', key], message: `${key}, not set, would be ${port}: set it` });
+    ports.set(port, key);
+    found.push(...exposureViolations(configuration, name));
+  }
+  return found;
+}
+
+function topicViolations({ ingest, syslog, lumberjack }: Configuration): Violation[] {
+  return Object.entries({ ingest, syslog, lumberjack }).flatMap(([name, { topic }]) => {
+    try {
+      if (topic !== '') validateStreamName(topic);
+      return [];
+    } catch (error) {
+      return [{ keys: [`${name}.topic`], message: `${name}.topic: ${(error as Error).message}` }];
+    }
+  });
+}
+
+/** Beyond loopback a listener is encrypted and knows its senders. Those of syslog and Lumberjack can show a certificate only. */
+function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
+  const { security, tls } = configuration;
+  const { host } = listenerAddress(configuration, name);
+  if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];
+  const takesTokens = name === 'api';
+  const knowsSenders = tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
+  const missing = [
+    ...(tls.certificateFile === '' ? ['tls.certificateFile'] : []),
+    ...(knowsSenders ? [] : [takesTokens ? 'security.tokensFile' : 'tls.clientCaFile']),
+  ].join(' and ');
+  if (missing === '') return [];
+  const consequence = knowsSenders
+    ? 'whoever listens on the way reads the tokens and the data'
+    : `whoever reaches the port can ${takesTokens ? 'read, write and delete everything' : 'write records'}`;
+  return [
+    {
+      keys: [`${name}.host`, 'security.allowInsecureListen'],
+      message:
+        `the listener ${name} would listen on ${host}, which other machines reach, without ${missing}: ${consequence}. ` +
+        `Set ${missing}, set ${name}.host to 127.0.0.1, or add ${name} to security.allowInsecureListen when the network keeps others out`,
+    },
+  ];
+}

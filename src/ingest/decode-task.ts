@@ -1,0 +1,31 @@
+/** The part of the sink that runs in a worker thread: from a body to compressed batches. */
+import { decompressBody } from './content-encoding.js';
+import { RecordWriter } from './record-writer.js';
+import type { Task } from '../platform/worker-pool.js';
+import type { Format, IngestLimits } from './format.js';
+import type { Routing, WrittenRecords } from './record-writer.js';
+
+export interface DecodeJob {
+  readonly format: string;
+  readonly options: unknown;
+  readonly body: Uint8Array;
+  readonly encodings: readonly string[];
+  readonly limits: IngestLimits;
+  readonly routing: Routing;
+}
+
+export type DecodeTask = Task<DecodeJob, WrittenRecords> & { readonly name: 'decode' };
+
+export function decodeTask(formats: readonly Format<never>[]): DecodeTask {
+  const byName = new Map(formats.map((format) => [format.name, format]));
+  return {
+    name: 'decode',
+    run({ format: name, options, body, encodings, limits, routing }) {
+      const format = byName.get(name);
+      if (format === undefined) throw new Error(`the workers have no format ${name}`);
+      const out = new RecordWriter(limits, routing);
+      format.decode(decompressBody(body, encodings, limits.bodyBytes), out, options as never);
+      return out.finish();
+    },
+  };
+}

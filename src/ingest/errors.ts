@@ -1,0 +1,20 @@
+/** Refusals that all protocols share. */
+import { GrpcStatus, isLogboomError, LogboomError } from '../base/errors.js';
+
+/**
+ * Whether the node is to blame and not the request, so that the sender must be told to keep its records and send them again.
+ * A fault of the node counts, too: senders discard on any other answer.
+ */
+export function isTransient(error: unknown): boolean {
+  if (!isLogboomError(error)) return true;
+  const { retryable, status, reason } = error;
+  return retryable || status === GrpcStatus.unavailable || reason === 'INTERNAL' || reason === 'CANCELLED';
+}
+
+export function bodyTooLarge(bytesMax: number, state: '' | 'decompressed ' = ''): LogboomError {
+  return new LogboomError(
+    'REQUEST_TOO_LARGE',
+    `the ${state}body has more than the ${bytesMax} bytes of ingest.bodyBytes; send less at a time`,
+    { facts: { limit: 'ingest.bodyBytes', max: bytesMax } },
+  );
+}

@@ -1,0 +1,67 @@
+/** The listeners for senders, with the sink and the worker threads that they share. */
+import { streamsLimitsOf } from '../cluster/common/partition-options.js';
+import { sleep } from '../base/ports/clock.js';
+import { Sink } from '../ingest/sink.js';
+import { WorkerPool } from '../platform/worker-pool.js';
+import type { ListenerName } from '../config/index.js';
+import type { Listener, ListenerParts } from '../protocols/common/listener.js';
+
+/** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
+const makers: Partial<Record<ListenerName, (parts: ListenerParts) => Promise<Listener>>> = {};
+
+/** The same from src/ and dist/: a worker thread cannot load TypeScript. */
+const workerModule = new URL('../../dist/node/worker.js', import.meta.url);
+
+export interface ListenersParts extends Omit<ListenerParts, 'sink' | 'workers'> {
+  readonly featureLevel: () => number;
+}
+
+export class Listeners {
+  /** Of those that run. */
+  readonly addresses: Partial<Record<ListenerName, string>> = {};
+  readonly parts: ListenerParts;
+  readonly #workers: WorkerPool;
+  readonly #running: Listener[] = [];
+
+  constructor(parts: ListenersParts) {
+    const { ingest, workers } = parts.configuration;
+    this.#workers = new WorkerPool({ module: workerModule, logger: parts.environment.logger, ...workers });
+    const sink = new Sink({
+      ...parts,
+      workers: this.#workers,
+      limits: { bodyBytes: ingest.bodyBytes, nesting: ingest.nesting, records: streamsLimitsOf(parts.configuration) },
+      inFlightBytes: ingest.inFlightBytes,
+      waitMs: ingest.waitMs,
+      newTopic: ingest.newTopic,
+    });
+    this.parts = { ...parts, sink, workers: this.#workers };
+  }
+
+  /** @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID */
+  async run(): Promise<void> {
+    for (const name of Object.keys(makers) as ListenerName[]) {
+      const listener = this.parts.configuration[name].enabled ? await makers[name]?.(this.parts) : undefined;
+      if (listener === undefined) continue;
+      this.#running.push(listener);
+      this.addresses[name] = await listener.run();
+    }
+  }
+
+  /** Before the API drains: what the listeners have received still has to pass through it. */
+  async drain(): Promise<void> {
+    const { environment, configuration, sink } = this.parts;
+    const done = new AbortController();
+    const drained = Promise.allSettled(this.#running.map((listener) => listener.drain()))
+      .then(() => sink.drain())
+      .then(() => done.abort());
+    await sleep(environment.clock, configuration.shutdown.drainMs, done.signal);
+    sink.stop();
+    // A moment to tell senders that they are to send again.
+    if (!done.signal.aborted) await Promise.race([drained, sleep(environment.clock, 200, done.signal)]);
+  }
+
+  async stop(): Promise<void> {
+    this.parts.sink.stop();
+    await Promise.all([...this.#running.splice(0).map(async (listener) => listener.stop()), this.#workers.stop()]);
+  }
+}

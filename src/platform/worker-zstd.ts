@@ -1,0 +1,46 @@
+/** Synchronous zstd for worker threads: the WebAssembly build, because the native one has one context for the whole process. */
+import { _WasmModule as wasm, compress } from '@cloudpss/zstd/wasm';
+import { CompressionError } from '../base/ports/compressor.js';
+
+/** The fastest of the normal levels. */
+const level = 1;
+/** What `ZSTD_decompressBound` answers for bytes that are no frames. */
+const noBound = 2 ** 32 - 2;
+
+export function compressZstd(bytes: Uint8Array): Uint8Array {
+  return compress(bytes, level);
+}
+
+/**
+ * The content of any number of frames, whether or not they declare their size; undefined when it exceeds `bytesMax`.
+ *
+ * @throws CompressionError
+ */
+export function decompressZstd(bytes: Uint8Array, bytesMax: number): Uint8Array | undefined {
+  return withMemory(bytes.length, (source) => {
+    wasm.HEAPU8.set(bytes, source);
+    const bound = wasm._ZSTD_decompressBound(source, bytes.length) >>> 0;
+    if (bound === noBound) throw new CompressionError('it is no zstd frame, or is cut short');
+    const capacity = Math.min(bound, bytesMax);
+    return withMemory(capacity, (target) => {
+      const size = wasm._decompress(target, capacity, source, bytes.length);
+      if (!wasm._ZSTD_isError(size)) return wasm.HEAPU8.slice(target, target + size);
+      const problem = wasm.UTF8ToString(wasm._ZSTD_getErrorName(size));
+      // The module gives no error codes.
+      if (bound > bytesMax && /too small/i.test(problem)) return undefined;
+      throw new CompressionError(problem);
+    });
+  });
+}
+
+type Pointer = ReturnType<typeof wasm._malloc>;
+
+function withMemory<Result>(bytes: number, use: (pointer: Pointer) => Result): Result {
+  const pointer = wasm._malloc(Math.max(1, bytes));
+  if (pointer === 0) throw new Error(`zstd cannot allocate ${bytes} bytes`);
+  try {
+    return use(pointer);
+  } finally {
+    wasm._free(pointer);
+  }
+}

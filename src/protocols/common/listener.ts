@@ -1,0 +1,40 @@
+/** What a node gives each listener for senders, and asks of it. */
+import type { TlsOptions } from 'node:tls';
+import type { Api } from '../../api/api.js';
+import type { Authenticator } from '../../auth/authenticator.js';
+import type { Environment } from '../../base/ports/environment.js';
+import type { Configuration } from '../../config/index.js';
+import type { Sink } from '../../ingest/sink.js';
+import type { Workers } from '../../platform/worker-pool.js';
+
+export interface ListenerParts {
+  readonly environment: Environment;
+  readonly configuration: Configuration;
+  readonly api: Api;
+  readonly sink: Sink;
+  readonly workers: Workers;
+  readonly authenticator: Authenticator;
+  /** The node's certificate (`tls.*`); undefined when it has none. */
+  readonly tls: ListenerTls | undefined;
+  readonly isReady: () => boolean;
+  readonly version: string;
+}
+
+export interface ListenerTls {
+  /** For `createServer`, and for `setSecureContext` after a renewal. They demand a client certificate where `tls.clientCaFile` is set. */
+  options(): TlsOptions;
+  onRenewal(callback: () => void): void;
+}
+
+export interface Listener {
+  /**
+   * Listens; answers the address as users write it, such as `http://127.0.0.1:7403`.
+   *
+   * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
+   */
+  run(): Promise<string>;
+  /** Takes nothing new; resolves when what it has received is stored and answered. The node waits `shutdown.drainMs` at most. */
+  drain(): Promise<void>;
+  /** Closes every connection at once. Also called after a `run` that failed. */
+  stop(): Promise<void> | void;
+}

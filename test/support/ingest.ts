@@ -1,0 +1,87 @@
+// Runs a format as the workers do, without a thread, and gives what it wrote as plain records.
+import { ProtobufReader } from '../../src/base/protobuf.js';
+import { decodeTask } from '../../src/ingest/decode-task.js';
+import type { Format, IngestLimits } from '../../src/ingest/format.js';
+import type { Routing, WrittenRecords } from '../../src/ingest/record-writer.js';
+import type { EncodedBatch } from '../../src/ingest/shard-batches.js';
+import { decompressZstd } from '../../src/platform/worker-zstd.js';
+import { defaultStreamsLimits } from '../../src/streams/common/limits.js';
+
+export const testLimits: IngestLimits = { bodyBytes: 64 * 2 ** 20, nesting: 64, records: defaultStreamsLimits };
+
+export interface PlainRecord {
+  readonly shard: number;
+  readonly value: Buffer;
+  readonly text: string;
+  readonly timestamp: bigint | undefined;
+  readonly labels: Record<string, string>;
+  readonly attributes: Record<string, string>;
+  /** In their order, with repeated keys. */
+  readonly attributeList: [string, string][];
+}
+
+export function decodeRecords<Options>(
+  format: Format<Options>,
+  body: Uint8Array | string,
+  options: Options,
+  more: { limits?: Partial<IngestLimits>; routing?: Partial<Routing>; encodings?: string[] } = {},
+): WrittenRecords & { records: PlainRecord[]; rejected: number } {
+  const written = decodeTask([format]).run({
+    format: format.name,
+    options: structuredClone(options),
+    body: Buffer.from(body),
+    encodings: more.encodings ?? [],
+    limits: { ...testLimits, ...more.limits },
+    routing: { shardCount: 1, defaultShard: 0, isPinned: false, hasLabelCodec: true, ...more.routing },
+  }) as WrittenRecords;
+  const records = written.shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));
+  const rejected = [...written.rejectedByReason.values()].reduce((sum, count) => sum + count, 0);
+  return { ...written, records, rejected };
+}
+
+function recordsOf(batch: EncodedBatch, shard: number): PlainRecord[] {
+  const reader = new ProtobufReader(decompressZstd(batch.compressed, batch.uncompressedBytes) as Uint8Array);
+  const labelSets: Record<string, string>[] = [{}];
+  const records: PlainRecord[] = [];
+  while (reader.next()) {
+    const { value, timestamp, attributeList, labelSet } = fieldsOf(reader.bytes());
+    const attributes = Object.fromEntries(attributeList);
+    if (reader.field === 2) labelSets.push(attributes);
+    else {
+      const labels = labelSets[labelSet] as Record<string, string>;
+      records.push({ shard, value, text: value.toString(), timestamp, labels, attributes, attributeList });
+    }
+  }
+  return records;
+}
+
+function fieldsOf(bytes: Uint8Array) {
+  const reader = new ProtobufReader(bytes);
+  const fields = {
+    value: Buffer.alloc(0),
+    timestamp: undefined as bigint | undefined,
+    attributeList: [] as [string, string][],
+    labelSet: 0,
+  };
+  while (reader.next()) {
+    if (reader.field === 1) fields.value = Buffer.from(reader.bytes());
+    else if (reader.field === 3) fields.attributeList.push(pairOf(reader.message()));
+    else if (reader.field === 4) fields.labelSet = reader.uint32();
+    else {
+      const start = reader.position;
+      reader.skip();
+      const groups = [...bytes.subarray(start, reader.position)];
+      fields.timestamp = BigInt.asIntN(
+        64,
+        groups.reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 0x7f), 0n),
+      );
+    }
+  }
+  return fields;
+}
+
+function pairOf(reader: ProtobufReader): [string, string] {
+  const pair: [string, string] = ['', ''];
+  while (reader.next()) pair[reader.field - 1] = Buffer.from(reader.bytes()).toString();
+  return pair;
+}
