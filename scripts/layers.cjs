@@ -79,7 +79,7 @@ const rooms = {
   tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
-  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'admin'],
+  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'admin'],
   protocols: ['common', 'grpc', 'http'],
   cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };

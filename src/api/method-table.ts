@@ -84,7 +84,7 @@ export const methodTable: MethodTable = {
   DeleteStream: {
     requires: onStream('admin'),
     route: routes.streamLeader({ isIdempotent: false }),
-    handle: ({ streams }, request, context) => streams.deleteStream(request, context),
+    handle: ({ shards }, request, context) => shards.deleteStream(request, context),
   },
   GetProducer: {
     requires: onStream('append', 'read', 'admin'),
@@ -113,6 +113,42 @@ export const methodTable: MethodTable = {
     requires: onStream('read'),
     route: routes.pageSource(decodeGetContextRequest),
     handle: ({ reads }, bytes, context) => reads.getContext(bytes, context),
+  },
+
+  CreateTopic: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
+  },
+  GetTopic: {
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ topicCatalog }, request, context) => topicCatalog.get(request, context),
+  },
+  ListTopics: {
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ topicCatalog }, request, context) => topicCatalog.list(request, context),
+  },
+  UpdateTopic: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),
+  },
+  DeleteTopic: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: false }),
+    handle: ({ topicChanges }, request, context) => topicChanges.delete(request, context),
+  },
+  GetShardPlan: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ shards }, { name }, context) => shards.plan(name, context),
+  },
+  SyncShard: {
+    requires: onStream('admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ shards }, { name }, context) => shards.sync(name, context).then(() => ({})),
   },
 
   DescribeCluster: {

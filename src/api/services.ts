@@ -30,6 +30,9 @@ import { ReadBounds } from './streams/read-bounds.js';
 import { Pages, Reads } from './streams/reads.js';
 import { StreamMethods } from './streams/stream-service.js';
 import { Tails } from './streams/tails.js';
+import { ShardSync } from './topics/shard-sync.js';
+import { TopicCatalog } from './topics/topic-catalog.js';
+import { TopicChanges } from './topics/topic-changes.js';
 
 /** What a request has around its batch: names, tokens, tags. */
 const requestOverheadBytes = 64 * 1024;
@@ -79,6 +82,12 @@ interface StreamServices {
   readonly tails: Tails;
 }
 
+interface TopicServices {
+  readonly topicCatalog: TopicCatalog;
+  readonly topicChanges: TopicChanges;
+  readonly shards: ShardSync;
+}
+
 interface AdminServices {
   readonly cluster: ClusterMethods;
   readonly diagnosis: DiagnoseMethod;
@@ -88,11 +97,12 @@ interface AdminServices {
   readonly membership: MembershipMethods;
 }
 
-export type Services = SharedServices & StreamServices & AdminServices;
+export type Services = SharedServices & StreamServices & TopicServices & AdminServices;
 
 export function makeServices(parts: ServicesParts): Services {
   const shared = sharedServices(parts);
-  return { ...shared, ...streamServices(parts, shared), ...adminServices(parts, shared) };
+  const streams = streamServices(parts, shared);
+  return { ...shared, ...streams, ...topicServices(parts, shared, streams), ...adminServices(parts, shared) };
 }
 
 function sharedServices(parts: ServicesParts): SharedServices {
@@ -170,6 +180,16 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     reads: new Reads({ environment, router, budget, bounds, ...pageLimits }, pages),
     tails: new Tails({ clock, metrics, router, pages, budget, bounds, drain, ...tailLimits }),
   };
+}
+
+function topicServices(
+  parts: ServicesParts,
+  { forwarding }: SharedServices,
+  { streams, listStreams }: StreamServices,
+): TopicServices {
+  const shards = new ShardSync(streams, forwarding);
+  const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32: parts.environment.crc32 });
+  return { shards, topicCatalog: catalog, topicChanges: new TopicChanges({ streams, shards, catalog, forwarding }) };
 }
 
 function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {

@@ -1,5 +1,6 @@
 /** Who is let in, and what they may do. */
 import { LogboomError, outcomeUnknown } from '../base/errors.js';
+import { topicOfStream } from '../base/shards.js';
 import { LogRate } from '../transport/common/log-rate.js';
 import { matchesPattern } from './stream-pattern.js';
 import { digestOf } from './token-table.js';
@@ -15,7 +16,7 @@ export interface Caller {
   readonly isUnlimited: boolean;
   /** Checks what the method requires. `stream`: where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
   require(requirement: Requirement, stream: string): void;
-  /** Whether the caller has one of the rights on the stream. */
+  /** Whether the caller has one of the rights on the stream. Those on a shard are those on its topic. */
   mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean;
   mayOnCluster(anyOf: readonly ClusterPermission[]): boolean;
   /** To be called when nothing is left of the call. */
@@ -186,9 +187,10 @@ class TokenCaller implements Caller {
   }
 
   mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean {
+    const topic = topicOfStream(stream);
     return this.entry.grants.some(
       ({ streams, rights }) =>
-        rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesPattern(pattern, stream)),
+        rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesPattern(pattern, topic)),
     );
   }
 

@@ -87,6 +87,23 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'The node holds as many streams as it is configured for.',
   },
+  STREAM_IS_SHARD: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      'The stream is one of several shards of a topic: change its retention, or delete it, through the topic.',
+  },
+  TOPIC_CHANGE_INTERRUPTED: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation: 'A change of a topic has begun, and has not reached all of its shards. The same request finishes it.',
+  },
+  TOPIC_SHARD_MISSING: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      'A restore has left a topic without one of its shards. Any update of the topic creates it again, empty.',
+  },
   STREAM_EPOCH_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

@@ -21,6 +21,7 @@ import { abortError, defaultRetry, expectListeners } from './common/retry.js';
 import type { RetryOptions } from './common/retry.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
+import { Topics } from './admin/topics.js';
 import { tailPages } from './read/tail.js';
 import type { TailOptions, TailPage } from './read/tail.js';
 import { nodePorts } from './common/ports.js';
@@ -101,6 +102,7 @@ const epochStepMax = 1000;
  */
 export class LogboomClient {
   readonly streams: Streams;
+  readonly topics: Topics;
   readonly cluster: Cluster;
   readonly #connection: Connection;
   readonly #sessionCalls: SessionCalls;
@@ -137,6 +139,7 @@ export class LogboomClient {
       acceptCodecs: [Codec.none, Codec.zstd],
     };
     this.streams = new Streams(this.#connection);
+    this.topics = new Topics(this.#connection);
     this.cluster = new Cluster(this.#connection);
   }
 

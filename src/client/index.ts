@@ -37,6 +37,7 @@ export { BatchRecords, LogRecord } from './wire/records.js';
 export type { RecordAttribute, RecordProducer } from './wire/records.js';
 export type { RetryOptions } from './common/retry.js';
 export type { CreateStreamOptions, StreamInfo, Streams, UpdateStreamOptions } from './admin/streams.js';
+export type { CreateTopicOptions, TopicInfo, Topics, UpdateTopicOptions } from './admin/topics.js';
 export type { TailOptions, TailPage } from './read/tail.js';
 export { errorRegistry, isLogboomError, LogboomError } from '../base/errors.js';
 export type { ErrorFacts, Reason } from '../base/errors.js';

@@ -2,9 +2,10 @@
 import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
+import { TopicServiceDefinition } from './generated/logboom/v1/topics.js';
 import * as hot from './hot-messages.js';
 
-const services = [StreamServiceDefinition, ClusterServiceDefinition] as const;
+const services = [StreamServiceDefinition, TopicServiceDefinition, ClusterServiceDefinition] as const;
 
 /** These carry records, which the generated codecs would decode one by one. */
 const hotCodecs = {

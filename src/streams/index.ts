@@ -38,9 +38,9 @@ export {
   updateStreamCommand,
 } from './admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
-export { requireEpoch, requireStream } from './state/stream-table.js';
+export { beingDeleted, requireEpoch, requireStream } from './state/stream-table.js';
 export { slotOf } from '../base/hash-slot.js';
-export { validateStreamName } from './common/stream-name.js';
+export { validateStreamName, validateTopicName } from './common/stream-name.js';
 
 export { PageReader } from './read/read-page.js';
 export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';

@@ -13,6 +13,7 @@ import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
 import { applyResetTime } from './commands/reset-time.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
+import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
 import { EntryTime } from './state/entry-time.js';
@@ -142,6 +143,12 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyUpdateStream(command, context);
     case 'delete-stream':
       return applyDeleteStream(command, context);
+    case 'create-shard':
+      return applyCreateShard(command, context);
+    case 'update-shard':
+      return applyUpdateShard(command, context);
+    case 'delete-shard':
+      return applyDeleteShard(command, context);
     case 'append':
       return applyAppend(command, context);
     case 'reset-time':

@@ -15,14 +15,17 @@ import type { Reason } from '../../src/base/errors.js';
 import { encodeStatus, statusTrailer } from '../../src/proto/status.js';
 
 const protoDirectory = path.join(import.meta.dirname, '..', '..', 'proto');
-export const definition = loadSync(['logboom/v1/streams.proto', 'logboom/v1/cluster.proto'], {
-  includeDirs: [protoDirectory],
-  keepCase: false,
-  longs: Number,
-  enums: Number,
-  defaults: true,
-  oneofs: true,
-});
+export const definition = loadSync(
+  ['logboom/v1/streams.proto', 'logboom/v1/topics.proto', 'logboom/v1/cluster.proto'],
+  {
+    includeDirs: [protoDirectory],
+    keepCase: false,
+    longs: Number,
+    enums: Number,
+    defaults: true,
+    oneofs: true,
+  },
+);
 
 /* eslint-disable @typescript-eslint/no-explicit-any, @typescript-eslint/no-unsafe-assignment, @typescript-eslint/no-unsafe-member-access, @typescript-eslint/no-unsafe-argument, @typescript-eslint/no-unsafe-call, @typescript-eslint/no-unsafe-return -- messages of proto-loader have no types */
 type Json = any;

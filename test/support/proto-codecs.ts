@@ -26,10 +26,13 @@ function codecs(service: ServiceDefinition, method: string): MethodCodecs {
   };
 }
 
-export const packageDefinition = loadSync(['logboom/v1/streams.proto', 'logboom/v1/cluster.proto'], {
-  ...options,
-  includeDirs: [path.join(root, 'proto')],
-});
+export const packageDefinition = loadSync(
+  ['logboom/v1/streams.proto', 'logboom/v1/topics.proto', 'logboom/v1/cluster.proto'],
+  {
+    ...options,
+    includeDirs: [path.join(root, 'proto')],
+  },
+);
 
 const google = loadSync(path.join(root, 'test/support/testdata/google-rpc.proto'), options);
 

@@ -15,9 +15,9 @@ import type { TestNode } from './test-node.js';
 
 type Method = MethodDefinition<object, object>;
 
-/** Of both services, by name. */
+/** Of all services, by name. */
 export const protoMethods: ReadonlyMap<string, Method> = new Map(
-  ['StreamService', 'ClusterService'].flatMap((service) =>
+  ['StreamService', 'TopicService', 'ClusterService'].flatMap((service) =>
     Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition),
   ),
 );

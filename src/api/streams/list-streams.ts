@@ -19,11 +19,7 @@ export function listAllStreams(
   crc32: Crc32,
   isVisible: ((stream: string) => boolean) | undefined,
 ): ListedStreams {
-  if (limit < 1 || limit > readLimits.listMax) {
-    throw new LogboomError('INVALID_ARGUMENT', `limit is ${limit}; it must be 1 to ${readLimits.listMax}.`, {
-      facts: { field: 'limit', value: limit, min: 1, max: readLimits.listMax },
-    });
-  }
+  requireListLimit(limit);
   const after = pageToken === '' ? '' : nameOfToken(pageToken, crc32);
   const pages = replicas.map((replica) => ({
     replica,
@@ -36,6 +32,14 @@ export function listAllStreams(
   const last = streams.at(-1);
   const more = merged.length > limit || pages.some((page) => page.more);
   return { streams, nextPageToken: more && last ? streamsPageToken(last.stream.name, crc32) : '' };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function requireListLimit(limit: number): void {
+  if (limit >= 1 && limit <= readLimits.listMax) return;
+  throw new LogboomError('INVALID_ARGUMENT', `limit is ${limit}; it must be 1 to ${readLimits.listMax}.`, {
+    facts: { field: 'limit', value: limit, min: 1, max: readLimits.listMax },
+  });
 }
 
 /**

@@ -1,7 +1,10 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../base/errors.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../base/feature-level.js';
+import { topicOfStream } from '../../base/shards.js';
 import { nextIdentity } from '../../base/ports/random.js';
 import {
+  beingDeleted,
   createStreamCommand,
   deleteStreamCommand,
   encodeCommand,
@@ -11,7 +14,14 @@ import {
   updateStreamCommand,
 } from '../../streams/index.js';
 import type { Environment } from '../../base/ports/environment.js';
-import type { StreamView, StreamsCommand, StreamsLimits, StreamsResult } from '../../streams/index.js';
+import type {
+  Sharding,
+  StreamConfig,
+  StreamView,
+  StreamsCommand,
+  StreamsLimits,
+  StreamsResult,
+} from '../../streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
 import { listAllStreams } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';
@@ -36,6 +46,11 @@ export interface StreamServiceParts {
   readonly confirm: (replica: StreamsReplica, signal: AbortSignal) => Promise<void>;
 }
 
+interface Created {
+  readonly stream: StreamView;
+  readonly created: boolean;
+}
+
 export class StreamMethods {
   readonly #parts: StreamServiceParts;
 
@@ -44,16 +59,14 @@ export class StreamMethods {
   }
 
   async createStream(request: messages.CreateStreamRequest): Promise<messages.CreateStreamResponse> {
-    const { router, admission, limits, environment } = this.#parts;
+    const { admission, limits, environment } = this.#parts;
     admission.assertDiskHasRoom();
     const { name, config = { retentionAgeMs: 0, retentionBytes: 0 }, fencingToken, ifNotExists } = request;
     const epoch = nextIdentity(environment.random);
     const command = createStreamCommand({ name, config, fencingToken, ifNotExists }, epoch, limits);
-    const replica = router.replicaOfStream(name);
-    // Advisory: streams that other partitions create at this moment are not counted.
-    if (!replica.machine.streamByName(name)) this.#requireRoomForStream();
-    const { stream, created } = expectResult(await this.#propose(replica, command), 'stream-created');
-    return { stream: streamMessage(stream, replica), created };
+    const { stream, created } = await this.#create(name, command);
+    if (stream.sharding?.isDeleting === true) throw beingDeleted(stream);
+    return { stream: this.messageOf(stream), created };
   }
 
   async getStream(
@@ -95,8 +108,7 @@ export class StreamMethods {
       () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
       signal,
     );
-    const updated = expectResult(await this.#propose(replica, command), 'stream-updated');
-    return { stream: streamMessage(updated.stream, replica) };
+    return { stream: streamMessage(await this.update(request.name, command), replica) };
   }
 
   async deleteStream(
@@ -109,8 +121,7 @@ export class StreamMethods {
       () => deleteStreamCommand(requireStream(replica.machine, request.name), request.expectedEpoch),
       signal,
     );
-    const { firstSeq, nextSeq } = expectResult(await this.#propose(replica, command), 'stream-deleted');
-    return { firstSeq, nextSeq };
+    return this.remove(request.name, command);
   }
 
   async getProducer(
@@ -126,8 +137,58 @@ export class StreamMethods {
     return { epoch, nextRecordNumber, streamEpoch: stream.epoch, known: true, lastSeq };
   }
 
-  async #propose(replica: StreamsReplica, command: StreamsCommand): Promise<StreamsResult> {
-    const { environment, featureLevel } = this.#parts;
+  // What api/topics makes its changes of. Each runs where the stream is led.
+
+  /** With everything that was acknowledged before the call; also a stream that is being deleted. */
+  async newest(name: string, signal: AbortSignal): Promise<StreamView | undefined> {
+    signal.throwIfAborted();
+    const replica = this.#parts.router.replicaOfStream(name);
+    await replica.awaitLinearizable(signal);
+    return replica.machine.streamByName(name);
+  }
+
+  /**
+   * Answers the stream of this name as it is, if there is one.
+   *
+   * @param shardingOf by the epoch of the stream to be; undefined for a topic of one shard
+   */
+  createShard(
+    name: string,
+    config: StreamConfig,
+    shardingOf: (epoch: number) => Sharding | undefined,
+  ): Promise<Created> {
+    const { admission, limits, environment } = this.#parts;
+    admission.assertDiskHasRoom();
+    const epoch = nextIdentity(environment.random);
+    const request = { name: topicOfStream(name), config, fencingToken: '', ifNotExists: true };
+    const command = createStreamCommand(request, epoch, limits);
+    const sharding = shardingOf(epoch);
+    return this.#create(name, sharding === undefined ? command : { ...command, type: 'create-shard', name, sharding });
+  }
+
+  async update(name: string, command: StreamsCommand): Promise<StreamView> {
+    return expectResult(await this.#proposeFor(name, command), 'stream-updated').stream;
+  }
+
+  async remove(name: string, command: StreamsCommand): Promise<messages.DeleteStreamResponse> {
+    const { firstSeq, nextSeq } = expectResult(await this.#proposeFor(name, command), 'stream-deleted');
+    return { firstSeq, nextSeq };
+  }
+
+  messageOf(stream: StreamView): messages.Stream {
+    return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name));
+  }
+
+  async #create(name: string, command: StreamsCommand): Promise<Created> {
+    // Advisory: streams that other partitions create at this moment are not counted.
+    if (!this.#parts.router.replicaOfStream(name).machine.streamByName(name)) this.#requireRoomForStream();
+    return expectResult(await this.#proposeFor(name, command), 'stream-created');
+  }
+
+  async #proposeFor(name: string, command: StreamsCommand): Promise<StreamsResult> {
+    const { environment, featureLevel, router } = this.#parts;
+    if ('sharding' in command) requireFeatureLevel('a topic of several shards', secondFeatureLevel, featureLevel());
+    const replica = router.replicaOfStream(name);
     const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };
     return (await replica.propose(encodeCommand(command, stamp))).result;
   }
@@ -160,5 +221,7 @@ function streamMessage(stream: StreamView, replica: StreamsReplica): messages.St
     lastAppendUnixMs: stream.lastAppendMs,
     fencingToken: stream.fencingToken,
     producerCount: stream.producerCount,
+    shardCount: stream.sharding?.shardCount ?? 1,
+    deleting: stream.sharding?.isDeleting ?? false,
   };
 }

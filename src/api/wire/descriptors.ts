@@ -8,7 +8,7 @@ const protoDirectory = fileURLToPath(new URL('../../../proto', import.meta.url))
 export const packageName = 'logboom.v1';
 
 export function loadDescriptors(options: { readonly keepCase: boolean }): PackageDefinition {
-  return loadSync(['logboom/v1/streams.proto', 'logboom/v1/cluster.proto'], {
+  return loadSync(['logboom/v1/streams.proto', 'logboom/v1/topics.proto', 'logboom/v1/cluster.proto'], {
     ...options,
     includeDirs: [protoDirectory],
   });

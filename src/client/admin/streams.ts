@@ -1,3 +1,4 @@
+import { shardIndexOf } from '../../base/shards.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
 import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
@@ -25,6 +26,8 @@ export interface StreamInfo {
   /** Empty when none is set. */
   readonly fencingToken: string;
   readonly producerCount: number;
+  /** Of its topic, when it is the first shard: 1 for a stream on its own. 0 on further shards. */
+  readonly shardCount: number;
 }
 
 export interface CreateStreamOptions extends CallOptions {
@@ -44,7 +47,7 @@ export interface UpdateStreamOptions extends CallOptions {
   readonly expectedFencingToken?: string | undefined;
 }
 
-const listPageMax = 1000;
+export const listPageMax = 1000;
 
 /** Management of streams; `client.streams`. */
 export class Streams {
@@ -115,16 +118,18 @@ export class Streams {
   }
 }
 
-const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
+export const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
 
-function infoOf(stream: Stream | undefined): StreamInfo {
+export function infoOf(stream: Stream | undefined): StreamInfo {
   if (!stream) throw new ClientError('PROTOCOL', 'an answer without the stream');
-  const { config, createdUnixMs, lastAppendUnixMs, ...same } = stream;
+  const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, ...same } = stream;
   return {
     ...same,
     retentionAgeMs: config?.retentionAgeMs ?? 0,
     retentionBytes: config?.retentionBytes ?? 0,
     createdMs: createdUnixMs,
     lastAppendMs: lastAppendUnixMs === 0 ? undefined : lastAppendUnixMs,
+    // Servers that know no topics send no count.
+    shardCount: shardIndexOf(same.name) === 0 ? Math.max(1, shardCount) : 0,
   };
 }

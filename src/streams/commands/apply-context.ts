@@ -1,6 +1,7 @@
 /** What a command is applied to, and the answer that it was refused. */
 import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { Lsn } from '../../base/ids.js';
+import { topicOfStream } from '../../base/shards.js';
 import type { StateTransaction } from '../../base/state-machine.js';
 import type { ClearingWork } from '../state/clearing-work.js';
 import type { ProducerTable } from '../state/producer-table.js';
@@ -24,6 +25,18 @@ export function refused(reason: Reason, message: string, facts: ErrorFacts = {})
 
 export function streamGone(streamId: number): RefusedResult {
   return refused('STREAM_NOT_FOUND', 'The stream was deleted.', { stream_id: streamId });
+}
+
+export function isShard({ name }: StreamState, command: 'update' | 'delete'): RefusedResult {
+  const topic = topicOfStream(name);
+  const [what, method] =
+    command === 'update' ? ['have one retention', 'UpdateTopic'] : ['are deleted together', 'DeleteTopic'];
+  return refused(
+    'STREAM_IS_SHARD',
+    `Stream ${JSON.stringify(name)} is a shard of topic ${JSON.stringify(topic)}, whose shards ${what}: ` +
+      `use \`logboom topic ${command} ${topic}\` (${method}).`,
+    { stream: name, topic },
+  );
 }
 
 export function epochMismatch(stream: StreamState, expectedEpoch: number): RefusedResult {

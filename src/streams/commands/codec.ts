@@ -12,6 +12,7 @@ import { decodeDeleteStream, deleteStreamType, deleteStreamVersion, encodeDelete
 import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDropProducers } from './drop-producers.js';
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
+import * as shard from './shard-commands.js';
 import { decodeUpdateStream, encodeUpdateStream, updateStreamType, updateStreamVersion } from './update-stream.js';
 
 const packr = new Packr({ useRecords: false });
@@ -58,6 +59,9 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'set-first-seq': 1,
   'drop-producers': 1,
   'reset-time': secondFeatureLevel,
+  'create-shard': secondFeatureLevel,
+  'update-shard': secondFeatureLevel,
+  'delete-shard': secondFeatureLevel,
 };
 
 function headerOf(command: StreamsCommand): { type: number; version: number; fields: readonly HeaderField[] } {
@@ -68,6 +72,24 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
       return { type: updateStreamType, version: updateStreamVersion, fields: encodeUpdateStream(command) };
     case 'delete-stream':
       return { type: deleteStreamType, version: deleteStreamVersion, fields: encodeDeleteStream(command) };
+    case 'create-shard':
+      return {
+        type: shard.createShardType,
+        version: shard.shardCommandVersion,
+        fields: shard.encodeCreateShard(command),
+      };
+    case 'update-shard':
+      return {
+        type: shard.updateShardType,
+        version: shard.shardCommandVersion,
+        fields: shard.encodeUpdateShard(command),
+      };
+    case 'delete-shard':
+      return {
+        type: shard.deleteShardType,
+        version: shard.shardCommandVersion,
+        fields: shard.encodeDeleteShard(command),
+      };
     case 'append':
       return { type: appendType, version: appendVersion, fields: encodeAppend(command) };
     case 'reset-time':
@@ -119,6 +141,9 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [createStreamType, { version: createStreamVersion, hasPayload: false, decode: decodeCreateStream }],
   [updateStreamType, { version: updateStreamVersion, hasPayload: false, decode: decodeUpdateStream }],
   [deleteStreamType, { version: deleteStreamVersion, hasPayload: false, decode: decodeDeleteStream }],
+  [shard.createShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeCreateShard }],
+  [shard.updateShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeUpdateShard }],
+  [shard.deleteShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeDeleteShard }],
   [appendType, { version: appendVersion, hasPayload: true, decode: decodeAppend }],
   [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],
   [setFirstSeqType, { version: setFirstSeqVersion, hasPayload: false, decode: decodeSetFirstSeq }],

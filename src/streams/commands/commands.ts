@@ -1,6 +1,6 @@
 /** What a partition of streams replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../base/ports/compressor.js';
-import type { ProducerPosition, StreamConfig } from '../common/types.js';
+import type { ProducerPosition, Sharding, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
   readonly type: 'create-stream';
@@ -30,6 +30,27 @@ export interface DeleteStreamCommand {
   readonly type: 'delete-stream';
   readonly streamId: number;
   readonly expectedEpoch: number | undefined;
+}
+
+export interface CreateShardCommand extends Omit<CreateStreamCommand, 'type'> {
+  readonly type: 'create-shard';
+  readonly sharding: Sharding;
+}
+
+/** Retention that is undefined stays as it is. */
+export interface UpdateShardCommand {
+  readonly type: 'update-shard';
+  readonly streamId: number;
+  /** Only when the stream has this revision; 0: when it has no sharding. */
+  readonly expectedRevision: number;
+  readonly retentionAgeMs: number | undefined;
+  readonly retentionBytes: number | undefined;
+  readonly sharding: Sharding;
+}
+
+export interface DeleteShardCommand {
+  readonly type: 'delete-shard';
+  readonly streamId: number;
 }
 
 export interface AppendCommand {
@@ -79,6 +100,9 @@ export type StreamsCommand =
   | CreateStreamCommand
   | UpdateStreamCommand
   | DeleteStreamCommand
+  | CreateShardCommand
+  | UpdateShardCommand
+  | DeleteShardCommand
   | AppendCommand
   | ResetTimeCommand
   | SetFirstSeqCommand

@@ -4,12 +4,14 @@ import type { ApplyContext } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamState } from '../state/stream-table.js';
-import type { StreamsResult } from '../common/types.js';
+import type { Sharding, StreamsResult } from '../common/types.js';
 
 export const createStreamType = 1;
 export const createStreamVersion = 1;
 
-export function encodeCreateStream(command: CreateStreamCommand): readonly HeaderField[] {
+type Creation = Omit<CreateStreamCommand, 'type'>;
+
+export function encodeCreateStream(command: Creation): readonly HeaderField[] {
   return [
     command.name,
     command.epoch,
@@ -35,8 +37,7 @@ export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
 
 /** Creating a stream again with the same configuration answers the one there is, so that a lost answer can be retried. */
 export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
-  const { streams } = context;
-  const existing = streams.applyingByName(command.name);
+  const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) {
     if (command.ifNotExists || isSame(existing, command)) {
       return { type: 'stream-created', stream: viewOf(existing), created: false };
@@ -47,18 +48,24 @@ export function applyCreateStream(command: CreateStreamCommand, context: ApplyCo
       { stream_epoch: existing.epoch },
     );
   }
+  return addStream(command, undefined, context);
+}
+
+/** The name must be free. */
+export function addStream(command: Creation, sharding: Sharding | undefined, context: ApplyContext): StreamsResult {
+  const { streams } = context;
   if (streams.applyingCount >= command.streamsMax) {
     return refused('STREAM_LIMIT_REACHED', `The partition holds ${command.streamsMax} streams, which is the limit.`, {
       streams_max: command.streamsMax,
     });
   }
-  const state = newStream(command, context);
+  const state = newStream(command, sharding, context);
   streams.add(state);
   streams.store(state, context.transaction);
   return { type: 'stream-created', stream: viewOf(state), created: true };
 }
 
-function newStream(command: CreateStreamCommand, { lsn, timeMs }: ApplyContext): StreamState {
+function newStream(command: Creation, sharding: Sharding | undefined, { lsn, timeMs }: ApplyContext): StreamState {
   return {
     id: lsn,
     name: command.name,
@@ -74,6 +81,7 @@ function newStream(command: CreateStreamCommand, { lsn, timeMs }: ApplyContext):
     timeResets: [],
     producerCount: 0,
     forks: [],
+    sharding,
   };
 }
 

@@ -1,10 +1,11 @@
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
-import { epochMismatch, streamGone } from './apply-context.js';
+import { epochMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DeleteStreamCommand } from './commands.js';
 import { asSeq } from '../../base/ids.js';
 import { encodeNumberValue } from '../format/index-values.js';
 import { deletedStreamKey, streamKey, timeResetsKey } from '../format/keys.js';
+import type { StreamState } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
 export const deleteStreamType = 3;
@@ -18,14 +19,18 @@ export function decodeDeleteStream(header: HeaderReader): DeleteStreamCommand {
   return { type: 'delete-stream', streamId: header.integer(), expectedEpoch: header.optionalInteger() };
 }
 
-/** Constant work, however large the stream: its batches and producers are left to physical deletion. */
 export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyContext): StreamsResult {
-  const { streams, transaction, lsn } = context;
-  const stream = streams.applyingById(command.streamId);
+  const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {
     return epochMismatch(stream, command.expectedEpoch);
   }
+  return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
+}
+
+/** Constant work, however large the stream: its batches and producers are left to physical deletion. */
+export function removeStream(stream: StreamState, context: ApplyContext): StreamsResult {
+  const { streams, transaction, lsn } = context;
   transaction.deleteIndex(streamKey(stream.id));
   if (stream.timeResets.length > 0) transaction.deleteIndex(timeResetsKey(stream.id));
   transaction.putIndex(deletedStreamKey(stream.id), encodeNumberValue(lsn));

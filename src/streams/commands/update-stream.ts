@@ -1,5 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
-import { fencingMismatch, streamGone } from './apply-context.js';
+import { fencingMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
 import { viewOf } from '../state/stream-table.js';
@@ -35,6 +35,8 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
+  const changesRetention = command.retentionAgeMs !== undefined || command.retentionBytes !== undefined;
+  if (changesRetention && stream.sharding !== undefined) return isShard(stream, 'update');
   stream.config = {
     retentionAgeMs: command.retentionAgeMs ?? stream.config.retentionAgeMs,
     retentionBytes: command.retentionBytes ?? stream.config.retentionBytes,

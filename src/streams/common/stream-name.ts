@@ -1,6 +1,7 @@
 /** Names of streams: what is allowed. */
 import { LogboomError } from '../../base/errors.js';
 import { encodeUtf8 } from '../../base/bytes.js';
+import { shardName, topicOfStream } from '../../base/shards.js';
 import { defaultStreamsLimits } from './limits.js';
 
 /** Letters of every script (with the marks that some need), decimal digits and `. _ - / :`, a letter or digit first. */
@@ -23,6 +24,14 @@ export function validateStreamName(name: string, bytesMax = defaultStreamsLimits
       },
     );
   }
+  const topic = topicOfStream(name);
+  if (topic !== name && allowedName.test(topic)) {
+    throw new LogboomError(
+      'STREAM_NAME_INVALID',
+      `${JSON.stringify(name)} is the name of a shard. Shards come and go with their topic, ${JSON.stringify(topic)}: see \`logboom topic\`.`,
+      { facts: { name, topic } },
+    );
+  }
   if (!allowedName.test(name)) {
     throw new LogboomError(
       'STREAM_NAME_INVALID',
@@ -30,4 +39,18 @@ export function validateStreamName(name: string, bytesMax = defaultStreamsLimits
       { facts: { name } },
     );
   }
+}
+
+/** @throws LogboomError STREAM_NAME_INVALID, also when the name of the last shard would be too long */
+export function validateTopicName(name: string, shards: number): void {
+  validateStreamName(name);
+  const suffix = shardName('', shards - 1);
+  const bytes = encodeUtf8(name).length;
+  const bytesMax = defaultStreamsLimits.streamNameBytesMax - suffix.length;
+  if (bytes <= bytesMax) return;
+  throw new LogboomError(
+    'STREAM_NAME_INVALID',
+    `The name of a topic of ${shards} shards has at most ${bytesMax} bytes, to leave room for ${suffix}; this one has ${bytes}.`,
+    { facts: { bytes, bytes_max: bytesMax } },
+  );
 }

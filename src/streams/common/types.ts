@@ -12,6 +12,20 @@ export interface StreamConfig {
   readonly retentionBytes: number;
 }
 
+/** What a stream of a topic with several shards stores about that topic. */
+export interface Sharding {
+  /** Tells the topic from an earlier one of the same name: the epoch that its first shard had when it got others. */
+  readonly topicId: number;
+  /** On the first shard it counts the changes, from 1. A further shard has the revision that it was last synced with. */
+  readonly revision: number;
+  /** Shards that exist and may be used; it never shrinks. 0 on a further shard. */
+  readonly shardCount: number;
+  /** Shards that may exist, at least `shardCount`; it never shrinks. 0 on a further shard. */
+  readonly plannedShards: number;
+  /** The topic's deletion has begun, and cannot be taken back. False on a further shard. */
+  readonly isDeleting: boolean;
+}
+
 /** One stream as readers see it: immutable, replaced when the stream changes. */
 export interface StreamView extends StreamWithResets {
   /** LSN of the entry that created it: unique in its partition for all time. The topic of `publish` and `watch`. */
@@ -36,6 +50,8 @@ export interface StreamView extends StreamWithResets {
   /** 0 before the first append. */
   readonly lastAppendMs: number;
   readonly producerCount: number;
+  /** Undefined for a topic of one shard. */
+  readonly sharding?: Sharding | undefined;
 }
 
 /** Where a producer stands in a stream. */

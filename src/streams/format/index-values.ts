@@ -3,11 +3,13 @@ import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';
 import { asSeq } from '../../base/ids.js';
 import type { StreamFork } from '../common/fork.js';
-import type { StreamConfig } from '../common/types.js';
+import type { Sharding, StreamConfig } from '../common/types.js';
 
 const version = 1;
 /** Of a stream that was restored. */
 const forkedVersion = 2;
+/** Of a stream whose topic has several shards; since feature level 2. */
+const shardedVersion = 3;
 const withProducer = 1;
 
 /** What the batch index says of a stored batch. */
@@ -138,15 +140,17 @@ export interface StreamValue {
   readonly lastAppendMs: number;
   readonly producerCount: number;
   readonly forks: readonly StreamFork[];
+  readonly sharding?: Sharding | undefined;
 }
 
 export function encodeStreamValue(value: StreamValue): Uint8Array {
-  const { forks } = value;
+  const { forks, sharding } = value;
   const name = encodeUtf8(value.name);
   const token = encodeUtf8(value.fencingToken);
-  const isForked = forks.length > 0;
-  const length = 77 + textBytes(name) + textBytes(token) + (isForked ? 1 + 16 * forks.length : 0);
-  const writer = new LayoutWriter(isForked ? forkedVersion : version, length)
+  const layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+  const forkBytes = layout === version ? 0 : 1 + 16 * forks.length;
+  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + (sharding === undefined ? 0 : 25);
+  const writer = new LayoutWriter(layout, length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
     .uint64(value.config.retentionAgeMs)
@@ -159,14 +163,18 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
     .uint32(value.producerCount)
     .text(name)
     .text(token);
-  if (isForked) writer.uint8(forks.length);
+  if (layout !== version) writer.uint8(forks.length);
   for (const { epoch, seq } of forks) writer.uint64(epoch).uint64(seq);
+  if (sharding !== undefined) {
+    const { topicId, revision, shardCount, plannedShards, isDeleting } = sharding;
+    writer.uint64(topicId).uint64(revision).uint32(shardCount).uint32(plannedShards).uint8(Number(isDeleting));
+  }
   return writer.finish();
 }
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
-  const isForked = bytes[0] === forkedVersion;
-  const reader = new LayoutReader('stream', bytes, isForked ? forkedVersion : version);
+  const layout = bytes[0] === forkedVersion || bytes[0] === shardedVersion ? bytes[0] : version;
+  const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
     createdMs: reader.uint64(),
@@ -180,10 +188,23 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
     name: reader.text(),
     fencingToken: reader.text(),
   };
-  const forkCount = isForked ? reader.uint8() : 0;
+  const forkCount = layout === version ? 0 : reader.uint8();
   const forks = Array.from({ length: forkCount }, () => ({ epoch: reader.uint64(), seq: asSeq(reader.uint64()) }));
+  const sharded = layout === shardedVersion ? { sharding: decodeSharding(reader) } : {};
   reader.end();
-  return { ...value, forks };
+  return { ...value, forks, ...sharded };
+}
+
+function decodeSharding(reader: LayoutReader): Sharding {
+  const numbers = {
+    topicId: reader.uint64(),
+    revision: reader.uint64(),
+    shardCount: reader.uint32(),
+    plannedShards: reader.uint32(),
+  };
+  const flags = reader.uint8();
+  if (flags > 1) throw reader.corrupt(`unknown flags ${flags}`);
+  return { ...numbers, isDeleting: flags === 1 };
 }
 
 /** One number: the LSN of a deletion, or the seq below which all is cleared. */

@@ -149,6 +149,7 @@ export function viewOf(state: StreamState): StreamView {
     lastAppendMs: state.lastAppendMs,
     timeResets: state.timeResets,
     producerCount: state.producerCount,
+    sharding: state.sharding,
   };
 }
 
@@ -158,9 +159,19 @@ export interface StreamLookup {
   streamById(id: number): StreamView | undefined;
 }
 
+/** The first shard of a topic whose deletion has begun. It takes no more records, which would be deleted with it. */
+export function beingDeleted({ name, epoch }: StreamView): LogboomError {
+  return new LogboomError(
+    'STREAM_NOT_FOUND',
+    `Topic ${JSON.stringify(name)} is being deleted. If that was interrupted, \`logboom topic delete ${name}\` finishes it.`,
+    { facts: { stream: name, deleting_epoch: epoch } },
+  );
+}
+
 /** @throws LogboomError STREAM_NOT_FOUND */
 export function requireStream(streams: StreamLookup, name: string): StreamView {
   const stream = streams.streamByName(name);
+  if (stream?.sharding?.isDeleting === true) throw beingDeleted(stream);
   if (stream !== undefined) return stream;
   throw new LogboomError('STREAM_NOT_FOUND', `There is no stream ${JSON.stringify(name)}; create it first.`, {
     facts: { stream: name },

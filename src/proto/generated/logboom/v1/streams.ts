@@ -159,6 +159,10 @@ export interface Stream {
   /** Empty when none is set. */
   readonly fencingToken: string;
   readonly producerCount: number;
+  /** Of the topic, on its first shard: 1 for a stream on its own. 0 on further shards, and from servers that know no topics. */
+  readonly shardCount: number;
+  /** It is the first shard of a topic whose deletion has begun. Only ListStreams shows such a stream. */
+  readonly deleting: boolean;
 }
 
 export interface CreateStreamRequest {
@@ -1032,6 +1036,8 @@ function createBaseStream(): Stream {
     lastAppendUnixMs: 0,
     fencingToken: "",
     producerCount: 0,
+    shardCount: 0,
+    deleting: false,
   };
 }
 
@@ -1069,6 +1075,12 @@ export const Stream: MessageFns<Stream> = {
     }
     if (message.producerCount !== 0) {
       writer.uint32(88).uint32(message.producerCount);
+    }
+    if (message.shardCount !== 0) {
+      writer.uint32(96).uint32(message.shardCount);
+    }
+    if (message.deleting !== false) {
+      writer.uint32(104).bool(message.deleting);
     }
     return writer;
   },
@@ -1174,6 +1186,22 @@ export const Stream: MessageFns<Stream> = {
             message.producerCount = reader.uint32();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.shardCount = reader.uint32();
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.deleting = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1204,6 +1232,8 @@ export const Stream: MessageFns<Stream> = {
     message.lastAppendUnixMs = object.lastAppendUnixMs ?? 0;
     message.fencingToken = object.fencingToken ?? "";
     message.producerCount = object.producerCount ?? 0;
+    message.shardCount = object.shardCount ?? 0;
+    message.deleting = object.deleting ?? false;
     return message;
   },
 };

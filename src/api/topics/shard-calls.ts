@@ -1,0 +1,46 @@
+/** Calls about one shard, made on behalf of a caller, and carried out where the shard's partition is led. */
+import { setMaxListeners } from 'node:events';
+import type { Init } from '../../proto/codec.js';
+import { methods, type Method, type RequestOf, type ResponseOf } from '../../proto/methods.js';
+import type { CallContext } from '../common/context.js';
+import type { Forwarding } from '../forwarding/forwarding.js';
+
+type ShardMethodName = 'GetStream' | 'GetShardPlan' | 'SyncShard';
+
+/**
+ * The caller's token goes along. Its right on the topic was checked here, and another node checks it again.
+ *
+ * @param local carries the call out when this node leads
+ */
+export async function callLeaderOf<Name extends ShardMethodName>(
+  forwarding: Forwarding,
+  call: { readonly method: Name; readonly stream: string; readonly context: CallContext },
+  local: () => Promise<Init<ResponseOf<Name>>>,
+): Promise<ResponseOf<Name>> {
+  const { request, response } = methods[call.method] as Method<RequestOf<ShardMethodName>, ResponseOf<Name>>;
+  const send = forwarding.bytes({ name: call.method, isIdempotent: true }, async () => response.encode(await local()));
+  // A call of its own, for another partition: it may be forwarded although the one that it serves was.
+  return response.decode(await send(request.encode({ name: call.stream }), { ...call.context, isForwarded: false }));
+}
+
+/** Bounds what one topic asks of the cluster at a time. */
+const shardsAtOnce = 32;
+
+/** Calls `visit` for shards 1 to `count` - 1. After a failure no call is under way any more. */
+export async function eachFurtherShard<Result>(
+  count: number,
+  { signal }: CallContext,
+  visit: (index: number) => Promise<Result>,
+): Promise<Result[]> {
+  // Node takes more than ten listeners for a leak.
+  if (count > 1) setMaxListeners(0, signal);
+  const results: Result[] = [];
+  for (let from = 1; from < count; from += shardsAtOnce) {
+    const calls = Array.from({ length: Math.min(shardsAtOnce, count - from) }, (_, offset) => visit(from + offset));
+    for (const outcome of await Promise.allSettled(calls)) {
+      if (outcome.status === 'rejected') throw outcome.reason;
+      results.push(outcome.value);
+    }
+  }
+  return results;
+}

@@ -1,0 +1,102 @@
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { ClientError } from '../common/errors.js';
+import { methods } from '../../proto/methods.js';
+import type { Topic } from '../../proto/generated/logboom/v1/topics.js';
+import { bounds, infoOf, listPageMax, type StreamInfo } from './streams.js';
+
+/** A topic as the server describes it. */
+export interface TopicInfo {
+  readonly name: string;
+  readonly shardCount: number;
+  /** 0 keeps records for ever. */
+  readonly retentionAgeMs: number;
+  /** Of each shard; 0 is no limit. */
+  readonly retentionBytes: number;
+  /** Its deletion was begun, and `delete` finishes it. Only `list` shows such a topic. */
+  readonly deleting: boolean;
+  /** By index. Only in `list` may one be missing. */
+  readonly shards: readonly StreamInfo[];
+}
+
+/** What is not given stays as it is. */
+export interface UpdateTopicOptions extends CallOptions {
+  /** 1 to 256, and not fewer than the topic has. */
+  readonly shards?: number | undefined;
+  readonly retentionAgeMs?: number | undefined;
+  /** Of each shard. */
+  readonly retentionBytes?: number | undefined;
+}
+
+/** By default one shard that keeps its records. */
+export interface CreateTopicOptions extends UpdateTopicOptions {
+  /** Answers the existing topic, whatever its shards and retention, in place of STREAM_ALREADY_EXISTS. */
+  readonly ifNotExists?: boolean | undefined;
+}
+
+/** Management of topics; `client.topics`. A change that failed halfway is finished by making the same call again. */
+export class Topics {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
+    const { shards, retentionAgeMs = 0, retentionBytes = 0, ifNotExists = false } = options;
+    const value = { name, shards, config: { retentionAgeMs, retentionBytes }, ifNotExists };
+    const response = await this.#connection.unary(methods.CreateTopic, value, {
+      ...bounds(options),
+      stream: name,
+      idempotent: true,
+    });
+    return { ...topicInfoOf(response.topic), created: response.created };
+  }
+
+  async get(name: string, options: CallOptions = {}): Promise<TopicInfo> {
+    const call = { ...bounds(options), stream: name, idempotent: true };
+    return topicInfoOf((await this.#connection.unary(methods.GetTopic, { name }, call)).topic);
+  }
+
+  /** Ascending by name, over all pages. */
+  async *list(options: CallOptions & { readonly prefix?: string | undefined } = {}): AsyncIterableIterator<TopicInfo> {
+    let pageToken = '';
+    do {
+      const value = { prefix: options.prefix, limit: listPageMax, pageToken };
+      const response = await this.#connection.unary(methods.ListTopics, value, {
+        ...bounds(options),
+        idempotent: true,
+      });
+      yield* response.topics.map(topicInfoOf);
+      pageToken = response.nextPageToken;
+    } while (pageToken !== '');
+  }
+
+  async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
+    const { shards, retentionAgeMs, retentionBytes } = options;
+    const value = { name, shards, retentionAgeMs, retentionBytes };
+    const call = { ...bounds(options), stream: name, idempotent: true };
+    return topicInfoOf((await this.#connection.unary(methods.UpdateTopic, value, call)).topic);
+  }
+
+  /**
+   * With all its shards and records.
+   *
+   * @param options.expectedEpoch of the first shard. With it a call whose outcome is unknown is sent again, because it cannot
+   *   meet a newer topic of the same name; STREAM_NOT_FOUND may then mean that an earlier attempt deleted it.
+   */
+  async delete(
+    name: string,
+    options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
+  ): Promise<void> {
+    const { expectedEpoch } = options;
+    const call = { ...bounds(options), stream: name, idempotent: expectedEpoch !== undefined };
+    await this.#connection.unary(methods.DeleteTopic, { name, expectedEpoch }, call);
+  }
+}
+
+function topicInfoOf(topic: Topic | undefined): TopicInfo {
+  if (!topic) throw new ClientError('PROTOCOL', 'an answer without the topic');
+  const { name, shardCount, config, deleting, shards } = topic;
+  const { retentionAgeMs = 0, retentionBytes = 0 } = config ?? {};
+  return { name, shardCount, retentionAgeMs, retentionBytes, deleting, shards: shards.map(infoOf) };
+}

@@ -1,0 +1,101 @@
+/**
+ * The commands for the streams of a topic with several shards. Each is conditional on what its proposer saw, so that a late
+ * one changes nothing. Which of them come in which order is decided in api/topics.
+ */
+import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
+import { refused, streamGone } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { CreateShardCommand, DeleteShardCommand, UpdateShardCommand } from './commands.js';
+import { addStream, decodeCreateStream, encodeCreateStream } from './create-stream.js';
+import { removeStream } from './delete-stream.js';
+import { viewOf } from '../state/stream-table.js';
+import type { Sharding, StreamsResult } from '../common/types.js';
+
+export const createShardType = 16;
+export const updateShardType = 17;
+export const deleteShardType = 18;
+export const shardCommandVersion = 1;
+
+function encodeSharding({
+  topicId,
+  revision,
+  shardCount,
+  plannedShards,
+  isDeleting,
+}: Sharding): readonly HeaderField[] {
+  return [topicId, revision, shardCount, plannedShards, isDeleting];
+}
+
+function decodeSharding(header: HeaderReader): Sharding {
+  return {
+    topicId: header.integer(),
+    revision: header.integer(),
+    shardCount: header.integer(),
+    plannedShards: header.integer(),
+    isDeleting: header.boolean(),
+  };
+}
+
+export function encodeCreateShard(command: CreateShardCommand): readonly HeaderField[] {
+  return [...encodeCreateStream(command), ...encodeSharding(command.sharding)];
+}
+
+export function decodeCreateShard(header: HeaderReader): CreateShardCommand {
+  return { ...decodeCreateStream(header), type: 'create-shard', sharding: decodeSharding(header) };
+}
+
+/** A stream of this name is answered as it is, whichever topic it belongs to. */
+export function applyCreateShard(command: CreateShardCommand, context: ApplyContext): StreamsResult {
+  const existing = context.streams.applyingByName(command.name);
+  if (existing !== undefined) return { type: 'stream-created', stream: viewOf(existing), created: false };
+  return addStream(command, command.sharding, context);
+}
+
+export function encodeUpdateShard(command: UpdateShardCommand): readonly HeaderField[] {
+  return [
+    command.streamId,
+    command.expectedRevision,
+    command.retentionAgeMs ?? null,
+    command.retentionBytes ?? null,
+    ...encodeSharding(command.sharding),
+  ];
+}
+
+export function decodeUpdateShard(header: HeaderReader): UpdateShardCommand {
+  return {
+    type: 'update-shard',
+    streamId: header.integer(),
+    expectedRevision: header.integer(),
+    retentionAgeMs: header.optionalInteger(),
+    retentionBytes: header.optionalInteger(),
+    sharding: decodeSharding(header),
+  };
+}
+
+export function applyUpdateShard(command: UpdateShardCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(command.streamId);
+  if (stream === undefined) return streamGone(command.streamId);
+  if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) {
+    return refused('TOPIC_CHANGE_INTERRUPTED', `Another change of ${JSON.stringify(stream.name)} came first.`);
+  }
+  stream.config = {
+    retentionAgeMs: command.retentionAgeMs ?? stream.config.retentionAgeMs,
+    retentionBytes: command.retentionBytes ?? stream.config.retentionBytes,
+  };
+  stream.sharding = command.sharding;
+  context.streams.store(stream, context.transaction);
+  return { type: 'stream-updated', stream: viewOf(stream) };
+}
+
+export function encodeDeleteShard(command: DeleteShardCommand): readonly HeaderField[] {
+  return [command.streamId];
+}
+
+export function decodeDeleteShard(header: HeaderReader): DeleteShardCommand {
+  return { type: 'delete-shard', streamId: header.integer() };
+}
+
+export function applyDeleteShard(command: DeleteShardCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(command.streamId);
+  return stream === undefined ? streamGone(command.streamId) : removeStream(stream, context);
+}
