@@ -262,6 +262,8 @@ export class NodeServer {
       name,
       version,
       startedUnixMs: this.#startedUnixMs,
+      clockUnixMs: Math.floor(this.#parts.environment.clock.wallMs()),
+      retentionPausedMs: Math.ceil(this.#storage.retentionPausedMs),
       dataDirectory,
       advertisedAddresses: this.#advertised,
       diskFreeBytes: this.#freeSpace?.freeBytes ?? 0,

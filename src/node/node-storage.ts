@@ -184,6 +184,10 @@ export class NodeStorage {
     return manager;
   }
 
+  get retentionPausedMs(): number {
+    return this.#retention.pausedMs;
+  }
+
   /** Answers what ends it. */
   #startRetention(replica: OwnStreamsReplica): () => Promise<void> {
     const { environment, configuration } = this.#parts;

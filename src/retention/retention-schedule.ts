@@ -23,6 +23,11 @@ export class RetentionSchedule {
     return this.#rounds.stop();
   }
 
+  /** For so much longer some replica deletes nothing by age, because the clock has leapt. */
+  get pausedMs(): number {
+    return Math.max(0, ...Array.from(this.#tasks, (task) => task.pausedMs));
+  }
+
   /** Answers what ends it. */
   add(task: RetentionTask): () => Promise<void> {
     this.#tasks.add(task);

@@ -40,6 +40,10 @@ const producerCheckMsMax = 60 * 60 * 1000;
 /** From one round to the next; a clock that is set right is off by less. */
 const clockLeapMsMax = 60_000;
 const clockDistrustMs = 60 * 60 * 1000;
+/** A longer time since the last append before a start may be a clock that came up wrong. */
+const startGapMsMax = 24 * 60 * 60 * 1000;
+/** A time service sets the clock within minutes of a boot. */
+const startDistrustMs = 10 * 60 * 1000;
 
 /** What the task needs of a replica; `Replica` is one. */
 export interface RetainedReplica {
@@ -67,7 +71,8 @@ export class RetentionTask {
   /** Of the round under way; the first. */
   #failure: LogboomError | undefined;
   /** Of the wall clock, to the monotonic one. */
-  #clockOffsetMs: number | undefined;
+  #clockOffsetMs: number;
+  readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
   #underWay: Promise<void> | undefined;
 
@@ -75,7 +80,9 @@ export class RetentionTask {
     this.#environment = environment;
     this.#replica = replica;
     this.#options = options;
-    this.#producersCheckedMs = environment.clock.monotonicMs();
+    this.#startedMs = environment.clock.monotonicMs();
+    this.#producersCheckedMs = this.#startedMs;
+    this.#clockOffsetMs = environment.clock.wallMs() - this.#startedMs;
     const { metrics } = environment;
     this.#trimmedRecords = metrics.counter('logboom_retention_records_total', 'Records that retention has let go.');
     this.#droppedProducers = metrics.counter('logboom_retention_producers_total', 'Producers that were forgotten.');
@@ -90,6 +97,11 @@ export class RetentionTask {
     if (this.#underWay !== undefined || this.#isStopping) return 0;
     this.#underWay = this.#round().finally(() => (this.#underWay = undefined));
     return Math.min(streamsPerTurn, this.#streamCount());
+  }
+
+  /** For so much longer nothing is deleted by age, because the clock has leapt. */
+  get pausedMs(): number {
+    return Math.max(0, this.#distrustedUntilMs - this.#environment.clock.monotonicMs());
   }
 
   async stop(): Promise<void> {
@@ -131,12 +143,21 @@ export class RetentionTask {
     const monotonicMs = clock.monotonicMs();
     const wallMs = clock.wallMs();
     const offsetMs = wallMs - monotonicMs;
-    const leapMs = Math.round(offsetMs - (this.#clockOffsetMs ?? offsetMs));
+    const leapMs = Math.round(offsetMs - this.#clockOffsetMs);
     this.#clockOffsetMs = offsetMs;
     if (Math.abs(leapMs) > clockLeapMsMax) {
       this.#distrustedUntilMs = monotonicMs + clockDistrustMs;
       const facts = { partition: this.#replica.partitionId, leapMs, forMs: clockDistrustMs };
       logger.warn('the clock has leapt: retention deletes nothing by age for a while', facts);
+    }
+    const startEndsMs = this.#startedMs + startDistrustMs;
+    if (monotonicMs < startEndsMs && this.#distrustedUntilMs < startEndsMs) {
+      const gapMs = this.#replica.machine.longestGapMs(wallMs);
+      if (gapMs > startGapMsMax) {
+        this.#distrustedUntilMs = startEndsMs;
+        const facts = { partition: this.#replica.partitionId, gapMs, forMs: Math.round(startEndsMs - monotonicMs) };
+        logger.info('the clock is far past the last append: retention deletes nothing by age for a while', facts);
+      }
     }
     return monotonicMs >= this.#distrustedUntilMs ? wallMs : undefined;
   }

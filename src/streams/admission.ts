@@ -81,9 +81,9 @@ export function updateStreamCommand(
 }
 
 /** @throws LogboomError INVALID_ARGUMENT */
-export function resetTimeCommand(stream: StreamView, callerTimeMs: number): ResetTimeCommand {
+export function resetTimeCommand(streamId: number, callerTimeMs: number): ResetTimeCommand {
   requireUnsigned('reset_append_time_unix_ms', callerTimeMs);
-  return { type: 'reset-time', streamId: stream.id, callerTimeMs };
+  return { type: 'reset-time', streamId, callerTimeMs };
 }
 
 /** @throws LogboomError STREAM_EPOCH_MISMATCH */

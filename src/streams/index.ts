@@ -39,6 +39,7 @@ export {
 } from './admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream } from './state/stream-table.js';
+export { clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../base/hash-slot.js';
 export { validateStreamName, validateTopicName } from './common/stream-name.js';
 

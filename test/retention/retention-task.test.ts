@@ -212,6 +212,26 @@ test('by a clock that leaps nothing is too old: it may be the one that is wrong'
   expect(partition.view('s').firstSeq).toBe(3);
 });
 
+test.each([
+  ['and has had no append since', false],
+  ['and has had an append since', true],
+])('a node that starts long after the last append, %s, waits ten minutes with deleting by age', async (_, appends) => {
+  partition.create('s', { retentionAgeMs: 3_600_000 });
+  await fill('s', 3);
+  clock.leapMs = 30 * 24 * 3_600_000;
+  await partition.restart();
+  const task = makeTask();
+  partition.timeMs = clock.wallMs();
+  if (appends) await partition.mustAppend('s', ['x']);
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(0);
+  expect(task.pausedMs).toBeGreaterThan(9 * 60_000);
+  clock.nowMs += 600_000;
+  await round(task);
+  expect(partition.view('s').firstSeq).toBe(3);
+  expect(task.pausedMs).toBe(0);
+});
+
 test('a broken invariant ends the replica, and is not tried again', async () => {
   partition.create('s', { retentionBytes: 5 });
   await fill('s', 3);

@@ -1,7 +1,7 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
 import { isLogboomError } from '../../base/errors.js';
 import { asPartitionId, type PartitionId } from '../../base/ids.js';
-import { readLimits } from '../../streams/index.js';
+import { clockToleranceMs, readLimits } from '../../streams/index.js';
 import { formatStateHash } from '../../state-store/index.js';
 import type { StateStoreVerification } from '../../state-store/common/types.js';
 import type { ReplicaStatus } from '../../partition/index.js';
@@ -27,6 +27,8 @@ export interface NodeFacts {
   readonly name: string;
   readonly version: string;
   readonly startedUnixMs: number;
+  readonly clockUnixMs: number;
+  readonly retentionPausedMs: number;
   readonly dataDirectory: string;
   readonly advertisedAddresses: readonly string[];
   readonly diskFreeBytes: number;
@@ -108,6 +110,8 @@ export class ClusterMethods {
               advertisedAddresses: facts.advertisedAddresses,
               incarnation: facts.identity.incarnation,
               startedUnixMs: facts.startedUnixMs,
+              clockUnixMs: facts.clockUnixMs,
+              retentionPausedMs: facts.retentionPausedMs,
               dataDirectory: facts.dataDirectory,
               diskFreeBytes: facts.diskFreeBytes,
               walBytes: facts.walStats.bytes,
@@ -195,13 +199,14 @@ export class ClusterMethods {
 
   /** That of the metadata as well, also where this node has no replica of it. */
   async #ownPartitions(): Promise<PartitionAnswer[]> {
-    const { router, partitions } = this.#parts;
+    const { router, partitions, nodeFacts } = this.#parts;
     const slots = this.#slotCounts;
     const { metadata } = partitions;
     const replicas = metadata === undefined ? [] : [await replicaMessage(metadata)];
+    const { clockUnixMs } = nodeFacts();
     const messages = [...router.replicas()].map(async (replica) => ({
       id: replica.partitionId,
-      replicas: [await replicaMessage(replica)],
+      replicas: [{ ...(await replicaMessage(replica)), streamsAhead: streamsAheadOf(replica, clockUnixMs) }],
       slotCount: slots.get(replica.partitionId) ?? 0,
       streamCount: streamCountOf(replica),
     }));
@@ -278,10 +283,15 @@ function unreachableNode(node: NodeView, failure: string): NodeMessage {
 const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;
 const byReplicaId = (left: ReplicaAnswer, right: ReplicaAnswer): number => left.replicaId - right.replicaId;
 
+const streamCountOf = (replica: StreamsReplica): number => countOrZero(() => replica.machine.streamCount);
+
+const streamsAheadOf = (replica: StreamsReplica, nowMs: number): number =>
+  countOrZero(() => [...replica.machine.streams()].filter((one) => one.lastAppendMs > nowMs + clockToleranceMs).length);
+
 /** Operators look at partitions above all when one of them does not serve. */
-function streamCountOf(replica: StreamsReplica): number {
+function countOrZero(count: () => number): number {
   try {
-    return replica.machine.streamCount;
+    return count();
   } catch (error) {
     if (!isLogboomError(error)) throw error;
     return 0;

@@ -1,6 +1,7 @@
 /** What keeps a cluster from working as it should, and what to do: concluded from the reports of its nodes alone. */
 import type { Node, Partition } from '../../proto/generated/logboom/v1/cluster.js';
 import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
+import { clockFindings } from './clock-findings.js';
 import { finding, worstFirst, type Finding } from './finding.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
@@ -24,6 +25,7 @@ export function clusterFindings(
     ...logFindings(nodes, partitions),
     ...growthFindings(nodes, partitions),
     ...trimFindings(nodes, partitions),
+    ...clockFindings(nodes, partitions),
   ];
   return findings.toSorted(worstFirst);
 }

@@ -11,6 +11,7 @@ import {
   expectResult,
   getProducer,
   requireStream,
+  resetTimeCommand,
   updateStreamCommand,
 } from '../../streams/index.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -108,7 +109,13 @@ export class StreamMethods {
       () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
       signal,
     );
-    return { stream: streamMessage(await this.update(request.name, command), replica) };
+    const resetMs = request.resetAppendTimeUnixMs;
+    const reset = resetMs === undefined ? undefined : resetTimeCommand(command.streamId, resetMs);
+    if (reset) requireFeatureLevel('a reset of append times', secondFeatureLevel, this.#parts.featureLevel());
+    let stream = await this.update(request.name, command);
+    // After the update, which checks the fencing token.
+    if (reset) stream = await this.update(request.name, reset);
+    return { stream: streamMessage(stream, replica) };
   }
 
   async deleteStream(

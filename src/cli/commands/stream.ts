@@ -13,6 +13,7 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { addResetTime } from './stream-reset-time.js';
 import { forecastRetention } from './stream-retention.js';
 
 interface RetentionOptions extends CommonOptions {
@@ -60,6 +61,7 @@ Examples:
   addList(stream, io);
   addDescribe(stream, io);
   addUpdate(stream, io);
+  addResetTime(stream, io);
   addDelete(stream, io);
 }
 

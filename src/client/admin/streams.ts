@@ -104,6 +104,20 @@ export class Streams {
     return infoOf(response.stream);
   }
 
+  /**
+   * Sets append times that a wrong clock put into the future back to the present, also those of stored records. The
+   * present is the later of this machine's time and the server's.
+   */
+  async resetTime(name: string, options: CallOptions = {}): Promise<StreamInfo> {
+    const value = { name, resetAppendTimeUnixMs: Math.floor(this.#connection.clock.wallMs()) };
+    const response = await this.#connection.unary(methods.UpdateStream, value, {
+      ...bounds(options),
+      stream: name,
+      idempotent: true,
+    });
+    return infoOf(response.stream);
+  }
+
   /** With all its records. Answers the positions that went with it. */
   async delete(
     name: string,

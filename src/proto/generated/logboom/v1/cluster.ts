@@ -268,7 +268,13 @@ export interface Node {
   readonly state: string;
   readonly memoryRssBytes: number;
   /** The state as a code. Not set when it is "ok", nor by a server of the first release. */
-  readonly problem: Cause | undefined;
+  readonly problem:
+    | Cause
+    | undefined;
+  /** The node's clock when it answered; 0 from a server of the first release. */
+  readonly clockUnixMs: number;
+  /** For so much longer it deletes nothing by age, because its clock has leapt; otherwise 0. */
+  readonly retentionPausedMs: number;
 }
 
 /** Limits in force, for clients that cut their batches by them. */
@@ -346,6 +352,8 @@ export interface Replica {
   readonly learner: boolean;
   /** trim_held_because as codes. Empty from a server of the first release. */
   readonly trimHolds: readonly Cause[];
+  /** Streams whose last append time is more than a minute ahead of the node's clock. */
+  readonly streamsAhead: number;
 }
 
 export interface SnapshotProgress {
@@ -2968,6 +2976,8 @@ function createBaseNode(): Node {
     state: "",
     memoryRssBytes: 0,
     problem: undefined,
+    clockUnixMs: 0,
+    retentionPausedMs: 0,
   };
 }
 
@@ -3017,6 +3027,12 @@ export const Node: MessageFns<Node> = {
     }
     if (message.problem !== undefined) {
       Cause.encode(message.problem, writer.uint32(122).fork()).join();
+    }
+    if (message.clockUnixMs !== 0) {
+      writer.uint32(128).int64(message.clockUnixMs);
+    }
+    if (message.retentionPausedMs !== 0) {
+      writer.uint32(136).uint64(message.retentionPausedMs);
     }
     return writer;
   },
@@ -3154,6 +3170,22 @@ export const Node: MessageFns<Node> = {
             message.problem = Cause.decode(reader, reader.uint32());
             continue;
           }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.clockUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.retentionPausedMs = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3188,6 +3220,8 @@ export const Node: MessageFns<Node> = {
     message.problem = (object.problem !== undefined && object.problem !== null)
       ? Cause.fromPartial(object.problem)
       : undefined;
+    message.clockUnixMs = object.clockUnixMs ?? 0;
+    message.retentionPausedMs = object.retentionPausedMs ?? 0;
     return message;
   },
 };
@@ -3543,6 +3577,7 @@ function createBaseReplica(): Replica {
     bootstrap: undefined,
     learner: false,
     trimHolds: [],
+    streamsAhead: 0,
   };
 }
 
@@ -3619,6 +3654,9 @@ export const Replica: MessageFns<Replica> = {
     }
     for (const v of message.trimHolds) {
       Cause.encode(v!, writer.uint32(194).fork()).join();
+    }
+    if (message.streamsAhead !== 0) {
+      writer.uint32(200).uint32(message.streamsAhead);
     }
     return writer;
   },
@@ -3828,6 +3866,14 @@ export const Replica: MessageFns<Replica> = {
             message.trimHolds.push(Cause.decode(reader, reader.uint32()));
             continue;
           }
+          case 25: {
+            if (tag !== 200) {
+              break;
+            }
+
+            message.streamsAhead = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3873,6 +3919,7 @@ export const Replica: MessageFns<Replica> = {
       : undefined;
     message.learner = object.learner ?? false;
     message.trimHolds = object.trimHolds?.map((e) => Cause.fromPartial(e)) || [];
+    message.streamsAhead = object.streamsAhead ?? 0;
     return message;
   },
 };

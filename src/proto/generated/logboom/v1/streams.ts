@@ -235,7 +235,14 @@ export interface UpdateStreamRequest {
     | string
     | undefined;
   /** Only when the stream carries this token now (empty: none); otherwise FENCING_TOKEN_MISMATCH. */
-  readonly expectedFencingToken?: string | undefined;
+  readonly expectedFencingToken?:
+    | string
+    | undefined;
+  /**
+   * Sets append times that a wrong clock put into the future back to the present, also those of stored records. Give the
+   * caller's time: the later of it and the server's is the present. Needs feature level 2.
+   */
+  readonly resetAppendTimeUnixMs?: number | undefined;
 }
 
 export interface UpdateStreamResponse {
@@ -295,7 +302,7 @@ export interface AppendResponse {
   readonly lastSeq: number;
   readonly streamEpoch: number;
   readonly lsn: number;
-  /** The time the server gave to the records; it never goes back within a stream. */
+  /** The time the server gave to the records; it never goes back within a stream, unless an operator resets it (UpdateStream). */
   readonly appendTimeUnixMs: number;
   readonly durability: Durability;
   /** These records were stored before; the positions are those of then. */
@@ -1758,6 +1765,7 @@ function createBaseUpdateStreamRequest(): UpdateStreamRequest {
     retentionBytes: undefined,
     fencingToken: undefined,
     expectedFencingToken: undefined,
+    resetAppendTimeUnixMs: undefined,
   };
 }
 
@@ -1777,6 +1785,9 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     }
     if (message.expectedFencingToken !== undefined) {
       writer.uint32(42).string(message.expectedFencingToken);
+    }
+    if (message.resetAppendTimeUnixMs !== undefined) {
+      writer.uint32(48).int64(message.resetAppendTimeUnixMs);
     }
     return writer;
   },
@@ -1834,6 +1845,14 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
             message.expectedFencingToken = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.resetAppendTimeUnixMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1856,6 +1875,7 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     message.retentionBytes = object.retentionBytes ?? undefined;
     message.fencingToken = object.fencingToken ?? undefined;
     message.expectedFencingToken = object.expectedFencingToken ?? undefined;
+    message.resetAppendTimeUnixMs = object.resetAppendTimeUnixMs ?? undefined;
     return message;
   },
 };

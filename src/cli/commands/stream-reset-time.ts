@@ -1,0 +1,73 @@
+/** `logboom stream reset-time`: the way back for streams that were appended to under a clock that was ahead. */
+import type { Command } from 'commander';
+import type { LogboomClient, StreamInfo } from '../../client/index.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { formatTime } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+
+interface ResetOptions extends CommonOptions {
+  readonly all?: boolean;
+  readonly dryRun?: boolean;
+}
+
+/** Less is a difference between this machine's clock and the server's, and passes by itself. */
+const aheadMsMax = 60_000;
+
+const isAhead = ({ lastAppendMs = 0 }: StreamInfo): boolean => lastAppendMs > Date.now() + aheadMsMax;
+
+export function addResetTime(stream: Command, io: CommandIo): void {
+  const command = stream
+    .command('reset-time')
+    .description('set append times that lie in the future back to now')
+    .argument('[names...]', 'names of streams')
+    .option('--all', 'every stream whose last append time is in the future')
+    .option('--dry-run', 'change nothing; list the streams')
+    .addHelpText(
+      'after',
+      `
+Append time never goes back, so a stream keeps the time of a clock that was
+ahead. Set the clock right first. Records with a time in the future then get
+the present time; nothing else about them changes.
+
+Examples:
+  logboom stream reset-time --all --dry-run
+  logboom stream reset-time web
+`,
+    )
+    .action((names: string[], options: ResetOptions) => {
+      if (names.length > 0 === (options.all ?? false)) throw new UsageError('give either names of streams or --all');
+      return withClient(options, (client) => resetTimes(client, makeContext(io, options.output), names, options));
+    });
+  withCommonOptions(command, io, ['text', 'json']);
+}
+
+async function resetTimes(
+  client: LogboomClient,
+  context: CommandContext,
+  names: readonly string[],
+  { all = false, dryRun = false }: ResetOptions,
+): Promise<void> {
+  const { signal } = context;
+  const ahead: StreamInfo[] = [];
+  const infos = all
+    ? client.streams.list({ signal })
+    : await Promise.all(names.map((name) => client.streams.get(name, { signal })));
+  for await (const info of infos) if (isAhead(info)) ahead.push(info);
+  if (ahead.length === 0)
+    context.note(`nothing to reset: no last append time is in the future by this machine's clock`);
+  for (const { name, lastAppendMs: fromMs = 0 } of ahead) {
+    const after = dryRun ? undefined : await client.streams.resetTime(name, { signal });
+    if (after && isAhead(after)) {
+      throw new CommandError(
+        'APPEND_TIME_AHEAD',
+        `the last append time of stream ${name} is still ${formatTime(after.lastAppendMs ?? 0)}`,
+        "The server's clock is ahead of this machine's, or the server is of version 0.1.0. See `logboom cluster status`.",
+      );
+    }
+    const toMs = after?.lastAppendMs ?? Date.now();
+    const text = `${name}: ${dryRun ? 'would be' : 'was'} set back from ${formatTime(fromMs)} to ${formatTime(toMs)}\n`;
+    await context.output.write(context.format === 'json' ? toJsonLine({ name, fromMs, toMs, dryRun }) : text);
+  }
+}
