@@ -41,7 +41,15 @@ function identitySetting(what: string): Setting<string> {
 }
 
 export const listenerSettings = {
-  api: addressSettings('api', 'the HTTP API, OTLP over HTTP and Loki push'),
+  api: {
+    ...addressSettings('api', 'the HTTP API, OTLP over HTTP and Loki push'),
+    allowedHosts: text({
+      default: '',
+      lengthMax: 4096,
+      description:
+        'Host names, with commas between, that the HTTP API answers to beside localhost and addresses while it has neither tokens nor TLS.',
+    }),
+  },
   otlp: {
     grpc: flag({ default: false, description: 'Takes OTLP logs on the port of gRPC. "logboom dev" switches it on.' }),
   },

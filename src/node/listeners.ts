@@ -7,7 +7,9 @@ import type { ListenerName } from '../config/index.js';
 import type { Listener, ListenerParts } from '../protocols/common/listener.js';
 
 /** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
-const makers: Partial<Record<ListenerName, (parts: ListenerParts) => Promise<Listener>>> = {};
+const makers: Partial<Record<ListenerName, (parts: ListenerParts) => Promise<Listener>>> = {
+  api: async (parts) => (await import('../protocols/http/api-listener.js')).apiListener(parts, []),
+};
 
 /** The same from src/ and dist/: a worker thread cannot load TypeScript. */
 const workerModule = new URL('../../dist/node/worker.js', import.meta.url);

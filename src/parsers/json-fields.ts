@@ -71,11 +71,11 @@ export class JsonFields {
   }
 
   hasKey(index: number, key: Buffer): boolean {
-    const start = this.keyStart(index);
-    if (this.keyEnd(index) - start !== key.length) return false;
-    const bytes = this.keyBytes(index);
-    for (let at = 0; at < key.length; at += 1) if (bytes[start + at] !== key[at]) return false;
-    return true;
+    return isSame(this.keyBytes(index), this.keyStart(index), this.keyEnd(index), key);
+  }
+
+  hasValue(index: number, value: Buffer): boolean {
+    return isSame(this.valueBytes(index), this.valueStart(index), this.valueEnd(index), value);
   }
 
   keyText(index: number): string {
@@ -156,4 +156,10 @@ export class JsonFields {
     table[at + 4] = flags;
     this.count += 1;
   }
+}
+
+function isSame(bytes: Buffer, start: number, end: number, other: Buffer): boolean {
+  if (end - start !== other.length) return false;
+  for (let at = 0; at < other.length; at += 1) if (bytes[start + at] !== other[at]) return false;
+  return true;
 }

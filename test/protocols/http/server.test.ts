@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { ReadBudget } from '../../../src/api/common/admission.js';
 import { openAuthenticator } from '../../../src/auth/authenticator.js';
 import { errorRegistry, LogboomError, type Reason } from '../../../src/base/errors.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
@@ -41,10 +42,9 @@ async function start(parts: Partial<HttpServerParts> = {}) {
   const server = new HttpServer({
     environment: { clock, logger: noLogger, random: seededRandom(1) },
     ...{ host: '127.0.0.1', port: 0, tls: undefined, allowedHosts: ['Logs.Example'], defaultTopic: 'logs' },
-    ...{ connectionsMax: 100, bodyBytesMax: 200_000, senderTimeoutMs: 60_000 },
+    ...{ connectionsMax: 100, bodyBytesMax: 200_000, receiveTimeoutMs: 60_000 },
     authenticator: openAuthenticator,
     routes,
-    isTransient: (error) => error.retryable,
     onRefused: (protocol, { reason }) => seen.refusals.push(`${protocol} ${reason}`),
     reserve: (bytes) => {
       seen.reservedBytes += bytes;
@@ -109,8 +109,8 @@ describe('bodies', () => {
     const { ask, seen } = await start();
     const text = 'x'.repeat(12_000_000);
     for (const request of [post('/echo', text), chunked(text)])
-      expect(await ask(request)).toMatch(/^HTTP\/1.1 413.*limit of 195 KiB \(ingest\.\w+\)/s);
-    expect(seen).toEqual({ reservedBytes: 0, refusals: ['echo MESSAGE_TOO_LARGE', 'echo MESSAGE_TOO_LARGE'] });
+      expect(await ask(request)).toMatch(/^HTTP\/1.1 413.*200000 bytes of ingest.bodyBytes/s);
+    expect(seen).toEqual({ reservedBytes: 0, refusals: ['echo REQUEST_TOO_LARGE', 'echo REQUEST_TOO_LARGE'] });
   });
 
   it('are asked for only when they will be taken', async () => {
@@ -126,7 +126,7 @@ describe('bodies', () => {
     const { open, clock, seen } = await start();
     const sender = open();
     await sender.ask(head('POST /echo', 'Content-Length: 1000', 'Expect: 100-continue') + 'a');
-    expect(seen.reservedBytes).toBe(1000);
+    expect(seen.reservedBytes).toBe(0);
     clock.advance(60_000);
     expect(await sender.ask('b', /}\n/)).toMatch(/HTTP\/1.1 503.*retry-after: 1.*DEADLINE_EXCEEDED.*60000 ms/s);
     expect(seen.reservedBytes).toBe(0);
@@ -135,9 +135,21 @@ describe('bodies', () => {
   it('give their memory back when the sender leaves', async () => {
     const { open, seen } = await start();
     const sender = open();
-    await sender.ask(head('POST /echo', 'Content-Length: 1000', 'Expect: 100-continue'));
+    await sender.ask(head('POST /echo', 'Content-Length: 200000', 'Expect: 100-continue') + 'x'.repeat(100_000));
+    await expect.poll(() => seen.reservedBytes).toBe(200_000);
     sender.socket.destroy();
     await expect.poll(() => seen).toEqual({ reservedBytes: 0, refusals: ['echo CANCELLED'] });
+  });
+
+  it('that fill the budget while half read do not wait for each other', async () => {
+    const budget = new ReadBudget({ inFlightBytesMax: 2 * 2 ** 20, waitingItemsMax: Infinity });
+    const { port } = await start({ bodyBytesMax: 2 ** 23, reserve: (bytes, signal) => budget.acquire(bytes, signal) });
+    const texts = ['a', 'b', 'c'].map((letter) => letter.repeat(3_000_000));
+    const echoed = async (body: string) =>
+      (await fetch(`http://127.0.0.1:${port}/echo`, { method: 'POST', body })).text();
+    const answers = await Promise.all(texts.map(echoed));
+    expect(answers.map((answer, index) => answer.includes(`"${texts[index]}"`))).toEqual([true, true, true]);
+    expect(budget.tryAcquire(2 * 2 ** 20)).toBeDefined();
   });
 
   it('of pipelined requests are taken one after another', async () => {
@@ -165,10 +177,10 @@ it('tells errors with a status, a reason and when to retry, and keeps bugs to it
   for (const reason of ['DISK_FULL', 'NOT_LEADER', 'LEADERSHIP_LOST', 'SHUTTING_DOWN', 'DEADLINE_EXCEEDED'])
     expect(await fail(reason)).toMatch(new RegExp(`^HTTP/1.1 503.*retry-after: 3.*"reason":"${reason}"`, 's'));
   expect(await fail('STREAM_NOT_FOUND')).toMatch(/^HTTP\/1.1 404.*"retryable":false/s);
-  expect(await fail('secret')).toMatch(/^HTTP\/1.1 500(?!.*secret).*INTERNAL/s);
+  expect(await fail('secret')).toMatch(/^HTTP\/1.1 503(?!.*secret).*INTERNAL/s);
   expect(await ask(head('GET /nowhere%'))).toMatch(/^HTTP\/1.1 404/);
   expect(await ask(head('GET /echo'))).toMatch(/^HTTP\/1.1 405.*allow: POST/s);
-  expect(await ask(head('POST /own', 'Content-Length: 999999'))).toMatch(/413.*own MESSAGE_TOO_LARGE$/s);
+  expect(await ask(head('POST /own', 'Content-Length: 999999'))).toMatch(/413.*own REQUEST_TOO_LARGE$/s);
 });
 
 it('takes a token as bearer or as password, and looks at it before the body', async () => {
@@ -207,7 +219,7 @@ it('tells a connection beyond the limit so, and serves those within it', async (
   const { open, ask } = await start({ connectionsMax: 1 });
   const first = open();
   await first.ask(post('/echo', 'a'));
-  expect(await ask(post('/echo', 'b'))).toMatch(/^HTTP\/1.1 429.*limit of 1 connections/s);
+  expect(await ask(post('/echo', 'b'))).toMatch(/^HTTP\/1.1 429.*1 connections of ingest.connections/s);
   expect(await first.ask(post('/echo', 'c'), /"c"|429/)).toContain('"c"');
 });
 

@@ -1,129 +1,177 @@
-/** Reads the body of a request within the node's budget of memory. */
+/** Reads the bodies of requests within the node's budget of memory. */
 import type { IncomingMessage } from 'node:http';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { ReadBudget } from '../../../api/common/admission.js';
+import { withAnySignal } from '../../../base/abort.js';
 import { LogboomError } from '../../../base/errors.js';
-import { formatBytes } from '../../../base/format.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
+import { bodyTooLarge } from '../../../ingest/errors.js';
 
-/** A sender that brings less than this in a period of `timeoutMs` holds memory that others need. */
-const progressBytesMin = 16 * 1024;
-const firstChunkedBytes = 64 * 1024;
-
-export interface BodyReading {
-  readonly bytesMax: number;
-  /** The setting behind `bytesMax`, if there is one. */
-  readonly setting: string | undefined;
-  readonly timeoutMs: number;
+export interface BodyReaderParts {
   readonly clock: Clock;
+  readonly bodyBytesMax: number;
+  readonly receiveTimeoutMs: number;
+  /** Takes bytes of the node's budget, and answers the function that gives them back. */
+  readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
+}
+
+export interface BodyRequest {
+  readonly request: IncomingMessage;
+  /** A limit below that of the listener. */
+  readonly bytesMax: number | undefined;
   readonly signal: AbortSignal;
-  /** Takes so many more bytes of the budget. */
-  readonly reserve: (bytes: number) => Promise<void>;
-  /** Called when the body is wanted and has room. */
+  /** Gets the functions that give back the body's memory. */
+  readonly releases: (() => void)[];
+  /** Called when the body is wanted. */
   readonly onReady: () => void;
 }
 
+/** Read before anything is reserved. A connection buffers about as much by itself. */
+const freeBytes = 64 * 1024;
+const firstReservationBytes = 1024 * 1024;
+
 /**
- * The result begins an ArrayBuffer of its own, so it can be moved to a worker thread.
- *
- * @throws LogboomError MESSAGE_TOO_LARGE, DEADLINE_EXCEEDED, what `reserve` throws, the reason of `signal`
+ * Memory is reserved as a body arrives, not as it is announced, so that a sender that stalls keeps little from the others.
+ * Half-read bodies could then fill the budget and wait for each other. So one of them at a time may go on without a reservation,
+ * and the bodies in memory exceed the budget by one at most.
  */
-export async function readBody(request: IncomingMessage, reading: BodyReading): Promise<Buffer> {
-  const { bytesMax, reserve } = reading;
-  const declared = request.headers['content-length'];
-  if (Number(declared) > bytesMax) throw tooLarge(reading);
-  const isChunked = request.headers['transfer-encoding'] !== undefined;
-  const capacity = isChunked ? Math.min(firstChunkedBytes, bytesMax) : Number(declared ?? 0);
-  await reserve(capacity);
-  reading.onReady();
-  let body = Buffer.allocUnsafeSlow(capacity);
-  let length = 0;
-  const chunks = new Chunks(request, reading);
-  try {
-    for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
-      const needed = length + chunk.length;
-      if (needed > bytesMax) throw tooLarge(reading);
-      if (needed > body.length) {
-        const grown = Math.min(Math.max(needed, 2 * body.length), bytesMax);
-        chunks.excuse();
-        await reserve(grown - body.length);
-        const larger = Buffer.allocUnsafeSlow(grown);
-        body.copy(larger, 0, 0, length);
-        body = larger;
-      }
-      length += chunk.copy(body, length);
-    }
-  } finally {
-    chunks.close();
+export class BodyReader {
+  readonly #parts: BodyReaderParts;
+  readonly #overdraft = new ReadBudget({ inFlightBytesMax: 1, waitingItemsMax: Infinity });
+
+  constructor(parts: BodyReaderParts) {
+    this.#parts = parts;
   }
-  return body.subarray(0, length);
+
+  /** @throws LogboomError REQUEST_TOO_LARGE, DEADLINE_EXCEEDED, what `reserve` throws, the reason of the signal */
+  async read(asked: BodyRequest): Promise<Buffer> {
+    const { request, signal, releases } = asked;
+    const bytesMax = Math.min(asked.bytesMax ?? Infinity, this.#parts.bodyBytesMax);
+    const tooLarge = (): LogboomError => (bytesMax === asked.bytesMax ? tooLargeForRoute : bodyTooLarge)(bytesMax);
+    const isChunked = request.headers['transfer-encoding'] !== undefined;
+    const expected = isChunked ? bytesMax : Number(request.headers['content-length'] ?? 0);
+    if (expected > bytesMax) throw tooLarge();
+    asked.onReady();
+    let body = Buffer.allocUnsafe(Math.min(expected, freeBytes));
+    let length = 0;
+    let reserved = 0;
+    const chunks = new Chunks(request, signal, this.#parts);
+    try {
+      for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
+        const needed = length + chunk.length;
+        if (needed > bytesMax) throw tooLarge();
+        if (needed > Math.max(freeBytes, reserved)) {
+          chunks.pauseClock();
+          const wanted = Math.min(expected, Math.max(needed, 2 * reserved, firstReservationBytes));
+          reserved = (await this.#reserveMore(wanted - reserved, reserved > 0, asked)) ? wanted : Infinity;
+        }
+        if (needed > body.length) {
+          // Pages that nothing was written to take no memory.
+          const larger = Buffer.allocUnsafe(isChunked ? Math.min(expected, 2 * needed) : expected);
+          body.copy(larger, 0, 0, length);
+          body = larger;
+        }
+        length += chunk.copy(body, length);
+      }
+    } finally {
+      chunks.close();
+    }
+    if (reserved === 0) releases.push(await this.#parts.reserve(length, signal));
+    return body.subarray(0, length);
+  }
+
+  /** False when it got the overdraft in place of the bytes. */
+  async #reserveMore(bytes: number, mayOverdraw: boolean, { signal, releases }: BodyRequest): Promise<boolean> {
+    const settled = new AbortController();
+    return withAnySignal([signal, settled.signal], async (either) => {
+      const keep = (isReserved: boolean) => (release: () => void) => {
+        if (settled.signal.aborted) release();
+        else releases.push(release);
+        settled.abort();
+        return isReserved;
+      };
+      const ways = [this.#parts.reserve(bytes, either).then(keep(true))];
+      // After a turn of the event loop, so that memory that is free now wins.
+      if (mayOverdraw)
+        ways.push(
+          nextTurn()
+            .then(() => this.#overdraft.acquire(1, either))
+            .then(keep(false)),
+        );
+      try {
+        return await Promise.race(ways);
+      } finally {
+        settled.abort();
+      }
+    });
+  }
 }
 
 /** Unlike the stream's own iterator, it leaves the connection open when reading stops early, for the refusal to be sent. */
 class Chunks {
   readonly #request: IncomingMessage;
-  readonly #reading: BodyReading;
+  readonly #signal: AbortSignal;
+  readonly #parts: BodyReaderParts;
   #timer: Timer | undefined;
-  #bytesInPeriod = 0;
-  #isTooSlow = false;
+  #leftMs: number;
+  #sinceMs = 0;
+  #isLate = false;
   #waiting: (() => void) | undefined;
   readonly #wake = (): void => this.#waiting?.();
 
-  constructor(request: IncomingMessage, reading: BodyReading) {
+  constructor(request: IncomingMessage, signal: AbortSignal, parts: BodyReaderParts) {
     this.#request = request;
-    this.#reading = reading;
+    this.#signal = signal;
+    this.#parts = parts;
+    this.#leftMs = parts.receiveTimeoutMs;
     request.on('readable', this.#wake).on('end', this.#wake);
-    reading.signal.addEventListener('abort', this.#wake);
+    signal.addEventListener('abort', this.#wake);
   }
 
   /** Undefined at the end of the body. */
   async next(): Promise<Buffer | undefined> {
     for (;;) {
-      this.#reading.signal.throwIfAborted();
+      this.#signal.throwIfAborted();
       const chunk = this.#request.read() as Buffer | null;
-      if (chunk !== null) {
-        this.#bytesInPeriod += chunk.length;
-        return chunk;
-      }
+      if (chunk !== null) return chunk;
       if (this.#request.complete) return undefined;
-      if (this.#isTooSlow) throw tooSlow(this.#reading);
-      this.#timer ??= this.#startPeriod();
+      if (this.#isLate) throw tooSlow(this.#parts.receiveTimeoutMs);
+      this.#timer ??= this.#runClock();
       await new Promise<void>((resolve) => (this.#waiting = resolve));
     }
   }
 
   /** The time until the next read is the node's, not the sender's. */
-  excuse(): void {
-    this.#timer?.cancel();
+  pauseClock(): void {
+    if (this.#timer === undefined) return;
+    this.#timer.cancel();
     this.#timer = undefined;
+    this.#leftMs -= this.#parts.clock.monotonicMs() - this.#sinceMs;
   }
 
   close(): void {
     this.#timer?.cancel();
     this.#request.off('readable', this.#wake).off('end', this.#wake);
-    this.#reading.signal.removeEventListener('abort', this.#wake);
+    this.#signal.removeEventListener('abort', this.#wake);
   }
 
-  #startPeriod(): Timer {
-    this.#bytesInPeriod = 0;
-    return this.#reading.clock.setTimer(this.#reading.timeoutMs, () => {
-      this.#timer = undefined;
-      this.#isTooSlow = this.#bytesInPeriod < progressBytesMin;
+  #runClock(): Timer {
+    const { clock } = this.#parts;
+    this.#sinceMs = clock.monotonicMs();
+    return clock.setTimer(Math.max(0, this.#leftMs), () => {
+      this.#isLate = true;
       this.#wake();
     });
   }
 }
 
-function tooLarge({ bytesMax, setting }: BodyReading): LogboomError {
-  const limit = `${formatBytes(bytesMax)}${setting === undefined ? '' : ` (${setting})`}`;
-  return new LogboomError('MESSAGE_TOO_LARGE', `the body exceeds the limit of ${limit}: send less in one request`, {
-    facts: { limit: bytesMax, ...(setting === undefined ? {} : { setting }) },
+function tooLargeForRoute(max: number): LogboomError {
+  return new LogboomError('REQUEST_TOO_LARGE', `the body has more than the ${max} bytes that this route takes`, {
+    facts: { max },
   });
 }
 
-function tooSlow({ timeoutMs }: BodyReading): LogboomError {
-  const setting = 'ingest.senderTimeoutMs';
-  return new LogboomError(
-    'DEADLINE_EXCEEDED',
-    `less than ${formatBytes(progressBytesMin)} of the body came in ${timeoutMs} ms (${setting}); nothing was stored`,
-    { facts: { limit: timeoutMs, setting } },
-  );
+function tooSlow(max: number): LogboomError {
+  const message = `the body did not arrive within the ${max} ms of ingest.receiveTimeoutMs; nothing was stored`;
+  return new LogboomError('DEADLINE_EXCEEDED', message, { facts: { limit: 'ingest.receiveTimeoutMs', max } });
 }

@@ -1,5 +1,6 @@
 /** The status and the body with which HTTP tells of an error. */
 import { GrpcStatus, LogboomError, type ErrorFacts, type Reason } from '../../../base/errors.js';
+import { isTransient } from '../../../ingest/errors.js';
 
 /** An error of HTTP itself, whose status does not follow from its reason. */
 export class HttpError extends LogboomError {
@@ -18,6 +19,8 @@ export interface Body {
 }
 
 const byReason: Partial<Record<Reason, number>> = {
+  CODEC_NOT_SUPPORTED: 415,
+  REQUEST_TOO_LARGE: 413,
   MESSAGE_TOO_LARGE: 413,
   BATCH_TOO_LARGE: 413,
   RECORD_TOO_LARGE: 413,
@@ -42,9 +45,9 @@ const byGrpcStatus: Partial<Record<GrpcStatus, number>> = {
  * Senders of logs retry on 429 and 503, and discard their batch on most other statuses, 500 included. So whatever may pass by
  * itself is one of these two.
  */
-export function statusOf(error: LogboomError, isTransient: boolean): number {
+export function statusOf(error: LogboomError): number {
   if (error instanceof HttpError) return error.httpStatus;
-  return byReason[error.reason] ?? (isTransient ? 503 : (byGrpcStatus[error.status] ?? 500));
+  return byReason[error.reason] ?? (isTransient(error) ? 503 : (byGrpcStatus[error.status] ?? 500));
 }
 
 /** `Retry-After` counts whole seconds. */

@@ -4,14 +4,14 @@ import type { RequestContext } from '../../../api/api.js';
 import { callerGaveUp } from '../../../api/common/calls.js';
 import type { LogboomError } from '../../../base/errors.js';
 import type { Clock } from '../../../base/ports/clock.js';
-import { readBody } from './body.js';
+import type { BodyReader } from './body.js';
 import { jsonBody, type Body } from './errors.js';
 
 export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** With parameters as in `/v1/topics/:topic`, or ending in `*`. */
   readonly path: string;
-  /** Of a route that takes records: the protocol under which its refusals are counted. */
+  /** Of a route that takes records: the protocol under which refusals before the end of `readBody` are counted. The sink counts its own. */
   readonly protocol?: string;
   /** It needs no token, and so must tell nothing of records or of the cluster. */
   readonly isPublic?: boolean;
@@ -24,11 +24,8 @@ export interface Route {
 export interface ExchangeParts {
   readonly clock: Clock;
   readonly defaultTopic: string;
-  readonly bodyBytesMax: number;
-  /** How long a sender may make no progress. */
-  readonly senderTimeoutMs: number;
-  /** Takes bytes of the node's budget for bodies, and answers the function that gives them back. */
-  readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
+  readonly receiveTimeoutMs: number;
+  readonly bodies: BodyReader;
   /** Aborts, with SHUTTING_DOWN, when the listener drains. */
   readonly draining: AbortSignal;
 }
@@ -47,6 +44,7 @@ export class Exchange {
   readonly signal: AbortSignal;
   /** For calls of the API and of the sink. */
   readonly context: RequestContext;
+  isBodyRead = false;
   readonly #parts: ExchangeParts;
   readonly #releases: (() => void)[] = [];
 
@@ -104,22 +102,16 @@ export class Exchange {
    * sender that asked with `Expect: 100-continue` sends nothing before this call.
    *
    * @param bytesMax a limit below the listener's
-   * @throws LogboomError MESSAGE_TOO_LARGE, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
+   * @throws LogboomError REQUEST_TOO_LARGE, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
    */
-  readBody(bytesMax?: number): Promise<Buffer> {
-    const { clock, bodyBytesMax, senderTimeoutMs, reserve } = this.#parts;
+  async readBody(bytesMax?: number): Promise<Buffer> {
     const { request, response, signal } = this;
-    return readBody(request, {
-      bytesMax: bytesMax ?? bodyBytesMax,
-      setting: bytesMax === undefined ? 'ingest.bodyBytes' : undefined,
-      timeoutMs: senderTimeoutMs,
-      clock,
-      signal,
-      reserve: async (bytes) => void this.#releases.push(await reserve(bytes, signal)),
-      onReady: () => {
-        if (request.httpVersion !== '1.0' && this.header('expect') !== undefined) response.writeContinue();
-      },
-    });
+    const onReady = (): void => {
+      if (request.httpVersion !== '1.0' && this.header('expect') !== undefined) response.writeContinue();
+    };
+    const body = await this.#parts.bodies.read({ request, bytesMax, signal, releases: this.#releases, onReady });
+    this.isBodyRead = true;
+    return body;
   }
 
   json(status: number, value: unknown): void {
@@ -137,7 +129,7 @@ export class Exchange {
       ...headers,
     });
     // A caller that does not take its answer must not hold it in memory for ever.
-    response.setTimeout(this.#parts.senderTimeoutMs);
+    response.setTimeout(this.#parts.receiveTimeoutMs);
     if (!isEarly) {
       request.resume();
       response.end(body?.content);
@@ -160,7 +152,7 @@ export class Exchange {
   #linger(): void {
     const { request, response } = this;
     const end = (): void => void response.end();
-    const timer = this.#parts.clock.setTimer(this.#parts.senderTimeoutMs, end);
+    const timer = this.#parts.clock.setTimer(this.#parts.receiveTimeoutMs, end);
     response.setTimeout(lingerIdleMs, () => response.destroy());
     response.once('close', () => timer.cancel());
     request.once('end', end).resume();

@@ -12,11 +12,13 @@ import { LogboomError } from '../../../base/errors.js';
 import { isLoopback } from '../../../base/loopback.js';
 import type { Environment } from '../../../base/ports/environment.js';
 import { formatAddress, listenError } from '../../../platform/listen.js';
+import { BodyReader, type BodyReaderParts } from './body.js';
 import { refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
 import { errorJson, HttpError, jsonBody, retryAfterSeconds, statusOf } from './errors.js';
 import { Exchange, type ExchangeParts, type Route } from './exchange.js';
 
-export interface HttpServerParts extends Omit<ExchangeParts, 'clock' | 'draining'> {
+export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
+  readonly defaultTopic: string;
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
   readonly host: string;
   readonly port: number;
@@ -26,8 +28,6 @@ export interface HttpServerParts extends Omit<ExchangeParts, 'clock' | 'draining
   readonly tls: TlsOptions | undefined;
   readonly authenticator: Pick<Authenticator, 'isOpen' | 'refusalOf'>;
   readonly routes: readonly Route[];
-  /** Whether the sender must be told to try again. */
-  readonly isTransient: (error: LogboomError) => boolean;
   /** Counts a failed request of a route that takes records. */
   readonly onRefused: (protocol: string, error: LogboomError) => void;
 }
@@ -59,7 +59,7 @@ export class HttpServer {
 
   constructor(parts: HttpServerParts) {
     this.#parts = parts;
-    const { environment, tls, senderTimeoutMs } = parts;
+    const { environment, tls, receiveTimeoutMs } = parts;
     this.#errors = new ErrorReporter(environment);
     this.#browserPolicy = {
       isOpen: parts.authenticator.isOpen && tls === undefined,
@@ -67,7 +67,13 @@ export class HttpServer {
       allowedHosts: parts.allowedHosts.map((name) => name.toLowerCase()),
     };
     setMaxListeners(0, this.#draining.signal);
-    this.#exchangeParts = { ...parts, clock: environment.clock, draining: this.#draining.signal };
+    const { clock } = environment;
+    this.#exchangeParts = {
+      ...parts,
+      clock,
+      bodies: new BodyReader({ ...parts, clock }),
+      draining: this.#draining.signal,
+    };
     for (const route of parts.routes) {
       // The router only finds routes; it calls nothing.
       this.#router.on(
@@ -78,15 +84,15 @@ export class HttpServer {
       );
     }
     const options: http.ServerOptions = {
-      // Bodies are held to their progress, not to a total time.
+      // BodyReader keeps the time of a body, without the time that it waits for memory.
       requestTimeout: 0,
-      headersTimeout: senderTimeoutMs,
-      connectionsCheckingInterval: Math.ceil(senderTimeoutMs / 4),
+      headersTimeout: receiveTimeoutMs,
+      connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
       keepAliveTimeout: keepAliveMs,
       maxHeaderSize: headerBytesMax,
     };
     const server = tls
-      ? https.createServer({ ...options, ...tls, handshakeTimeout: senderTimeoutMs })
+      ? https.createServer({ ...options, ...tls, handshakeTimeout: receiveTimeoutMs })
       : http.createServer(options);
     server.maxConnections = parts.connectionsMax + surplusConnectionsMax;
     server.on('connection', (socket: Socket) => keepWhileOpen(this.#sockets, socket));
@@ -104,7 +110,7 @@ export class HttpServer {
     const { host, port, environment } = this.#parts;
     const server = this.#server;
     return new Promise((resolve, reject) => {
-      const onError = (error: Error): void => reject(listenError(error, formatAddress(host, port), 'port'));
+      const onError = (error: Error): void => reject(listenError(error, formatAddress(host, port), 'api.port'));
       server.once('error', onError);
       server.listen(port, host.replace(/^\[(.*)\]$/, '$1'), () => {
         server.off('error', onError);
@@ -191,9 +197,8 @@ export class HttpServer {
     const { authenticator, connectionsMax } = this.#parts;
     if (!this.#admit(request.socket)) {
       response.setHeader('connection', 'close');
-      const setting = 'ingest.connections';
-      const message = `the listener has its limit of ${connectionsMax} connections (${setting}): try again later`;
-      throw new LogboomError('QUEUE_FULL', message, { facts: { limit: connectionsMax, setting } });
+      const message = `the listener has the ${connectionsMax} connections of ingest.connections; try again later`;
+      throw new LogboomError('QUEUE_FULL', message, { facts: { limit: 'ingest.connections', max: connectionsMax } });
     }
     refuseForeignPages(request.headers, this.#browserPolicy);
     if (route === undefined || route.isPublic) return;
@@ -221,14 +226,14 @@ export class HttpServer {
   }
 
   #fail(exchange: Exchange, route: Route | undefined, error: LogboomError): void {
-    if (route?.protocol !== undefined) this.#parts.onRefused(route.protocol, error);
+    if (route?.protocol !== undefined && !exchange.isBodyRead) this.#parts.onRefused(route.protocol, error);
     const { response } = exchange;
     // An answer that has begun is cut off, so that nobody takes it for a whole one.
     if (response.headersSent || exchange.signal.aborted) {
       if (!response.writableEnded) response.destroy();
       return;
     }
-    const status = statusOf(error, this.#parts.isTransient(error));
+    const status = statusOf(error);
     const mayRetry = status === 429 || status === 503;
     const body = route?.errorBody?.(error, exchange) ?? jsonBody(errorJson(error, mayRetry));
     exchange.send(status, body, mayRetry ? { 'retry-after': String(retryAfterSeconds(error)) } : {});

@@ -1,0 +1,40 @@
+/** The port of the HTTP API, with the routes of every protocol that it serves. */
+import { listenerAddress } from '../../config/index.js';
+import { formatAddress } from '../../platform/listen.js';
+import type { Listener, ListenerParts } from '../common/listener.js';
+import { appendRoute } from './records/append-route.js';
+import type { Route } from './server/exchange.js';
+import { HttpServer } from './server/http-server.js';
+
+/** The routes that docs/openapi.json describes. */
+export function apiRoutes({ sink }: ListenerParts): Route[] {
+  return [appendRoute(sink)];
+}
+
+/** @param otherRoutes those of other protocols */
+export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[]): Listener {
+  const { environment, configuration, sink, authenticator, tls } = parts;
+  const { ingest, api } = configuration;
+  const { host, port } = listenerAddress(configuration, 'api');
+  const server = new HttpServer({
+    environment,
+    host,
+    port,
+    allowedHosts: api.allowedHosts.split(',').map((name) => name.trim()),
+    connectionsMax: ingest.connections,
+    defaultTopic: ingest.topic,
+    bodyBytesMax: ingest.bodyBytes,
+    receiveTimeoutMs: ingest.receiveTimeoutMs,
+    tls: tls?.options(),
+    authenticator,
+    routes: [...apiRoutes(parts), ...otherRoutes],
+    reserve: (bytes, signal) => sink.reserve(bytes, signal),
+    onRefused: (protocol, error) => sink.refused(protocol, error),
+  });
+  tls?.onRenewal(() => server.renewTls(tls.options()));
+  return {
+    run: async () => `${tls ? 'https' : 'http'}://${formatAddress(host, await server.run())}`,
+    drain: () => server.drain(),
+    stop: () => server.stop(),
+  };
+}

@@ -1,0 +1,170 @@
+/** JSON Lines, and what people send in its place: arrays of objects, objects over several lines, objects without line ends. */
+import { LogboomError } from '../../../base/errors.js';
+import type { Format } from '../../../ingest/format.js';
+import type { RecordWriter } from '../../../ingest/record-writer.js';
+import { JsonError, type JsonScanner } from '../../../parsers/json-scanner.js';
+import { JsonRecords, type JsonOptions } from './json-records.js';
+import { encodingOfBody } from './lines-format.js';
+
+const lineFeed = 10;
+const openingBrace = 0x7b;
+const openingBracket = 0x5b;
+const notAnObject = 'a record must be a JSON object; send other text as plain lines';
+
+export const jsonFormat: Format<JsonOptions> = {
+  name: 'json',
+  decode: (body, out, options) => new JsonBody(asUtf8(body, options.encoding), out, options).decode(),
+};
+
+function asUtf8(body: Buffer, declared: string | undefined): Buffer {
+  const { name } = encodingOfBody(body, declared);
+  if (name === 'utf-8') return body;
+  try {
+    const decoder = new TextDecoder(name, { fatal: true });
+    // Without `stream`, some versions of Node.js decode windows-1252 as ISO 8859-1.
+    return Buffer.from(decoder.decode(body, { stream: true }) + decoder.decode());
+  } catch (cause) {
+    throw new LogboomError('INVALID_ARGUMENT', `the body is not valid ${name}`, { cause });
+  }
+}
+
+class JsonBody {
+  readonly #body: Buffer;
+  readonly #out: RecordWriter;
+  readonly #records: JsonRecords;
+  readonly #scanner: JsonScanner;
+  /** The line that `out.line` counts, without its line feed. */
+  #lineStart = 0;
+  #lineEnd = -1;
+  /** Up to here, reading across lines has failed already. Trying again from each line would take quadratic time. */
+  #failedUntil = 0;
+
+  constructor(body: Buffer, out: RecordWriter, options: JsonOptions) {
+    this.#body = body;
+    this.#out = out;
+    this.#records = new JsonRecords(out, options);
+    this.#scanner = this.#records.scanner;
+  }
+
+  decode(): void {
+    const body = this.#body;
+    for (let at = 0; at < body.length;) {
+      const byte = body[at];
+      if (byte === lineFeed || byte === 13 || byte === 0x20 || byte === 9) at += 1;
+      // A byte order mark may begin any line, since files are joined with cat.
+      else if (byte === 0xef && body[at + 1] === 0xbb && body[at + 2] === 0xbf) at += 3;
+      else at = this.#take(at);
+    }
+  }
+
+  /** Writes or rejects the value at `start`, and answers where to go on. */
+  #take(start: number): number {
+    this.#moveTo(start);
+    const first = this.#body[start];
+    if (first !== openingBrace && first !== openingBracket) {
+      this.#out.reject('INVALID_ARGUMENT', notAnObject);
+      return this.#lineEnd;
+    }
+    const error = this.#read(start, this.#lineEnd);
+    if (error === undefined) return this.#write(start);
+    if (error.position < this.#lineEnd || start < this.#failedUntil) return this.#rejectLine(error);
+    const laterError = this.#read(start, this.#body.length);
+    if (laterError === undefined) return this.#write(start);
+    this.#failedUntil = laterError.position;
+    const isPrettyPrinted = this.#restOfLine(start + 1) === undefined;
+    return isPrettyPrinted ? this.#rejectDocument(start, laterError) : this.#rejectLine(error);
+  }
+
+  #read(start: number, end: number): JsonError | undefined {
+    const scanner = this.#scanner;
+    scanner.reset(this.#body, start, end);
+    try {
+      if (this.#body[start] === openingBrace) this.#records.read();
+      else scanner.readValue();
+      const next = this.#restOfLine(scanner.position);
+      if (next !== undefined && next !== openingBrace) scanner.finish();
+      return undefined;
+    } catch (error) {
+      if (error instanceof JsonError) return error;
+      throw error;
+    }
+  }
+
+  #write(start: number): number {
+    const scanner = this.#scanner;
+    const end = scanner.position;
+    if (this.#body[start] === openingBrace) {
+      this.#records.write();
+      return end;
+    }
+    scanner.reset(this.#body, start + 1, end - 1);
+    while (!scanner.isAtEnd()) {
+      // The array was found valid, so a comma follows each item but the last.
+      scanner.reset(this.#body, this.#writeItem(end) + 1, end - 1);
+    }
+    return end;
+  }
+
+  /** Answers the position of the comma or bracket after the item. */
+  #writeItem(arrayEnd: number): number {
+    const scanner = this.#scanner;
+    const start = scanner.position;
+    this.#moveTo(start);
+    let problem = this.#body[start] === openingBrace ? undefined : notAnObject;
+    try {
+      if (problem === undefined) this.#records.read();
+    } catch (error) {
+      if (!(error instanceof JsonError)) throw error;
+      problem = error.message;
+    }
+    if (problem === undefined) this.#records.write();
+    else {
+      this.#out.reject('INVALID_ARGUMENT', problem);
+      scanner.reset(this.#body, start, arrayEnd);
+      scanner.readValue();
+    }
+    scanner.isAtEnd();
+    return scanner.position;
+  }
+
+  #rejectLine({ kind, message, position }: JsonError): number {
+    const where = `at byte ${position - this.#lineStart + 1}`;
+    this.#out.reject('INVALID_ARGUMENT', kind === 'syntax' ? `invalid JSON ${where}: ${message}` : message);
+    return this.#lineEnd;
+  }
+
+  /** Its inner lines are no records. The next document begins with a line that is not indented. */
+  #rejectDocument(start: number, error: JsonError): number {
+    const body = this.#body;
+    const out = this.#out;
+    const firstLine = out.line;
+    this.#moveTo(error.position);
+    const errorLine = out.line;
+    const where = `at byte ${error.position - this.#lineStart + 1} of line ${errorLine}`;
+    const what = error.kind === 'syntax' ? `is invalid ${where}` : 'is not taken';
+    out.line = firstLine;
+    out.reject('INVALID_ARGUMENT', `the JSON that begins here ${what}: ${error.message}`);
+    out.line = errorLine;
+    // The items of an array need not be indented, and one of them is not to be stored without the others.
+    const isArray = body[start] === openingBracket;
+    const next = body.indexOf(isArray ? '\n[' : '\n{', error.position - 1);
+    return next < 0 ? body.length : next;
+  }
+
+  /** The first byte from `from` on that is not blank; undefined when the line has none. */
+  #restOfLine(from: number): number | undefined {
+    const body = this.#body;
+    for (let at = from; at < body.length && body[at] !== lineFeed; at += 1)
+      if (body[at] !== 0x20 && body[at] !== 13 && body[at] !== 9) return body[at];
+    return undefined;
+  }
+
+  #moveTo(position: number): void {
+    while (this.#lineEnd < position) {
+      this.#lineStart = this.#lineEnd + 1;
+      const found = this.#body.indexOf(lineFeed, this.#lineStart);
+      this.#lineEnd = found < 0 ? this.#body.length : found;
+      this.#out.line += 1;
+    }
+  }
+}
