@@ -4,6 +4,9 @@
 #   docker compose -f docker-compose.yml -f compose.secure.yml up --build --detach --wait
 x-settings: &settings
   LOGBOOM_SECURITY_ALLOW_INSECURE_LISTEN: 'false'
+  # Their senders show no token, so they would need client certificates: docs/ingest.md.
+  LOGBOOM_SYSLOG_ENABLED: 'false'
+  LOGBOOM_LUMBERJACK_ENABLED: 'false'
   LOGBOOM_SECURITY_TOKENS_FILE: /secrets/tokens.yaml
   LOGBOOM_TLS_CERTIFICATE_FILE: /secrets/node.pem
   LOGBOOM_TLS_KEY_FILE: /secrets/node.key

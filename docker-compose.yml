@@ -24,7 +24,12 @@ x-node: &node
 
 x-settings: &settings
   LOGBOOM_HOST: 0.0.0.0
-  LOGBOOM_SECURITY_ALLOW_INSECURE_LISTEN: grpc,links
+  LOGBOOM_SECURITY_ALLOW_INSECURE_LISTEN: grpc,links,api,syslog,lumberjack
+  # Senders: docs/ingest.md. Syslog (7406) and Lumberjack (7407) are reached from containers on this network.
+  LOGBOOM_API_ENABLED: 'true'
+  LOGBOOM_OTLP_GRPC: 'true'
+  LOGBOOM_SYSLOG_ENABLED: 'true'
+  LOGBOOM_LUMBERJACK_ENABLED: 'true'
   LOGBOOM_CLUSTER_NODES: 1@n1:7402,2@n2:7402,3@n3:7402
   # A volume that all nodes see. Or s3://bucket/prefix?region=..., with credentials: see docs/deploy.md.
   LOGBOOM_SNAPSHOTS_REPOSITORY: /snapshots
@@ -34,21 +39,21 @@ services:
     <<: *node
     hostname: n1
     environment: { <<: *settings, LOGBOOM_NODE_ID: 1, LOGBOOM_NODE_NAME: n1, LOGBOOM_ADVERTISED_ADDRESSES: 'n1:7400' }
-    ports: ['127.0.0.1:${N1_PORT:-7400}:7400']
+    ports: ['127.0.0.1:${N1_PORT:-7400}:7400', '127.0.0.1:${N1_API_PORT:-7403}:7403']
     volumes: ['n1:/var/lib/logboom', 'snapshots:/snapshots']
 
   n2:
     <<: *node
     hostname: n2
     environment: { <<: *settings, LOGBOOM_NODE_ID: 2, LOGBOOM_NODE_NAME: n2, LOGBOOM_ADVERTISED_ADDRESSES: 'n2:7400' }
-    ports: ['127.0.0.1:${N2_PORT:-7410}:7400']
+    ports: ['127.0.0.1:${N2_PORT:-7410}:7400', '127.0.0.1:${N2_API_PORT:-7413}:7403']
     volumes: ['n2:/var/lib/logboom', 'snapshots:/snapshots']
 
   n3:
     <<: *node
     hostname: n3
     environment: { <<: *settings, LOGBOOM_NODE_ID: 3, LOGBOOM_NODE_NAME: n3, LOGBOOM_ADVERTISED_ADDRESSES: 'n3:7400' }
-    ports: ['127.0.0.1:${N3_PORT:-7420}:7400']
+    ports: ['127.0.0.1:${N3_PORT:-7420}:7400', '127.0.0.1:${N3_API_PORT:-7423}:7403']
     volumes: ['n3:/var/lib/logboom', 'snapshots:/snapshots']
 
   # The command line: `docker compose run --rm client COMMAND`. It depends on no node: running it starts none.

@@ -1,6 +1,6 @@
 /** Configuration of a node. */
 export { advertisedLinkAddress, isListed, linkListenAddress, replicationFactorOf, trimModeOf } from './validation.js';
-export { listenerAddress } from './listener-validation.js';
+export { exposureViolations, listenerAddress } from './listener-validation.js';
 export type { ListenerName } from './listener-settings.js';
 export { loadConfiguration } from './load.js';
 export type { ConfigurationSources } from './load.js';

@@ -1,6 +1,6 @@
 /** The settings of the listeners for senders, and of what they share. Part of the table in settings.ts. */
 import { topicShardsMax } from '../base/shards.js';
-import { bytes, durationMs, file, flag, integer, optionalInteger, text } from './setting-kinds.js';
+import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
 
 const kib = 2 ** 10;
@@ -15,14 +15,14 @@ export const listenerPortOffsets = { api: 3, syslog: 6, lumberjack: 7 } as const
 export type ListenerName = keyof typeof listenerPortOffsets;
 
 type AddressSettings = Readonly<{
-  enabled: Setting<boolean>;
+  enabled: Setting<boolean | 'auto'>;
   host: Setting<string>;
   port: Setting<number | undefined>;
 }>;
 
 function addressSettings(name: ListenerName, what: string): AddressSettings {
   return {
-    enabled: flag({ default: false, description: `Listens for ${what}. "logboom dev" switches it on.` }),
+    enabled: flagOrAuto({ default: false, description: `Listens for ${what}. With auto, as in "logboom dev", the node does without it where its port is taken or it would not be secured.` }),
     host: text({ default: '', defaultText: 'host', description: `Address to listen on for ${what}.` }),
     port: optionalInteger({
       default: undefined,
@@ -65,26 +65,6 @@ export const listenerSettings = {
   },
   ingest: {
     topic: text({ default: 'logs', min: 1, description: 'Topic of senders that name none.' }),
-    newTopic: {
-      shards: integer({
-        default: 1,
-        min: 1,
-        max: topicShardsMax,
-        description: 'Shards of a topic that a sender creates by writing to it.',
-      }),
-      retentionAgeMs: durationMs({
-        default: 0,
-        min: 0,
-        max: 36_500 * dayMs,
-        description: 'Retention by age of a topic that a sender creates; 0 keeps its records.',
-      }),
-      retentionBytes: bytes({
-        default: 0,
-        min: 0,
-        max: 2 ** 50,
-        description: 'Retention by size of a topic that a sender creates; 0 keeps its records.',
-      }),
-    },
     bodyBytes: bytes({
       default: 64 * mib,
       min: kib,
@@ -119,6 +99,26 @@ export const listenerSettings = {
       description: 'How long a sender may take over a request, message or window that it has begun.',
     }),
   },
+    newTopics: {
+      shards: integer({
+        default: 1,
+        min: 1,
+        max: topicShardsMax,
+        description: 'Shards of a topic that a sender creates by writing to it.',
+      }),
+      retentionAgeMs: durationMs({
+        default: 0,
+        min: 0,
+        max: 36_500 * dayMs,
+        description: 'Retention by age of a topic that a sender creates; 0 keeps its records.',
+      }),
+      retentionBytes: bytes({
+        default: 0,
+        min: 0,
+        max: 2 ** 50,
+        description: 'Retention by size of a topic that a sender creates; 0 keeps its records.',
+      }),
+    },
   workers: {
     threads: integer({
       default: 2,

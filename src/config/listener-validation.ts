@@ -27,7 +27,7 @@ export function listenerViolations(configuration: Configuration, taken: Readonly
   const found = topicViolations(configuration);
   const ports = new Map(taken);
   for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
-    if (!configuration[name].enabled) continue;
+    if (configuration[name].enabled !== true) continue;
     const key = `${name}.port`;
     const { port } = listenerAddress(configuration, name);
     const other = port === 0 ? undefined : ports.get(port);
@@ -51,7 +51,7 @@ function topicViolations({ ingest, syslog, lumberjack }: Configuration): Violati
 }
 
 /** Beyond loopback a listener is encrypted and knows its senders. Those of syslog and Lumberjack can show a certificate only. */
-function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
+export function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);
   if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];

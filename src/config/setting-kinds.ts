@@ -117,6 +117,13 @@ export function flag(options: Common<boolean>): Setting<boolean> {
   return make('true or false', parsed(parseBoolean, 'true or false'), options, String(options.default), true);
 }
 
+export function flagOrAuto(options: Common<boolean | 'auto'>): Setting<boolean | 'auto'> {
+  const form = 'true, false or auto';
+  const parse = (raw: string | number | boolean): boolean | 'auto' | undefined =>
+    String(raw).trim().toLowerCase() === 'auto' ? 'auto' : parseBoolean(raw);
+  return make(form, parsed(parse, form), options, String(options.default), true);
+}
+
 /** A word, in any case; `synonyms` are what other programs call the same. */
 export function oneOf<const Value extends string>(
   values: readonly Value[],

@@ -1,6 +1,8 @@
 /** The listeners for senders, with the sink and the worker threads that they share. */
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import { sleep } from '../base/ports/clock.js';
+import { LogboomError } from '../base/errors.js';
+import { exposureViolations } from '../config/index.js';
 import { Sink } from '../ingest/sink.js';
 import { WorkerPool } from '../platform/worker-pool.js';
 import type { ListenerName } from '../config/index.js';
@@ -26,7 +28,7 @@ export class Listeners {
   readonly #running: Listener[] = [];
 
   constructor(parts: ListenersParts) {
-    const { ingest, workers } = parts.configuration;
+    const { ingest, newTopics, workers } = parts.configuration;
     this.#workers = new WorkerPool({ module: workerModule, logger: parts.environment.logger, ...workers });
     const sink = new Sink({
       ...parts,
@@ -34,7 +36,7 @@ export class Listeners {
       limits: { bodyBytes: ingest.bodyBytes, nesting: ingest.nesting, records: streamsLimitsOf(parts.configuration) },
       inFlightBytes: ingest.inFlightBytes,
       waitMs: ingest.waitMs,
-      newTopic: ingest.newTopic,
+      newTopic: newTopics,
     });
     this.parts = { ...parts, sink, workers: this.#workers };
   }
@@ -42,10 +44,15 @@ export class Listeners {
   /** @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID */
   async run(): Promise<void> {
     for (const name of Object.keys(makers) as ListenerName[]) {
-      const listener = this.parts.configuration[name].enabled ? await makers[name]?.(this.parts) : undefined;
-      if (listener === undefined) continue;
-      this.#running.push(listener);
-      this.addresses[name] = await listener.run();
+      const { enabled } = this.parts.configuration[name];
+      if (enabled === false) continue;
+      try {
+        await this.#start(name);
+      } catch (error) {
+        if (enabled !== 'auto') throw error;
+        const cause = (error as Error).message;
+        this.parts.environment.logger.warn('the node does without a listener', { listener: name, cause });
+      }
     }
   }
 
@@ -65,5 +72,19 @@ export class Listeners {
   async stop(): Promise<void> {
     this.parts.sink.stop();
     await Promise.all([...this.#running.splice(0).map(async (listener) => listener.stop()), this.#workers.stop()]);
+  }
+
+  async #start(name: ListenerName): Promise<void> {
+    const [exposure] = exposureViolations(this.parts.configuration, name);
+    if (exposure !== undefined) throw new LogboomError('CONFIGURATION_INVALID', exposure.message);
+    const listener = await makers[name]?.(this.parts);
+    if (listener === undefined) return;
+    try {
+      this.addresses[name] = await listener.run();
+    } catch (error) {
+      await listener.stop();
+      throw error;
+    }
+    this.#running.push(listener);
   }
 }

@@ -17,9 +17,10 @@ const nodesMax = 9;
 const examples = `
 Runs a whole cluster of processes on loopback until Ctrl-C, to try things out:
 gRPC on PORT, PORT + 10, PORT + 20 ..., HTTP (metrics and health) one above
-each, links between nodes two above. DIR/nodes.json has name, pid, addresses
-and state of each node, DIR/NAME/log what the node writes. Run again on the same
-DIR, the cluster goes on with what it stored.
+each, links between nodes two above, the HTTP API three, syslog six and
+Lumberjack seven above. DIR/nodes.json has name, pid, addresses and state of
+each node, DIR/NAME/log what the node writes. Run again on the same DIR, the
+cluster goes on with what it stored.
 
 Nothing is restarted by itself: nodes that are killed stay so until they are
 started, which is what this is for. \`cut\` interrupts the links of a node to the

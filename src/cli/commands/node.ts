@@ -7,12 +7,14 @@ import { formatDuration } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
+import { curlToTry, trialListenerFlags } from '../common/trial-listeners.js';
 
 const devExamples = `
-Runs one node with everything embedded, until Ctrl-C: gRPC on PORT, HTTP
-(metrics and health) on PORT + 1, links for other nodes that join on PORT + 2.
-Every setting that \`logboom server --help\`
-lists can be given as a flag or as a LOGBOOM_... environment variable too.
+Runs one node with everything embedded, until Ctrl-C: gRPC and OTLP on PORT,
+metrics and health on PORT + 1, links for other nodes that join on PORT + 2, the
+HTTP API with OTLP and Loki push on PORT + 3, syslog on PORT + 6, Lumberjack on
+PORT + 7. Every setting that \`logboom server --help\` lists can be given as a
+flag or as a LOGBOOM_... environment variable too.
 
 Examples:
   logboom dev
@@ -40,14 +42,14 @@ export function addNodeCommands(program: Command, io: CommandIo, settings: reado
     .command('dev')
     .description('run one node, everything embedded')
     .option('--data-dir <dir>', 'where everything is stored (default: "data")')
-    .option('--port <n>', 'port of gRPC; HTTP and links take the next two (default: 7400)')
+    .option('--port <n>', 'port of gRPC; the other listeners take those above (default: 7400)')
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText('after', devExamples)
     .action(async (options: { dataDir?: string; port?: string }, command: Command) => {
       // For a person at a terminal: the banner says what an info log would.
       const chosen = [...flagsOf(options), ...command.args];
-      const defaults = [...quietDefaults(chosen, io), ...repositoryDefaults(options.dataDir, chosen, io)];
+      const defaults = [...quietDefaults(chosen, io), ...repositoryDefaults(options.dataDir, chosen, io), ...trialListenerFlags((name) => isGiven(name, chosen, io))];
       await run(io, undefined, [...defaults, ...chosen], true);
     });
   program
@@ -138,19 +140,30 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
   const append = existsSync('README.md')
     ? `${command} append hello README.md${address}`
     : `echo 'hello, log' | ${command} append hello${address}`;
-  const { links } = node.addresses;
-  const directory = node.isNewDirectory ? `${node.dataDirectory} (new)` : node.dataDirectory;
+  const { grpc, http, links, api, syslog, lumberjack } = node.addresses;
+  const rows = {
+    gRPC: configuration.otlp.grpc ? `${grpc}, also for OTLP` : grpc,
+    API: api && `${api}, also for OTLP and Loki push`,
+    syslog,
+    Beats: lumberjack,
+    HTTP: `${http}/metrics, ${http}/readyz`,
+    links: links && `${links}, for other nodes that join`,
+    data: node.isNewDirectory ? `${node.dataDirectory} (new)` : node.dataDirectory,
+  };
+  const table = Object.entries(rows).flatMap(([name, text]) => (text ? [`${name.padEnd(6)} ${text}`] : []));
+  const trials = [
+    append,
+    ...(api === undefined ? [] : [curlToTry(api)]),
+    `${command} read hello --limit 5${address}`,
+    `${command} tail hello${address}`,
+  ];
   return `${palette.bold(`logboom ${node.version}`)}, ready in ${formatDuration(node.startMs)}${replayed}
 
-  gRPC   ${node.addresses.grpc}
-  HTTP   ${node.addresses.http}/metrics, ${node.addresses.http}/readyz
-${links === '' ? '' : `  links  ${links}, for other nodes that join\n`}  data   ${directory}
+  ${table.join('\n  ')}
 
 Try, in another terminal:
 
-  ${append}
-  ${command} read hello --limit 5${address}
-  ${command} tail hello${address}
+  ${trials.join('\n  ')}
 
 Ctrl-C stops the node.
 `;

@@ -1,5 +1,6 @@
 /** The process of one node of a local cluster: started, found again by what `nodes.json` says, signalled. */
 import { spawn } from 'node:child_process';
+import { trialListenerFlags } from '../common/trial-listeners.js';
 import type { ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm, writeFile } from 'node:fs/promises';
@@ -63,6 +64,7 @@ export function flagsOf(entry: NodeEntry, nodes: readonly NodeEntry[], more: rea
       : [`--snapshots-repository=${path.join(path.dirname(entry.data_directory), '..', 'snapshots')}`]),
     // To try it out: what a snapshot covers goes at once, and a node that was away begins with it.
     ...(given('--trim-delay-ms') ? [] : ['--trim-delay-ms=0']),
+    ...trialListenerFlags((name) => given(`--${name}`)),
     ...more,
   ];
 }

@@ -1,0 +1,17 @@
+/** What `dev` and `cluster local` add to a node, so that senders can be tried without any setting. */
+
+const settings = {
+  'api-enabled': 'auto',
+  'syslog-enabled': 'auto',
+  'lumberjack-enabled': 'auto',
+  'otlp-grpc': 'true',
+};
+
+/** @param isGiven whether the user has set it, by the name of its flag without dashes in front */
+export function trialListenerFlags(isGiven: (name: string) => boolean): string[] {
+  return Object.entries(settings).flatMap(([name, value]) => (isGiven(name) ? [] : [`--${name}=${value}`]));
+}
+
+export function curlToTry(apiAddress: string): string {
+  return `curl -d 'hello from curl' ${apiAddress}/v1/topics/hello/records`;
+}
