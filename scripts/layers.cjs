@@ -110,7 +110,6 @@ const confinedPackages = [
     package: '(@grpc/[^/]+|grpc-health-check)',
     importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-)|auth/|protocols/grpc/|client/)',
   },
-  { name: 'threads', package: 'piscina', importers: '^src/platform/' },
   { name: 'logging', package: 'pino', importers: '^src/platform/' },
   { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },

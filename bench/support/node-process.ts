@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeNodePorts } from '../../test/integration/support/free-ports.js';
+import { freeDevPorts } from '../../test/integration/support/free-ports.js';
 import { anonymousBytesOf, cpuSecondsOf, writtenBytesOf } from './proc.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
@@ -36,7 +36,7 @@ export interface NodeProcessOptions {
 
 export async function startNodeProcess(options: NodeProcessOptions): Promise<NodeProcess> {
   const dataDirectory = options.dataDirectory ?? (await mkdtemp(path.join(options.parentDirectory, 'logboom-bench-')));
-  const port = await freeNodePorts();
+  const port = await freeDevPorts();
   const child = spawn(
     process.execPath,
     [

@@ -22,7 +22,10 @@ type AddressSettings = Readonly<{
 
 function addressSettings(name: ListenerName, what: string): AddressSettings {
   return {
-    enabled: flagOrAuto({ default: false, description: `Listens for ${what}. With auto, as in "logboom dev", the node does without it where its port is taken or it would not be secured.` }),
+    enabled: flagOrAuto({
+      default: false,
+      description: `Listens for ${what}. With auto, as in "logboom dev", the node does without it where its port is taken or it would not be secured.`,
+    }),
     host: text({ default: '', defaultText: 'host', description: `Address to listen on for ${what}.` }),
     port: optionalInteger({
       default: undefined,
@@ -99,26 +102,26 @@ export const listenerSettings = {
       description: 'How long a sender may take over a request, message or window that it has begun.',
     }),
   },
-    newTopics: {
-      shards: integer({
-        default: 1,
-        min: 1,
-        max: topicShardsMax,
-        description: 'Shards of a topic that a sender creates by writing to it.',
-      }),
-      retentionAgeMs: durationMs({
-        default: 0,
-        min: 0,
-        max: 36_500 * dayMs,
-        description: 'Retention by age of a topic that a sender creates; 0 keeps its records.',
-      }),
-      retentionBytes: bytes({
-        default: 0,
-        min: 0,
-        max: 2 ** 50,
-        description: 'Retention by size of a topic that a sender creates; 0 keeps its records.',
-      }),
-    },
+  newTopics: {
+    shards: integer({
+      default: 1,
+      min: 1,
+      max: topicShardsMax,
+      description: 'Shards of a topic that a sender creates by writing to it.',
+    }),
+    retentionAgeMs: durationMs({
+      default: 0,
+      min: 0,
+      max: 36_500 * dayMs,
+      description: 'Retention by age of a topic that a sender creates; 0 keeps its records.',
+    }),
+    retentionBytes: bytes({
+      default: 0,
+      min: 0,
+      max: 2 ** 50,
+      description: 'Retention by size of a topic that a sender creates; 0 keeps its records.',
+    }),
+  },
   workers: {
     threads: integer({
       default: 2,
@@ -136,7 +139,7 @@ export const listenerSettings = {
       default: minuteMs,
       min: 100,
       max: 60 * minuteMs,
-      description: 'How long a request may wait for a worker thread and run in it.',
+      description: 'How long a worker thread may work on one request.',
     }),
   },
 } as const;

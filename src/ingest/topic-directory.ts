@@ -75,16 +75,16 @@ export class TopicDirectory {
 
   async #find(topic: string, context: RequestContext): Promise<number> {
     const { stream } = await this.#api.call('GetStream', { name: topic }, context);
-    const shardCount = Math.max(1, (stream as { shardCount?: number } | undefined)?.shardCount ?? 1);
+    const shardCount = Math.max(1, stream?.shardCount ?? 1);
     if (this.#known.size >= knownMax) this.#known.clear();
     this.#known.set(topic, { shardCount, checkedMs: this.#clock.monotonicMs() });
     return shardCount;
   }
 
   async #create(name: string, context: RequestContext): Promise<void> {
-    const config = this.#newTopic;
+    const { shards, ...config } = this.#newTopic;
     try {
-      await this.#api.call('CreateStream', { name, config, ifNotExists: true }, context);
+      await this.#api.call('CreateTopic', { name, shards, config, ifNotExists: true }, context);
     } catch (cause) {
       if (!isLogboomError(cause) || cause.reason !== 'PERMISSION_DENIED') throw cause;
       throw new LogboomError(

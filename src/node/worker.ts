@@ -7,4 +7,4 @@ import type { Format } from '../ingest/format.js';
 
 const formats: readonly Format<never>[] = [linesFormat, jsonFormat];
 
-export default serveTasks([decodeTask(formats)]);
+serveTasks([decodeTask(formats)]);

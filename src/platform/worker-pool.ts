@@ -1,5 +1,6 @@
 /** Worker threads for whatever decodes records, so that the thread that runs consensus does not. */
-import { Piscina } from 'piscina';
+import { once } from 'node:events';
+import { parentPort, Worker } from 'node:worker_threads';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
@@ -20,20 +21,20 @@ export interface Workers {
   run<Input, Output>(task: Pick<Task<Input, Output>, 'name'>, input: Input, moved?: ArrayBuffer[]): Promise<Output>;
 }
 
-export interface Job {
+interface Job {
   readonly name: string;
   readonly input: unknown;
 }
 
 /** An error loses its class and fields between threads. */
-export type Outcome =
+type Outcome =
   | { readonly output: unknown }
   | { readonly refusal: { readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts } };
 
-/** The default export of a worker's module. */
-export function serveTasks(tasks: readonly Task<never, unknown>[]): (job: Job) => Promise<Outcome> {
+/** All that a worker's module does. A task that throws anything but a LogboomError ends the thread, whose state may be broken. */
+export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
-  return async ({ name, input }) => {
+  const outcomeOf = async ({ name, input }: Job): Promise<Outcome> => {
     const task = byName.get(name);
     if (task === undefined) throw new Error(`the workers have no task ${name}`);
     try {
@@ -43,39 +44,39 @@ export function serveTasks(tasks: readonly Task<never, unknown>[]): (job: Job) =
       return { refusal: { reason: error.reason, message: error.message, facts: error.facts } };
     }
   };
+  parentPort?.on('message', (job: Job) => void outcomeOf(job).then((outcome) => parentPort?.postMessage(outcome)));
 }
 
 export interface WorkerPoolOptions {
-  /** The module whose default export `serveTasks` has made. */
+  /** A module that calls `serveTasks`. */
   readonly module: URL;
   readonly threads: number;
   readonly heapBytes: number;
-  /** Of one task, its time in the queue included. After it the task's thread is ended. */
+  /** Of one task. After it the task's thread is ended. */
   readonly timeoutMs: number;
   readonly logger: Logger;
 }
 
 const mib = 2 ** 20;
 const idleMs = 60_000;
+/** V8's own is 48 MiB a thread; what a task allocates for one record dies long before this is full. */
+const youngGenerationMib = 16;
 
-/** Threads start with the first task and end when they have been idle for a while. */
+/**
+ * Tasks run in the order in which they came, one a thread. Threads start when there is work, and end when there has been none for
+ * a while. (Piscina 5 reorders tasks that have a timeout, and leaves them waiting when its last thread has died.)
+ */
 export class WorkerPool implements Workers {
   readonly #options: WorkerPoolOptions;
-  readonly #pool: Piscina<Job, Outcome>;
+  readonly #threads = new Set<Worker>();
+  /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
+  readonly #idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout }[] = [];
+  readonly #waiting: (() => void)[] = [];
+  #running = 0;
   #isStopped = false;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
-    this.#pool = new Piscina({
-      filename: options.module.href,
-      minThreads: 0,
-      maxThreads: options.threads,
-      idleTimeout: idleMs,
-      execArgv: [],
-      recordTiming: false,
-      resourceLimits: { maxOldGenerationSizeMb: Math.ceil(options.heapBytes / mib), maxYoungGenerationSizeMb: 16 },
-    });
-    this.#pool.on('error', (error: unknown) => options.logger.error('an idle worker thread failed', { error }));
   }
 
   async run<Input, Output>(
@@ -83,26 +84,71 @@ export class WorkerPool implements Workers {
     input: Input,
     moved: ArrayBuffer[] = [],
   ): Promise<Output> {
-    if (this.#isStopped) throw stopped();
-    const timeout = new AbortController();
-    const timer = setTimeout(() => timeout.abort(), this.#options.timeoutMs);
-    let outcome: Outcome;
+    if (this.#running < this.#options.threads) this.#running += 1;
+    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
-      outcome = await this.#pool.run({ name, input }, { transferList: moved, signal: timeout.signal });
-    } catch (error) {
-      throw this.#failure(name, error, timeout.signal.aborted);
+      const outcome = await this.#runNow({ name, input }, moved);
+      if ('output' in outcome) return outcome.output as Output;
+      const { reason, message, facts } = outcome.refusal;
+      throw new LogboomError(reason, message, { facts });
     } finally {
-      clearTimeout(timer);
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#running -= 1;
+      else next();
     }
-    if ('output' in outcome) return outcome.output as Output;
-    const { reason, message, facts } = outcome.refusal;
-    throw new LogboomError(reason, message, { facts });
   }
 
   /** Tasks under way are rejected. */
-  stop(): Promise<void> {
+  async stop(): Promise<void> {
     this.#isStopped = true;
-    return this.#pool.destroy();
+    await Promise.all([...this.#threads].map((worker) => this.#end(worker)));
+  }
+
+  async #runNow(job: Job, moved: ArrayBuffer[]): Promise<Outcome> {
+    if (this.#isStopped) throw stopped();
+    const worker = this.#take();
+    const over = new AbortController();
+    const onExit = (): void => over.abort('exit');
+    const timer = setTimeout(() => over.abort('late'), this.#options.timeoutMs);
+    worker.once('exit', onExit);
+    try {
+      worker.postMessage(job, moved);
+      const [outcome] = (await once(worker, 'message', { signal: over.signal })) as [Outcome];
+      this.#idle.push({ worker, timer: setTimeout(() => void this.#end(worker), idleMs).unref() });
+      return outcome;
+    } catch (error) {
+      const failure = this.#failure(job.name, error, over.signal.reason === 'late');
+      await this.#end(worker);
+      throw failure;
+    } finally {
+      clearTimeout(timer);
+      worker.off('exit', onExit);
+    }
+  }
+
+  #take(): Worker {
+    const idle = this.#idle.pop();
+    clearTimeout(idle?.timer);
+    if (idle !== undefined) return idle.worker;
+    const { module, heapBytes } = this.#options;
+    const worker = new Worker(module, {
+      execArgv: [],
+      resourceLimits: {
+        maxOldGenerationSizeMb: Math.ceil(heapBytes / mib),
+        maxYoungGenerationSizeMb: youngGenerationMib,
+      },
+    });
+    // A running task hears of the error as well, and reports it.
+    worker.on('error', () => void this.#end(worker));
+    this.#threads.add(worker);
+    return worker;
+  }
+
+  async #end(worker: Worker): Promise<void> {
+    const index = this.#idle.findIndex((idle) => idle.worker === worker);
+    if (index >= 0) clearTimeout(this.#idle.splice(index, 1)[0]?.timer);
+    await worker.terminate();
+    this.#threads.delete(worker);
   }
 
   #failure(task: string, error: unknown, isLate: boolean): LogboomError {
@@ -110,7 +156,7 @@ export class WorkerPool implements Workers {
     const { timeoutMs, heapBytes, logger } = this.#options;
     logger.error('a task failed in its worker thread', { task, error });
     if (isLate) {
-      const message = `no worker thread finished the request within ${timeoutMs} ms; send less at a time, or raise workers.threads`;
+      const message = `the request took more than the ${timeoutMs} ms of workers.timeoutMs; send less at a time`;
       return new LogboomError('DEADLINE_EXCEEDED', message, { cause: error });
     }
     const message =

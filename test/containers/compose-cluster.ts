@@ -32,7 +32,9 @@ export class ComposeCluster {
     this.ports = ports;
     this.#compose = [...compose, ...files.flatMap((file) => ['-f', path.join(root, file)]), '-p', project];
     const [n1, n2, n3] = ports.map(String);
-    const env = { ...process.env, IMAGE: image, N1_PORT: n1, N2_PORT: n2, N3_PORT: n3, ...variables };
+    const [a1, a2, a3] = ports.map((port) => String(port + 3));
+    const published = { N1_PORT: n1, N2_PORT: n2, N3_PORT: n3, N1_API_PORT: a1, N2_API_PORT: a2, N3_API_PORT: a3 };
+    const env = { ...process.env, IMAGE: image, ...published, ...variables };
     this.#options = { cwd: root, env };
   }
 

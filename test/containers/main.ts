@@ -254,7 +254,7 @@ async function withCluster(
   variables: NodeJS.ProcessEnv,
   work: (cluster: ComposeCluster) => Promise<void>,
 ): Promise<void> {
-  const first = await freePorts(nodeNames.length);
+  const first = await freePorts(2 * nodeNames.length);
   const project = `logboom-test-${process.pid}-${overrides.length}`;
   const files = ['docker-compose.yml', ...overrides];
   const cluster = new ComposeCluster(engine.compose, project, [first, first + 1, first + 2], files, variables);

@@ -49,7 +49,11 @@ export function addNodeCommands(program: Command, io: CommandIo, settings: reado
     .action(async (options: { dataDir?: string; port?: string }, command: Command) => {
       // For a person at a terminal: the banner says what an info log would.
       const chosen = [...flagsOf(options), ...command.args];
-      const defaults = [...quietDefaults(chosen, io), ...repositoryDefaults(options.dataDir, chosen, io), ...trialListenerFlags((name) => isGiven(name, chosen, io))];
+      const defaults = [
+        ...quietDefaults(chosen, io),
+        ...repositoryDefaults(options.dataDir, chosen, io),
+        ...trialListenerFlags((name) => isGiven(name, chosen, io)),
+      ];
       await run(io, undefined, [...defaults, ...chosen], true);
     });
   program

@@ -228,7 +228,7 @@ async function unknownPartitionsAreRefusedAtOnce(addresses: readonly string[]): 
 }
 
 test('a cluster on this machine: an append goes on while leaders die and come back, and Ctrl-C leaves nothing', async () => {
-  const port = await freePorts(2 * portStep + 3);
+  const port = await freePorts(2 * portStep + 8);
   const cluster = new RunningCluster(port);
   await cluster.ready();
   const nodes = cluster.nodes();
@@ -344,7 +344,7 @@ test('a cluster on this machine: an append goes on while leaders die and come ba
 });
 
 test('start of a node that was removed from the cluster does not say that it runs', async () => {
-  const cluster = new RunningCluster(await freePorts(2 * portStep + 3));
+  const cluster = new RunningCluster(await freePorts(2 * portStep + 8));
   await cluster.ready();
   const addresses = cluster.nodes().map(({ grpc }) => grpc);
   await run(['cluster', 'set', 'replication-factor', '2'], addresses.join(','));
@@ -359,7 +359,7 @@ test('start of a node that was removed from the cluster does not say that it run
 });
 
 test('a leader that is cut off: another one leads and appends go on; healed, it follows', async () => {
-  const port = await freePorts(2 * portStep + 3);
+  const port = await freePorts(2 * portStep + 8);
   const cluster = new RunningCluster(port);
   await cluster.ready();
   const nodes = cluster.nodes();

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { exitOf, runHere, startProcess } from '../../cli/command-runner.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
-import { freeNodePorts } from '../support/free-ports.js';
+import { freeDevPorts } from '../support/free-ports.js';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { S3Server, s3ServerBinary } from '../support/s3-server.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -136,7 +136,7 @@ test('three nodes with a directory each take snapshots, trim nothing, and say wh
 
 test('`logboom dev` takes a snapshot on demand, and trims by what it has flushed', async () => {
   const directory = path.join(temporaryDirectory(), 'data');
-  const port = await freeNodePorts();
+  const port = await freeDevPorts();
   const flags = ['--partitions=2', '--disk-low-water-mark-bytes=0', '--state-store-flush-age-ms=200'];
   const child = startProcess(['dev', '--data-dir', directory, '--port', String(port), ...flags]);
   onTestFinished(() => void child.kill('SIGKILL'));

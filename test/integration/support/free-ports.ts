@@ -20,6 +20,11 @@ export function freeNodePorts(): Promise<number> {
   return freePorts(3);
 }
 
+/** The same for a node with the listeners for senders, as `logboom dev` has them. */
+export function freeDevPorts(): Promise<number> {
+  return freePorts(8);
+}
+
 /** The first of `count` free ports, one after another. */
 export function freePorts(count: number): Promise<number> {
   const request = lastRequest.then(() => take(count));

@@ -149,7 +149,7 @@ async function useLocalCluster(session: Session, directory: string): Promise<voi
     await session.run('cluster local list', place);
     await session.run('cluster local stop', ['n1', ...place]);
   };
-  await session.run('cluster local', ['--port', `${await freePorts(23)}`, ...place, ...small], {
+  await session.run('cluster local', ['--port', `${await freePorts(28)}`, ...place, ...small], {
     interruptWhen: async (output) => {
       if (!output.includes('"ready"')) return false;
       // Interrupted after a failure too, so that no node is left behind.

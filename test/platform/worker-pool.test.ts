@@ -1,0 +1,56 @@
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, onTestFinished, test } from 'vitest';
+import { noLogger } from '../../src/base/ports/logger.js';
+import { WorkerPool } from '../../src/platform/worker-pool.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+
+const built = (file: string): string => JSON.stringify(new URL(`../../dist/${file}`, import.meta.url).href);
+
+const source = `
+import { serveTasks } from ${built('platform/worker-pool.js')};
+import { LogboomError } from ${built('base/errors.js')};
+serveTasks([
+  { name: 'double', run: (number) => 2 * number },
+  { name: 'refuse', run() { throw new LogboomError('INVALID_ARGUMENT', 'no', { facts: { field: 'a' } }); } },
+  { name: 'throw', run() { throw new TypeError('a bug'); } },
+  { name: 'grow', run() { for (const all = []; ; ) all.push(new Array(10000).fill(0.5)); } },
+  { name: 'hang', run() { for (;;); } },
+]);
+`;
+
+async function startPool(timeoutMs: number): Promise<WorkerPool> {
+  const file = path.join(await temporaryDirectory(), 'worker.mjs');
+  writeFileSync(file, source);
+  const pool = new WorkerPool({
+    module: pathToFileURL(file),
+    threads: 1,
+    heapBytes: 32 * 2 ** 20,
+    timeoutMs,
+    logger: noLogger,
+  });
+  onTestFinished(() => pool.stop());
+  return pool;
+}
+
+test('a task that is refused, fails or runs out of memory costs only itself', async () => {
+  const pool = await startPool(60_000);
+  const outcomes = await Promise.allSettled(
+    ['refuse', 'throw', 'grow', 'double'].map((name) => pool.run({ name }, 21)),
+  );
+  expect(outcomes).toMatchObject([
+    { reason: { reason: 'INVALID_ARGUMENT', message: 'no', facts: { field: 'a' } } },
+    { reason: { reason: 'WORKER_FAILED' } },
+    { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining('workers.heapBytes') as string } },
+    { value: 42 },
+  ]);
+});
+
+test('a task that does not end is stopped, and so is the pool', async () => {
+  const pool = await startPool(300);
+  await expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'DEADLINE_EXCEEDED' });
+  const underWay = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
+  await pool.stop();
+  await underWay;
+});
