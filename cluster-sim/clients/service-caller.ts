@@ -112,7 +112,7 @@ class ServedNode implements NodeCalls {
   async append(stream: StreamPlan, batch: Batch, conditions: AppendConditions): Promise<Appended> {
     if (this.#operation !== undefined) this.#operation.content = batch.values[0];
     const codec = batch.isCompressed ? Codec.zstd : Codec.none;
-    const setup = { connection: this.#connection, compressor: this.#compressor, codec };
+    const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels: async () => true };
     const records = batch.values.map((value) => ({ value }));
     return appendBatch(setup, stream.name, records, conditions);
   }

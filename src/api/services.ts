@@ -197,7 +197,16 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
   const { leaders, remote, nodes } = parts.cluster;
   const membership = new MembershipMethods(parts.cluster.membership, environment.random);
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
-  const cluster = new ClusterMethods({ configuration, partitions, router, nodeFacts, others: nodes, leaders });
+  const accepted = { featureLevel: parts.cluster.featureLevel, limits: streamsLimitsOf(configuration) };
+  const cluster = new ClusterMethods({
+    configuration,
+    partitions,
+    router,
+    nodeFacts,
+    others: nodes,
+    leaders,
+    ...accepted,
+  });
   return {
     cluster,
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding }),

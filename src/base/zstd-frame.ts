@@ -54,6 +54,9 @@ function* storedBlocks(
 const storedFrameBytes = (contentBytes: number): number =>
   storedHeaderBytes + 3 * Math.max(1, Math.ceil(contentBytes / blockBytesMax)) + contentBytes;
 
+/** The largest frame that zstd makes of so much content. */
+export const zstdBytesMax = (contentBytes: number): number => contentBytes + Math.ceil(contentBytes / 256) + 64;
+
 /**
  * The frame that holds `content` as it is, for what cannot be made smaller: one segment, raw blocks, no checksum.
  *

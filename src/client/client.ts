@@ -7,6 +7,8 @@ import type { AppenderLimits } from './append/appender.js';
 import { appendBatch } from './append/append.js';
 import type { AppendBatchOptions, AppendBatchResult } from './append/append.js';
 import type { RecordInput } from './append/batch-buffer.js';
+import { SharedLabels } from './append/labels.js';
+import type { Labels } from './append/labels.js';
 import { Cluster } from './admin/cluster.js';
 import type { Limits } from './admin/cluster.js';
 import { Connection } from './routing/connection.js';
@@ -72,6 +74,8 @@ export interface AppenderOptions extends Partial<AppenderLimits> {
   /** Append only as long as the stream's positions go on from here without records of others in between. */
   readonly expectedNextSeq?: number | undefined;
   readonly codec?: 'zstd' | 'none' | undefined;
+  /** Of every record; stored once per batch. */
+  readonly labels?: Labels | undefined;
   /** Aborts the appender: what is pending is rejected with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** Called when nothing could be stored for a second; the appender goes on trying until `giveUpAfterMs`. */
@@ -90,6 +94,8 @@ const defaultAppenderLimits: AppenderLimits = {
   pendingRecordsMax: 100_000,
   giveUpAfterMs: 60_000,
 };
+
+const limitsAgeMsMax = 60_000;
 
 const defaultAddress = '127.0.0.1:7400';
 
@@ -112,6 +118,7 @@ export class LogboomClient {
   readonly #reader: ReaderSetup;
   readonly #appenders = new Set<Appender>();
   #isClosing = false;
+  #limitsAskedAtMs: number | undefined;
 
   /** @param ports of the real world, unless there is another one */
   constructor(options: ClientOptions = {}, ports = nodePorts) {
@@ -136,7 +143,7 @@ export class LogboomClient {
     this.#reader = {
       connection: this.#connection,
       compressor: this.#compressor,
-      acceptCodecs: [Codec.none, Codec.zstd],
+      acceptCodecs: [Codec.none, Codec.zstd, Codec.zstdLabels],
     };
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
@@ -161,7 +168,10 @@ export class LogboomClient {
     options: AppendBatchOptions = {},
   ): Promise<AppendBatchResult> {
     const codec = options.codec === undefined ? this.#codec : codecOf(options.codec);
-    return appendBatch({ connection: this.#connection, compressor: this.#compressor, codec }, stream, records, options);
+    const takesLabels = async (bounds: CallOptions): Promise<boolean> =>
+      (await this.#limits(bounds)).labels !== undefined;
+    const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels };
+    return appendBatch(setup, stream, records, options);
   }
 
   /**
@@ -178,7 +188,7 @@ export class LogboomClient {
     const [state, serverLimits] = await Promise.all([
       // Also without a producer: it tells whether the stream is there, and its epoch.
       this.producer(stream, wanted?.id ?? '-', { signal }),
-      this.cluster.limits({ signal }),
+      this.#limits({ signal }),
       codec === Codec.none ? undefined : this.#compressor.load(),
     ]);
     // A session stays where it is opened until it is at rest.
@@ -199,6 +209,7 @@ export class LogboomClient {
       },
       limits,
       recordLimits: serverLimits,
+      labelling: { shared: new SharedLabels(options.labels), hasCodec: serverLimits.labels !== undefined },
       codec,
       nextRecordNumber: wanted ? state.nextRecordNumber : 0,
       expectedNextSeq: options.expectedNextSeq,
@@ -261,6 +272,16 @@ export class LogboomClient {
     this.#connection.close();
     this.#compressor.close();
     for (const closing of closings) if (closing.status === 'rejected') throw closing.reason;
+  }
+
+  /** A cluster that takes no labels is asked again now and then: it may have been upgraded. */
+  async #limits({ signal, deadlineMs }: CallOptions): Promise<Limits> {
+    const nowMs = this.#ports.clock.monotonicMs();
+    const limits = await this.cluster.limits({ signal, deadlineMs });
+    this.#limitsAskedAtMs ??= nowMs;
+    if (limits.labels !== undefined || nowMs - this.#limitsAskedAtMs < limitsAgeMsMax) return limits;
+    this.#limitsAskedAtMs = nowMs;
+    return (await this.cluster.describe({ signal, deadlineMs, ownView: true })).limits;
   }
 }
 

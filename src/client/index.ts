@@ -5,6 +5,7 @@ export type { AppendBatchOptions, AppendBatchResult } from './append/append.js';
 export { Appender } from './append/appender.js';
 export type { AppenderLimits, AppendResult } from './append/appender.js';
 export type { RecordFields, RecordInput } from './append/batch-buffer.js';
+export type { Labels } from './append/labels.js';
 export type {
   Cause,
   Cluster,

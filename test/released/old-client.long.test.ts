@@ -1,9 +1,14 @@
 /** The client library and the command line of a release, against today's server. */
 import path from 'node:path';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { Codec } from '../../src/base/ports/compressor.js';
+import { storedZstdFrame } from '../../src/base/zstd-frame.js';
+import type { LogRecord } from '../../src/client/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { ServerHost } from '../integration/support/server-process.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
+import type { StreamResponses } from '../support/messages.js';
+import { reasonOf, streamClient, unary } from '../support/test-node.js';
 import { jsonLines, today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { fixtureSettings, readContents, withRepository } from './support/contents.js';
@@ -76,6 +81,74 @@ describe.each(releases)('release %s', (commit) => {
     await expect(fenced.append('refused')).rejects.toMatchObject({ reason: 'FENCING_TOKEN_MISMATCH' });
     await client.streams.delete('orders');
     await expect(client.streams.get('orders')).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
+  });
+
+  test('its library sees labels as attributes, in pages, tails and context', async () => {
+    const cluster = await ClusterHosts.make(fixtureSettings);
+    await cluster.start();
+    const client = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
+    const writer = cluster.client();
+    await writer.streams.create('web');
+    const records = Array.from({ length: 600 }, (_, index) => ({
+      value: `line ${index}`,
+      labels: { host: `web-${index % 3}`, note: 'ü'.repeat(500) },
+      attributes: { n: String(index) },
+    }));
+    await writer.append('web', records);
+    const [first] = await writer.readPage('web', { limit: 1 });
+    expect(first?.labels).toHaveLength(2);
+
+    const expected = records.map(({ value, labels, attributes }) => [
+      value,
+      Object.entries({ ...labels, ...attributes }),
+    ]);
+    const shown = ({ text, attributes }: LogRecord) => [text, attributes.map(({ key, value }) => [key, value])];
+    const all = async (source: AsyncIterable<LogRecord>): Promise<unknown[]> => {
+      const seen: unknown[] = [];
+      for await (const record of source) if (seen.push(shown(record)) === records.length) break;
+      return seen;
+    };
+    expect(await all(client.read('web', { maxBytes: 10_000 }))).toEqual(expected);
+    expect(await all(client.read('web', { reverse: true }))).toEqual(expected.toReversed());
+    expect(await all(client.tail('web', { fromSeq: 0, maxBytes: 10_000 }))).toEqual(expected);
+    const around = await client.context('web', 300, { before: 2, after: 2 });
+    expect(around.records.map(shown)).toEqual(expected.slice(298, 303));
+  });
+
+  test("today's library writes labels as attributes until the cluster is at feature level 2", async () => {
+    const host = await ServerHost.make(fixtureSettings);
+    let count = 0;
+    /** By a new client: how many labels and attributes the records of an append and of an appender have. */
+    const written = async (): Promise<number[][]> => {
+      const client = host.client();
+      const labels = { host: 'web-1' };
+      const stream = `web-${(count += 1)}`;
+      await client.streams.create(stream);
+      await client.append(stream, ['a'], { labels });
+      await (await client.appender(stream, { labels })).append('b');
+      return [...(await client.readPage(stream))].map((record) => [record.labels.length, record.attributes.length]);
+    };
+    const asAttributes = [0, 1];
+    const asLabels = [1, 1];
+
+    host.program = release.server;
+    await host.start();
+    expect(await written()).toEqual([asAttributes, asAttributes]);
+    await host.client().cluster.setSetting('feature-level-max', '1');
+    await host.process.stop();
+
+    host.program = today.server;
+    await host.start();
+    expect(await written()).toEqual([asAttributes, asAttributes]);
+    const streams = streamClient(host.address);
+    onTestFinished(() => streams.close());
+    const compressed = storedZstdFrame(Uint8Array.of(0x0a, 0));
+    const batch = { codec: Codec.zstdLabels, recordCount: 1, uncompressedBytes: 2, compressed };
+    const refused = unary<StreamResponses>(streams)('append', { stream: 'web-1', batch });
+    expect(await reasonOf(refused)).toBe('FEATURE_LEVEL_UNSUPPORTED');
+
+    await host.client().cluster.setSetting('feature-level-max', undefined);
+    await expect.poll(written).toEqual([asLabels, asLabels]);
   });
 
   test('its commands print what they printed against its own server', async () => {

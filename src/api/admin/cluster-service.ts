@@ -18,6 +18,8 @@ import type { CallContext, MessageSink } from '../common/context.js';
 import type { Partitions, ShownReplica, StreamsReplica } from '../../cluster/common/partitions.js';
 import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../proto/codec.js';
+import { secondFeatureLevel } from '../../base/feature-level.js';
+import type { StreamsLimits } from '../../streams/index.js';
 import { methods } from '../../proto/methods.js';
 
 /** What the node says of itself, at the moment of the question. */
@@ -43,6 +45,8 @@ export interface ClusterParts {
   readonly partitions: Partitions;
   readonly router: Router;
   readonly nodeFacts: () => NodeFacts;
+  readonly featureLevel: () => number;
+  readonly limits: StreamsLimits;
   readonly others: ClusterNodes;
   readonly leaders: Pick<Leaders, 'routeOf'>;
 }
@@ -132,7 +136,18 @@ export class ClusterMethods {
         pageRecords: Math.min(limits.pageRecords, readLimits.recordsMax),
         attributesPerRecord: limits.attributesPerRecord,
         attributeBytesPerRecord: limits.attributeBytesPerRecord,
+        labels: this.#labelLimits(),
       },
+    };
+  }
+
+  #labelLimits(): messages.LabelLimits | undefined {
+    const { featureLevel, limits } = this.#parts;
+    if (featureLevel() < secondFeatureLevel) return undefined;
+    return {
+      labelsPerSet: limits.labelsPerSetMax,
+      labelBytesPerSet: limits.labelBytesPerSetMax,
+      attributesPerRecord: limits.labelledAttributesPerRecordMax,
     };
   }
 

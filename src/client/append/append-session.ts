@@ -216,7 +216,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     }
     // A deadline of the server's own: ours would not come as an answer.
     const again = isRetryable(error, this.#options.idempotent) || (this.#options.idempotent && isRetryLater(error));
-    if (again) {
+    // Labels are sent only when some node has said that the cluster takes them: this one is about to learn it.
+    if (again || isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) {
       this.#refusedCount += 1;
       this.#lastRefusal = error;
       return;

@@ -2,7 +2,9 @@ import { isLogboomError } from '../../base/errors.js';
 import { Codec } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { BatchBuffer } from './batch-buffer.js';
-import type { RecordInput } from './batch-buffer.js';
+import type { RecordFields, RecordInput } from './batch-buffer.js';
+import { SharedLabels } from './labels.js';
+import type { Labelling, Labels } from './labels.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isClientError, decodeResponse } from '../common/errors.js';
 import { HeaderWriter } from '../wire/request-header.js';
@@ -17,6 +19,8 @@ export interface AppendBatchOptions extends CallOptions {
   readonly fencingToken?: string | undefined;
   readonly expectedEpoch?: number | undefined;
   readonly codec?: 'zstd' | 'none' | undefined;
+  /** Of every record; stored once. */
+  readonly labels?: Labels | undefined;
 }
 
 export interface AppendBatchResult {
@@ -33,6 +37,8 @@ interface AppendSetup {
   readonly connection: Connection;
   readonly compressor: Compressor;
   readonly codec: Codec;
+  /** Whether the cluster takes the codec with labels; asked only for a batch that has some. */
+  readonly takesLabels: (options: CallOptions) => Promise<boolean>;
 }
 
 /** Smaller batches are not worth the codec's own bytes and time. */
@@ -45,26 +51,70 @@ export async function appendBatch(
   records: readonly RecordInput[],
   options: AppendBatchOptions,
 ): Promise<AppendBatchResult> {
+  const shared = new SharedLabels(options.labels);
+  const plain = { shared, hasCodec: false };
+  if (shared.set === undefined && !records.some(hasLabels)) return send(setup, stream, records, options, plain);
+  // Sent later than this call returns, when the caller may have used its buffers again.
+  const kept = records.map(copyOf);
+  if (await setup.takesLabels(options)) {
+    try {
+      return await send(setup, stream, kept, options, { shared, hasCodec: true });
+    } catch (error) {
+      // A leader that has not heard of the level yet; or a batch that was first sent before the upgrade, with attributes.
+      if (!isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED') && !isLogboomError(error, 'PRODUCER_CONFLICT'))
+        throw error;
+      return send(setup, stream, kept, options, plain).catch((again: unknown) => {
+        throw isLogboomError(again) && again.reason.endsWith('_TOO_LARGE') ? error : again;
+      });
+    }
+  }
+  return send(setup, stream, kept, options, plain);
+}
+
+const hasFields = (record: RecordInput): record is RecordFields =>
+  typeof record !== 'string' && !(record instanceof Uint8Array);
+
+const hasLabels = (record: RecordInput): boolean => hasFields(record) && record.labels !== undefined;
+
+function copyOf(record: RecordInput): RecordInput {
+  if (!hasFields(record)) return typeof record === 'string' ? record : Buffer.from(record);
+  const { value, timestampNanos, attributes, labels } = record;
+  return {
+    value: typeof value === 'string' ? value : Buffer.from(value),
+    timestampNanos,
+    attributes: attributes && { ...attributes },
+    labels: labels && { ...labels },
+  };
+}
+
+async function send(
+  setup: AppendSetup,
+  stream: string,
+  records: readonly RecordInput[],
+  options: AppendBatchOptions,
+  labelling: Labelling,
+): Promise<AppendBatchResult> {
   const { producer, fencingToken, expectedEpoch, expectedNextSeq } = options;
   const identity = producer && { id: producer.id, epoch: producer.epoch ?? 0 };
   const header = new HeaderWriter({ stream, fencingToken, expectedEpoch, producer: identity });
-  const buffer = new BatchBuffer(header.bytesMax, 1024, false);
+  const buffer = new BatchBuffer(header.bytesMax, 1024, false, labelling);
   for (const record of records) {
     buffer.measure(record);
     buffer.add(record);
   }
-  const { payloadBytes } = buffer;
+  const { payloadBytes, hasLabelSets } = buffer;
+  const codec = hasLabelSets ? Codec.zstdLabels : Codec.zstd;
   const compressed =
-    setup.codec === Codec.zstd && payloadBytes >= compressBytesMin
-      ? await setup.compressor.compress(Codec.zstd, buffer.payload)
+    hasLabelSets || (setup.codec === Codec.zstd && payloadBytes >= compressBytesMin)
+      ? await setup.compressor.compress(codec, buffer.payload)
       : undefined;
-  const worth = compressed && compressed.length < payloadBytes ? compressed : undefined;
+  const worth = compressed && (hasLabelSets || compressed.length < payloadBytes) ? compressed : undefined;
   const bytes = worth ? Buffer.concat([Buffer.allocUnsafe(header.bytesMax), worth]) : buffer.bytes;
   const start = header.writeBefore(bytes, header.bytesMax, {
     requestId: 0,
     firstRecordNumber: producer?.firstRecordNumber ?? 0,
     expectedNextSeq,
-    codec: worth ? Codec.zstd : Codec.none,
+    codec: worth ? codec : Codec.none,
     recordCount: buffer.recordCount,
     uncompressedBytes: payloadBytes,
     payloadBytes: worth?.length ?? payloadBytes,

@@ -1,9 +1,11 @@
-import { LogboomError } from '../../base/errors.js';
 import { Codec } from '../../base/ports/compressor.js';
+import { storedZstdFrame, zstdBytesMax } from '../../base/zstd-frame.js';
 import { AppendSession } from './append-session.js';
 import { BatchBuffer } from './batch-buffer.js';
 import type { RecordInput } from './batch-buffer.js';
-import type { Limits } from '../admin/cluster.js';
+import type { Labelling } from './labels.js';
+import { checkRecord } from './record-limits.js';
+import type { RecordLimits } from './record-limits.js';
 import { ClientError } from '../common/errors.js';
 import { HeaderWriter } from '../wire/request-header.js';
 import type { AppendTarget, BatchHeader } from '../wire/request-header.js';
@@ -44,15 +46,13 @@ export interface AppenderLimits {
   readonly giveUpAfterMs: number;
 }
 
-/** The server's: it would refuse the whole batch for one record beyond them. */
-type RecordLimits = Pick<Limits, 'recordBytes' | 'attributesPerRecord' | 'attributeBytesPerRecord'>;
-
 /** What an appender stands on; made by `LogboomClient.appender`. */
 export interface AppenderSetup {
   readonly calls: SessionCalls;
   readonly target: AppendTarget;
   readonly limits: AppenderLimits;
   readonly recordLimits: RecordLimits;
+  readonly labelling: Labelling;
   readonly codec: Codec;
   readonly compressor: ClientCompressor;
   readonly nextRecordNumber: number;
@@ -318,14 +318,14 @@ export class Appender {
     const { limits, recordLimits } = this.#setup;
     const open = this.#open;
     checkRecord(open, recordLimits);
-    this.#pendingBytes += encodedBytes;
-    if (
-      open.recordCount > 0 &&
-      (open.recordCount >= limits.batchRecordsMax || open.payloadBytes + encodedBytes > this.#batchBytesMax())
-    ) {
+    // With label sets it goes as a zstd frame even when that is larger.
+    const isFramed = open.hasLabelSets || open.measuredLabelSet !== undefined;
+    const bytes = isFramed ? zstdBytesMax(open.payloadBytes + encodedBytes) : open.payloadBytes + encodedBytes;
+    if (open.recordCount > 0 && (open.recordCount >= limits.batchRecordsMax || bytes > this.#batchBytesMax())) {
       this.#seal();
-      this.#open.copyMeasure(open);
-    }
+      const movedBytes = this.#open.copyMeasure(open);
+      this.#pendingBytes += movedBytes;
+    } else this.#pendingBytes += encodedBytes;
     return this.#open;
   }
 
@@ -412,17 +412,20 @@ export class Appender {
       const start = this.#header.writeBefore(buffer.bytes, end, header(Codec.none, batch.payloadBytes));
       return buffer.bytes.subarray(start, buffer.position);
     };
+    const { hasLabelSets } = buffer;
+    const codec = hasLabelSets ? Codec.zstdLabels : Codec.zstd;
     const finish = (compressed: Uint8Array): void => {
-      if (!this.#worthCompressing(compressed.length, batch.payloadBytes)) batch.request = uncompressed();
+      const isWorthIt = this.#worthCompressing(compressed.length, batch.payloadBytes);
+      if (!isWorthIt && !hasLabelSets) batch.request = uncompressed();
       else {
         const request = Buffer.allocUnsafe(this.#header.bytesMax + compressed.length);
-        const start = this.#header.writeBefore(request, this.#header.bytesMax, header(Codec.zstd, compressed.length));
+        const start = this.#header.writeBefore(request, this.#header.bytesMax, header(codec, compressed.length));
         request.set(compressed, this.#header.bytesMax);
         batch.request = request.subarray(start);
         this.#recycle(batch);
       }
     };
-    if (!this.#compresses(batch.payloadBytes)) {
+    if (!hasLabelSets && !this.#compresses(batch.payloadBytes)) {
       batch.request = uncompressed();
       return;
     }
@@ -430,11 +433,12 @@ export class Appender {
     const now = compressor.compressNow(buffer.payload);
     if (now) return finish(now);
     void compressor
-      .compress(Codec.zstd, buffer.payload)
+      .compress(codec, buffer.payload)
       .then(finish, (error: unknown) => {
         // The server takes it as it is; only bytes are lost.
         this.#setup.calls.connection.options.logger.warn('compression failed, sending uncompressed', { error });
-        batch.request = uncompressed();
+        if (hasLabelSets) finish(storedZstdFrame(buffer.payload));
+        else batch.request = uncompressed();
       })
       .finally(() => this.#session.pump());
   }
@@ -462,7 +466,12 @@ export class Appender {
       return free;
     }
     const capacityBytes = Math.min(initialCapacityBytes, this.#setup.limits.batchBytesMax);
-    return new BatchBuffer(this.#header.bytesMax, capacityBytes, this.#setup.codec !== Codec.none);
+    return new BatchBuffer(
+      this.#header.bytesMax,
+      capacityBytes,
+      this.#setup.codec !== Codec.none,
+      this.#setup.labelling,
+    );
   }
 
   #recycle(batch: PendingBatch): void {
@@ -567,25 +576,6 @@ export class Appender {
 
   #wake(waiters: (() => void)[]): void {
     for (const resolve of waiters) resolve();
-  }
-}
-
-/** @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE about the record measured last */
-function checkRecord(measured: BatchBuffer, limits: RecordLimits): void {
-  const { measuredRecordBytes: bytes, measuredAttributeCount, measuredAttributeBytes } = measured;
-  if (bytes > limits.recordBytes) {
-    const message = `the record has ${bytes} bytes encoded, the limit is ${limits.recordBytes}; split it or raise the server's limit`;
-    throw new LogboomError('RECORD_TOO_LARGE', message, { facts: { bytes, bytes_max: limits.recordBytes } });
-  }
-  if (measuredAttributeCount > limits.attributesPerRecord) {
-    const facts = { attributes: measuredAttributeCount, attributes_max: limits.attributesPerRecord };
-    const message = `the record has ${facts.attributes} attributes, the limit is ${facts.attributes_max}`;
-    throw new LogboomError('ATTRIBUTES_TOO_LARGE', message, { facts });
-  }
-  if (measuredAttributeBytes > limits.attributeBytesPerRecord) {
-    const facts = { bytes: measuredAttributeBytes, bytes_max: limits.attributeBytesPerRecord };
-    const message = `the record has ${facts.bytes} bytes of attributes, the limit is ${facts.bytes_max}`;
-    throw new LogboomError('ATTRIBUTES_TOO_LARGE', message, { facts });
   }
 }
 

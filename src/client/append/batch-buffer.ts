@@ -1,4 +1,6 @@
 import { varintBytes, bigVarintBytes, writeVarint, writeBigVarint } from '../../base/varint.js';
+import { SharedLabels } from './labels.js';
+import type { Labelling, Labels, LabelSet } from './labels.js';
 
 /** A record with more than a value. */
 export interface RecordFields {
@@ -6,6 +8,8 @@ export interface RecordFields {
   /** The producer's own time, in nanoseconds since the Unix epoch; the server stores it and does not look at it. */
   readonly timestampNanos?: bigint | undefined;
   readonly attributes?: Readonly<Record<string, string>> | undefined;
+  /** Attributes that many records share, stored once per batch. They are added to those of the appender or append. */
+  readonly labels?: Labels | undefined;
 }
 
 /** What can be appended. A string is stored as UTF-8; bytes are copied at once, so the caller may use them again. */
@@ -14,7 +18,9 @@ export type RecordInput = string | Uint8Array | RecordFields;
 const valueTag = 0x0a;
 const timestampTag = 0x10;
 const attributeTag = 0x1a;
+const labelSetNumberTag = 0x20;
 const recordTag = 0x0a;
+const labelSetTag = 0x12;
 
 /** What stands behind the value. */
 interface Tail {
@@ -25,6 +31,8 @@ interface Tail {
 }
 
 const noTail: Tail = { bytes: Buffer.alloc(0), attributeCount: 0, attributeBytes: 0 };
+
+const noLabelling: Labelling = { shared: new SharedLabels(undefined), hasCodec: false };
 
 /** The writers behind `Buffer.write`, without its decisions; @types/node does not name them. */
 type WritableBuffer = Buffer & {
@@ -56,14 +64,20 @@ export class BatchBuffer {
   /** Bytes of the values alone. */
   valueBytes = 0;
   readonly #shared: boolean;
+  readonly #labelling: Labelling;
+  /** Of the label sets that were written, by identity. */
+  readonly #labelSetNumbers = new Map<string, number>();
 
   // Of the record measured last.
   #valueBytes = 0;
   #bodyBytes = 0;
   #tail = noTail;
+  #labelSet: LabelSet | undefined;
+  #labelSetNumber = 0;
 
   /** @param shared in memory that a worker thread can read in place */
-  constructor(headroomBytes: number, capacityBytes: number, shared: boolean) {
+  constructor(headroomBytes: number, capacityBytes: number, shared: boolean, labelling = noLabelling) {
+    this.#labelling = labelling;
     this.#shared = shared;
     this.headroomBytes = headroomBytes;
     this.bytes = this.#allocate(headroomBytes + capacityBytes);
@@ -86,6 +100,17 @@ export class BatchBuffer {
     this.position = this.headroomBytes;
     this.recordCount = 0;
     this.valueBytes = 0;
+    if (this.hasLabelSets) this.#labelSetNumbers.clear();
+  }
+
+  /** Then it must be sent in the codec with labels. */
+  get hasLabelSets(): boolean {
+    return this.#labelSetNumbers.size > 0;
+  }
+
+  /** Undefined also when its labels are written as attributes. */
+  get measuredLabelSet(): LabelSet | undefined {
+    return this.#labelSet;
   }
 
   /** Encoded size of the record message itself, which is what the server's record limit counts. */
@@ -102,25 +127,23 @@ export class BatchBuffer {
     return this.#tail.attributeBytes;
   }
 
-  /** Bytes that the record takes in the batch. */
+  /** Bytes that the record takes in the batch, with its label set when that is new there. */
   measure(record: RecordInput): number {
-    if (typeof record === 'string') return this.#measured(Buffer.byteLength(record, 'utf8'), noTail);
-    if (record instanceof Uint8Array) return this.#measured(record.length, noTail);
+    if (typeof record === 'string') return this.measureBytes(Buffer.byteLength(record, 'utf8'));
+    if (record instanceof Uint8Array) return this.measureBytes(record.length);
     const { value } = record;
     const valueBytes = typeof value === 'string' ? Buffer.byteLength(value, 'utf8') : value.length;
-    return this.#measured(valueBytes, encodeTail(record));
+    return this.#measured(valueBytes, encodeTail(record), this.#labelling.shared.with(record.labels));
   }
 
   /** The same for a record that is a part of a larger buffer. */
   measureBytes(length: number): number {
-    return this.#measured(length, noTail);
+    return this.#measured(length, noTail, this.#labelling.shared.set);
   }
 
-  /** Takes over what `other` measured, when the record goes into this buffer instead. */
-  copyMeasure(other: BatchBuffer): void {
-    this.#valueBytes = other.#valueBytes;
-    this.#bodyBytes = other.#bodyBytes;
-    this.#tail = other.#tail;
+  /** The same for what `other` measured, when the record goes into this buffer instead. */
+  copyMeasure(other: BatchBuffer): number {
+    return this.#measured(other.#valueBytes, other.#tail, other.#labelSet);
   }
 
   add(record: RecordInput): void {
@@ -147,16 +170,31 @@ export class BatchBuffer {
     else this.bytes.set(source, at);
   }
 
-  #measured(valueBytes: number, tail: Tail): number {
+  #measured(valueBytes: number, tail: Tail, labelSet: LabelSet | undefined): number {
+    if (labelSet !== undefined && !this.#labelling.hasCodec)
+      return this.#measured(valueBytes, withLabels(tail, labelSet), undefined);
     const valueField = valueBytes === 0 ? 0 : 1 + varintBytes(valueBytes) + valueBytes;
     this.#valueBytes = valueBytes;
     this.#tail = tail;
+    this.#labelSet = labelSet;
     this.#bodyBytes = valueField + tail.bytes.length;
-    return 1 + varintBytes(this.#bodyBytes) + this.#bodyBytes;
+    if (labelSet === undefined) return fieldBytes(this.#bodyBytes);
+    const known = this.#labelSetNumbers.get(labelSet.identity);
+    this.#labelSetNumber = known ?? this.#labelSetNumbers.size + 1;
+    this.#bodyBytes += 1 + varintBytes(this.#labelSetNumber);
+    return fieldBytes(this.#bodyBytes) + (known === undefined ? fieldBytes(labelSet.bytes.length) : 0);
+  }
+
+  #addLabelSet({ bytes, identity }: LabelSet): void {
+    const needed = this.position + fieldBytes(bytes.length);
+    if (needed > this.bytes.length) this.#grow(needed);
+    this.position = writeBytesField(this.bytes, this.position, labelSetTag, bytes);
+    this.#labelSetNumbers.set(identity, this.#labelSetNumber);
   }
 
   /** Writes what stands before the value; answers where the value goes. */
   #begin(): number {
+    if (this.#labelSet && this.#labelSetNumber > this.#labelSetNumbers.size) this.#addLabelSet(this.#labelSet);
     const needed = this.position + this.#bodyBytes + 12;
     if (needed > this.bytes.length) this.#grow(needed);
     const bytes = this.bytes;
@@ -176,6 +214,10 @@ export class BatchBuffer {
       this.bytes.set(tail, at);
       at += tail.length;
     }
+    if (this.#labelSet) {
+      this.bytes[at] = labelSetNumberTag;
+      at = writeVarint(this.bytes, at + 1, this.#labelSetNumber);
+    }
     this.position = at;
     this.recordCount += 1;
     this.valueBytes += this.#valueBytes;
@@ -191,6 +233,16 @@ export class BatchBuffer {
     const memory: Buffer = this.#shared ? Buffer.from(new SharedArrayBuffer(size)) : Buffer.allocUnsafeSlow(size);
     return memory as WritableBuffer;
   }
+}
+
+const fieldBytes = (length: number): number => 1 + varintBytes(length) + length;
+
+function withLabels(tail: Tail, { bytes, count, textBytes }: LabelSet): Tail {
+  return {
+    bytes: tail === noTail ? bytes : Buffer.concat([bytes, tail.bytes]),
+    attributeCount: count + tail.attributeCount,
+    attributeBytes: textBytes + tail.attributeBytes,
+  };
 }
 
 /** Timestamp and attributes, which most records lack. */

@@ -1,4 +1,4 @@
-import { Codec } from '../../base/ports/compressor.js';
+import { Codec, isCodec } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { ProtobufError, ProtobufReader, readVarint32, skipVarint, WireType } from '../../base/protobuf.js';
 import { ClientError } from '../common/errors.js';
@@ -85,7 +85,25 @@ export class LogRecord {
     return timestamp;
   }
 
+  /** Its labels, and then its own attributes. */
   get attributes(): readonly RecordAttribute[] {
+    const { labels, ownAttributes } = this;
+    return labels.length === 0 ? ownAttributes : [...labels, ...ownAttributes];
+  }
+
+  /** The attributes that it shares with the other records of its source. Records of one batch and source share the list. */
+  get labels(): readonly RecordAttribute[] {
+    if (!this.batch.hasLabelSets) return noAttributes;
+    let number = 0;
+    this.#each((reader) => {
+      if (reader.field === 4) number = reader.uint32();
+      else reader.skip();
+    });
+    return number === 0 ? noAttributes : this.batch.labelSet(number);
+  }
+
+  /** Without its labels. */
+  get ownAttributes(): readonly RecordAttribute[] {
     let attributes: RecordAttribute[] | undefined;
     this.#each((reader) => {
       if (reader.field === 3) (attributes ??= []).push(decodeAttribute(reader.message()));
@@ -115,7 +133,10 @@ export class BatchRecords {
   readonly bytes: Buffer;
   readonly windowOffset: number;
   readonly recordCount: number;
+  /** It came in the codec with labels. In the others, the fields of label sets are unknown fields. */
+  readonly hasLabelSets: boolean;
   #offsets: Uint32Array | undefined;
+  #labelSets: readonly (readonly RecordAttribute[])[] | undefined;
 
   constructor(slice: BatchSliceMessage, bytes: Buffer) {
     this.firstSeq = slice.firstSeq;
@@ -125,6 +146,14 @@ export class BatchRecords {
     this.bytes = bytes;
     this.windowOffset = slice.windowOffset;
     this.recordCount = slice.windowCount;
+    this.hasLabelSets = slice.batch?.codec === Codec.zstdLabels;
+  }
+
+  /** @param number as a record names it, from 1 */
+  labelSet(number: number): readonly RecordAttribute[] {
+    const labels = (this.#labelSets ??= decodeLabelSets(this.bytes))[number - 1];
+    if (labels === undefined) throw new ClientError('PROTOCOL', `a record names label set ${number}, which is missing`);
+    return labels;
   }
 
   /** Records ascending, or from the end of the window when `backward`. */
@@ -189,6 +218,24 @@ function findRecords(bytes: Buffer, skipped: number, count: number): Uint32Array
   return offsets;
 }
 
+function decodeLabelSets(bytes: Buffer): (readonly RecordAttribute[])[] {
+  const sets: (readonly RecordAttribute[])[] = [];
+  try {
+    for (const reader = new ProtobufReader(bytes); reader.next();) {
+      if (reader.field !== 2) {
+        reader.skip();
+        continue;
+      }
+      const labels: RecordAttribute[] = [];
+      for (const set = reader.message(); set.next();) labels.push(Object.freeze(decodeAttribute(set.message())));
+      sets.push(Object.freeze(labels));
+    }
+  } catch (error) {
+    throw asProtocolError(error);
+  }
+  return sets;
+}
+
 function decodeAttribute(reader: ProtobufReader): RecordAttribute {
   let key = '';
   let value = '';
@@ -227,7 +274,7 @@ async function unpackBatch(slice: BatchSliceMessage, compressor: Compressor): Pr
   const { batch } = slice;
   if (!batch) throw new ClientError('PROTOCOL', `a slice at ${slice.firstSeq} comes without its batch`);
   if (batch.codec === Codec.none) return new BatchRecords(slice, batch.records ?? noValue);
-  if (batch.codec !== Codec.zstd || !batch.compressed)
+  if (!isCodec(batch.codec) || !batch.compressed)
     throw new ClientError(
       'PROTOCOL',
       `a slice at ${slice.firstSeq} comes in codec ${batch.codec}, which was not asked for`,

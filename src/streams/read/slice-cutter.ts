@@ -5,7 +5,7 @@ import type { Lsn } from '../../base/ids.js';
 import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { encodeUtf8 } from '../../base/bytes.js';
-import { limitWindow } from '../../base/zstd-frame.js';
+import { limitWindow, zstdBytesMax } from '../../base/zstd-frame.js';
 import { LabelledRecords } from '../format/labelled-records.js';
 import { recordOffsets, sliceRecords } from '../format/record-walk.js';
 import type { StoredRecords } from '../format/stored-records.js';
@@ -120,7 +120,7 @@ export class SliceCutter {
     }
     // Whether labels come as labels must not depend on the size of a page.
     return {
-      bytesOf: ({ from, to }) => compressedBytesMax(records.labelledBytesMax(from, to)),
+      bytesOf: ({ from, to }) => (to > from ? zstdBytesMax(records.labelledBytesMax(from, to)) : 0),
       slice: async (window) => {
         const content = records.labelled(window.from, window.to);
         const payload = await this.#compressor.compress(codec, content);
@@ -147,9 +147,6 @@ export class SliceCutter {
     );
   }
 }
-
-/** What zstd makes of content that it cannot make smaller. */
-const compressedBytesMax = (bytes: number): number => (bytes === 0 ? 0 : bytes + Math.ceil(bytes / 256) + 64);
 
 /** Whether the stored RecordSet, unchanged, is the plain slice of the window. */
 export function isWholeRecordSet({ records }: LoadedBatch, { from, to }: Window): boolean {

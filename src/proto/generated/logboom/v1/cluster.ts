@@ -285,6 +285,16 @@ export interface Limits {
   readonly pageRecords: number;
   readonly attributesPerRecord: number;
   readonly attributeBytesPerRecord: number;
+  /** Set when the cluster takes CODEC_ZSTD_LABELS. */
+  readonly labels: LabelLimits | undefined;
+}
+
+/** Of batches with CODEC_ZSTD_LABELS. The bytes of a record's attributes are limited only by record_bytes there. */
+export interface LabelLimits {
+  readonly labelsPerSet: number;
+  /** Of keys and values. */
+  readonly labelBytesPerSet: number;
+  readonly attributesPerRecord: number;
 }
 
 export interface ListPartitionsRequest {
@@ -3234,6 +3244,7 @@ function createBaseLimits(): Limits {
     pageRecords: 0,
     attributesPerRecord: 0,
     attributeBytesPerRecord: 0,
+    labels: undefined,
   };
 }
 
@@ -3256,6 +3267,9 @@ export const Limits: MessageFns<Limits> = {
     }
     if (message.attributeBytesPerRecord !== 0) {
       writer.uint32(48).uint32(message.attributeBytesPerRecord);
+    }
+    if (message.labels !== undefined) {
+      LabelLimits.encode(message.labels, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -3321,6 +3335,14 @@ export const Limits: MessageFns<Limits> = {
             message.attributeBytesPerRecord = reader.uint32();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.labels = LabelLimits.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3344,6 +3366,88 @@ export const Limits: MessageFns<Limits> = {
     message.pageRecords = object.pageRecords ?? 0;
     message.attributesPerRecord = object.attributesPerRecord ?? 0;
     message.attributeBytesPerRecord = object.attributeBytesPerRecord ?? 0;
+    message.labels = (object.labels !== undefined && object.labels !== null)
+      ? LabelLimits.fromPartial(object.labels)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseLabelLimits(): LabelLimits {
+  return { labelsPerSet: 0, labelBytesPerSet: 0, attributesPerRecord: 0 };
+}
+
+export const LabelLimits: MessageFns<LabelLimits> = {
+  encode(message: LabelLimits, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.labelsPerSet !== 0) {
+      writer.uint32(8).uint32(message.labelsPerSet);
+    }
+    if (message.labelBytesPerSet !== 0) {
+      writer.uint32(16).uint32(message.labelBytesPerSet);
+    }
+    if (message.attributesPerRecord !== 0) {
+      writer.uint32(24).uint32(message.attributesPerRecord);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LabelLimits {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLabelLimits() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.labelsPerSet = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.labelBytesPerSet = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.attributesPerRecord = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<LabelLimits>): LabelLimits {
+    return LabelLimits.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LabelLimits>): LabelLimits {
+    const message = createBaseLabelLimits() as any;
+    message.labelsPerSet = object.labelsPerSet ?? 0;
+    message.labelBytesPerSet = object.labelBytesPerSet ?? 0;
+    message.attributesPerRecord = object.attributesPerRecord ?? 0;
     return message;
   },
 };

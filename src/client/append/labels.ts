@@ -1,0 +1,60 @@
+/** Label sets as the client writes them: encoded once, and named by number in the records of a batch. */
+import { ProtobufWriter } from '../../base/protobuf.js';
+
+/** Attributes that describe a source, and that its records share. */
+export type Labels = Readonly<Record<string, string>>;
+
+export interface LabelSet {
+  /** The fields of a LabelSet message, which are also those of a record's attributes. */
+  readonly bytes: Buffer;
+  /** Equal for equal sets. */
+  readonly identity: string;
+  readonly count: number;
+  /** Of keys and values alone. */
+  readonly textBytes: number;
+}
+
+/** Sorted by key, as the server's listeners do: a set has one encoding, and so one shard. Undefined without labels. */
+export function encodeLabels(labels: Labels | undefined): LabelSet | undefined {
+  const pairs = Object.entries(labels ?? {}).sort(([left], [right]) => (left < right ? -1 : 1));
+  if (pairs.length === 0) return undefined;
+  const writer = new ProtobufWriter();
+  let textBytes = 0;
+  for (const [key, value] of pairs) {
+    writer.message(3, new ProtobufWriter().string(1, key).string(2, value));
+    textBytes += Buffer.byteLength(key) + Buffer.byteLength(value);
+  }
+  const bytes = Buffer.from(writer.finish());
+  return { bytes, identity: bytes.toString('latin1'), count: pairs.length, textBytes };
+}
+
+/** The labels of an appender or an append, with those of single records on top. */
+export class SharedLabels {
+  readonly set: LabelSet | undefined;
+  readonly #labels: Labels;
+  /** Records mostly come in runs of one source. A copy, for the caller may change its object. */
+  #last: { readonly pairs: readonly [string, string][]; readonly set: LabelSet | undefined } | undefined;
+
+  constructor(labels: Labels | undefined) {
+    this.#labels = { ...labels };
+    this.set = encodeLabels(labels);
+  }
+
+  with(own: Labels | undefined): LabelSet | undefined {
+    if (own === undefined) return this.set;
+    const pairs = Object.entries(own);
+    const last = this.#last;
+    const isSame = ([key, value]: [string, string], at: number): boolean =>
+      pairs[at]?.[0] === key && own[key] === value;
+    if (last?.pairs.length === pairs.length && last.pairs.every(isSame)) return last.set;
+    this.#last = { pairs, set: encodeLabels({ ...this.#labels, ...own }) };
+    return this.#last.set;
+  }
+}
+
+/** How the records of a batch get their labels. */
+export interface Labelling {
+  readonly shared: SharedLabels;
+  /** The cluster takes the codec with labels; otherwise they are written as each record's first attributes. */
+  readonly hasCodec: boolean;
+}
