@@ -90,7 +90,7 @@ const rooms = {
   tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
-  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'admin'],
+  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
   protocols: ['common', 'grpc', 'http'],
   cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };

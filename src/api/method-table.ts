@@ -140,6 +140,15 @@ export const methodTable: MethodTable = {
     route: routes.streamLeader({ isIdempotent: false }),
     handle: ({ topicChanges }, request, context) => topicChanges.delete(request, context),
   },
+  ReadTopic: {
+    requires: onStream('read'),
+    route: routes.thisNode,
+    handle: ({ topicReads }, bytes, context) => topicReads.read(bytes, context),
+  },
+  TailTopic: {
+    requires: onStream('read'),
+    handle: ({ topicReads }, ...call) => topicReads.tail(...call),
+  },
   GetShardPlan: {
     requires: onStream('admin'),
     route: routes.streamLeader({ isIdempotent: true }),

@@ -30,6 +30,8 @@ import { ReadBounds } from './streams/read-bounds.js';
 import { Pages, Reads } from './streams/reads.js';
 import { StreamMethods } from './streams/stream-service.js';
 import { Tails } from './streams/tails.js';
+import { streamCalls } from './topic-reads/stream-calls.js';
+import { TopicReads } from './topic-reads/topic-reads.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
 import { TopicChanges } from './topics/topic-changes.js';
@@ -83,6 +85,7 @@ interface StreamServices {
 }
 
 interface TopicServices {
+  readonly topicReads: TopicReads;
   readonly topicCatalog: TopicCatalog;
   readonly topicChanges: TopicChanges;
   readonly shards: ShardSync;
@@ -182,14 +185,26 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   };
 }
 
-function topicServices(
-  parts: ServicesParts,
-  { forwarding }: SharedServices,
-  { streams, listStreams }: StreamServices,
-): TopicServices {
+function topicServices(parts: ServicesParts, shared: SharedServices, local: StreamServices): TopicServices {
+  const { forwarding, readBudget } = shared;
+  const { streams, listStreams } = local;
+  const { clock, crc32 } = parts.environment;
   const shards = new ShardSync(streams, forwarding);
-  const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32: parts.environment.crc32 });
-  return { shards, topicCatalog: catalog, topicChanges: new TopicChanges({ streams, shards, catalog, forwarding }) };
+  const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
+  return {
+    shards,
+    topicCatalog: catalog,
+    topicChanges: new TopicChanges({ streams, shards, catalog, forwarding }),
+    topicReads: new TopicReads({
+      ...streamCalls(forwarding, local),
+      clock,
+      crc32,
+      explain: (error) => parts.cluster.leaders.explained(error),
+      budget: readBudget,
+      settings: parts.configuration.read,
+      pageRecordsMax: parts.configuration.limits.pageRecords,
+    }),
+  };
 }
 
 function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {

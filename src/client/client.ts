@@ -233,12 +233,12 @@ export class LogboomClient {
 
   /** One page of records. */
   readPage(stream: string, options: ReadPageOptions = {}): Promise<Page> {
-    return readPage(this.#reader, stream, options);
+    return readPage(this.#reader, { name: stream, isTopic: false }, options);
   }
 
   /** Page after page until the limit or the end of the stream; the next is fetched while one is being used. */
   readPages(stream: string, options: ReadOptions = {}): AsyncIterableIterator<Page> {
-    return readPages(this.#reader, stream, options);
+    return readPages(this.#reader, { name: stream, isTopic: false }, options);
   }
 
   /** The same, record by record. */
@@ -253,7 +253,35 @@ export class LogboomClient {
 
   /** The same in the portions in which they arrive. */
   tailPages(stream: string, options: TailOptions = {}): AsyncIterableIterator<TailPage> {
-    return tailPages(this.#reader, stream, options);
+    return tailPages(this.#reader, { name: stream, isTopic: false }, options);
+  }
+
+  /**
+   * One page of a topic: its shards merged by append time, each record with its `shard`. `fromSeq`, `expectedEpoch` and `minLsn`
+   * count within one shard, and are refused where there are several.
+   */
+  readTopicPage(topic: string, options: ReadPageOptions = {}): Promise<Page> {
+    return readPage(this.#reader, { name: topic, isTopic: true }, options);
+  }
+
+  /** As {@link readPages}, of a topic. */
+  readTopicPages(topic: string, options: ReadOptions = {}): AsyncIterableIterator<Page> {
+    return readPages(this.#reader, { name: topic, isTopic: true }, options);
+  }
+
+  /** The same, record by record. */
+  async *readTopic(topic: string, options: ReadOptions = {}): AsyncIterableIterator<LogRecord> {
+    for await (const page of this.readTopicPages(topic, options)) yield* page;
+  }
+
+  /** As {@link tail}, of all shards of a topic, including those that are added meanwhile. */
+  async *tailTopic(topic: string, options: TailOptions = {}): AsyncIterableIterator<LogRecord> {
+    for await (const page of this.tailTopicPages(topic, options)) yield* page;
+  }
+
+  /** The same in the portions in which they arrive. */
+  tailTopicPages(topic: string, options: TailOptions = {}): AsyncIterableIterator<TailPage> {
+    return tailPages(this.#reader, { name: topic, isTopic: true }, options);
   }
 
   /** The records around one record, by position and not by time. */

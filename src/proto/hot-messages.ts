@@ -86,6 +86,7 @@ export const batchSlice = message({
   windowOffset: field.uint32(5),
   windowCount: field.uint32(6),
   producer: field.message(7, producerPosition),
+  shard: field.uint32(8),
 });
 export type BatchSliceMessage = MessageValue<typeof batchSlice>;
 export const readResponse = message({
@@ -119,6 +120,14 @@ export const tailResponse = message({
   streamEpoch: field.uint64(6),
   appliedLsn: field.uint64(15),
 });
+
+// The fields of topics have the numbers of those of streams: the answer for a topic of one shard is that of its stream.
+const { stream: topic, ...readFields } = readRequest.fields;
+const { stream: _, ...tailFields } = tailRequest.fields;
+export const readTopicRequest = message({ topic, ...readFields });
+export const readTopicResponse = message({ ...readResponse.fields, shardCount: field.uint32(8) });
+export const tailTopicRequest = message({ topic, ...tailFields });
+export const tailTopicResponse = message({ ...tailResponse.fields, shardCount: field.uint32(8) });
 
 export const getContextRequest = message({
   stream: field.string(1),

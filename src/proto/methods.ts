@@ -14,6 +14,8 @@ const hotCodecs = {
   Read: { request: hot.readRequest, response: hot.readResponse },
   Tail: { request: hot.tailRequest, response: hot.tailResponse },
   GetContext: { request: hot.getContextRequest, response: hot.getContextResponse },
+  ReadTopic: { request: hot.readTopicRequest, response: hot.readTopicResponse },
+  TailTopic: { request: hot.tailTopicRequest, response: hot.tailTopicResponse },
 };
 
 type DefinitionsOf<Service> = Service extends { readonly methods: infer Methods } ? Methods[keyof Methods] : never;

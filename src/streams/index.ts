@@ -45,6 +45,9 @@ export { validateStreamName, validateTopicName } from './common/stream-name.js';
 
 export { PageReader } from './read/read-page.js';
 export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
+export { encodePageToken, parsePageToken, requireDirection } from './read/page-token.js';
+export { pageBytes, pageLimit } from './read/read-options.js';
+export { recordOffsets, sliceRecords } from './format/record-walk.js';
 export { listStreams } from './read/list.js';
 export { getProducer } from './state/producer-table.js';
 

@@ -43,6 +43,8 @@ const expected: Readonly<
   ListTopics: 'any token',
   UpdateTopic: { stream: ['admin'] },
   DeleteTopic: { stream: ['admin'] },
+  ReadTopic: { stream: ['read'] },
+  TailTopic: { stream: ['read'] },
   GetShardPlan: { stream: ['admin'] },
   SyncShard: { stream: ['admin'] },
   // With own_view any token will do; the request below is for all of it.
@@ -80,6 +82,8 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListTopics: () => ({}),
   UpdateTopic: (name) => ({ name, retentionBytes: 1_000_000 }),
   DeleteTopic: (name) => ({ name, expectedEpoch: 1 }),
+  ReadTopic: (topic) => ({ topic }),
+  TailTopic: (topic) => ({ topic, fromSeq: 0 }),
   GetShardPlan: (name) => ({ name }),
   SyncShard: (name) => ({ name: `${name}#1` }),
   DescribeCluster: () => ({}),

@@ -3,11 +3,12 @@ import type { Command } from 'commander';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
 import { RecordPrinter } from '../output/record-output.js';
 import { addBoundOptions } from './read.js';
 import type { BoundOptions } from './read.js';
 
-interface ContextCommandOptions extends CommonOptions, BoundOptions {
+interface ContextCommandOptions extends CommonOptions, BoundOptions, ShardOptions {
   readonly before: number;
   readonly after: number;
   readonly sameProducer?: boolean;
@@ -16,12 +17,13 @@ interface ContextCommandOptions extends CommonOptions, BoundOptions {
 const examples = `
 Prints the records around one record, by position and not by time; the record
 itself is marked with >. With --same-producer they are those that the same
-producer appended before and after it.
+producer appended before and after it. A topic of several shards needs --shard.
 
 Examples:
   logboom context web 4711
   logboom context web 4711 -B 0 -A 50
   logboom context web 4711 --same-producer
+  logboom context web 4711 --shard 2
 `;
 
 export function addContextCommand(program: Command, io: CommandIo): void {
@@ -33,6 +35,7 @@ export function addContextCommand(program: Command, io: CommandIo): void {
     .addOption(new Option('-B, --before <n>', 'records before it').argParser(countArgument).default(5))
     .addOption(new Option('-A, --after <n>', 'records after it').argParser(countArgument).default(5))
     .option('--same-producer', 'only records of the same producer')
+    .addOption(shardOption())
     .addHelpText('after', examples)
     .action((stream: string, seq: number, options: ContextCommandOptions) => context(io, stream, seq, options));
   withCommonOptions(addBoundOptions(command), io, ['text', 'json', 'raw']);
@@ -41,10 +44,16 @@ export function addContextCommand(program: Command, io: CommandIo): void {
 async function context(io: CommandIo, stream: string, seq: number, options: ContextCommandOptions): Promise<void> {
   const commandContext = makeContext(io, options.output);
   const { before, after, sameProducer, minLsn, stale } = options;
+  const { name, isTopic } = readSourceOf(stream, options);
   await withClient(options, async (client) => {
     const { signal, output } = commandContext;
-    const found = await client.context(stream, seq, { before, after, sameProducer, minLsn, stale, signal });
-    await new RecordPrinter(commandContext).print(found.records, seq);
+    if (isTopic) {
+      const isStale = stale === true || minLsn !== undefined;
+      const { shardCount } = await client.readTopicPage(name, { last: 0, stale: isStale, signal });
+      if (shardCount > 1) throw needsOneShard('a seq', name, shardCount);
+    }
+    const found = await client.context(name, seq, { before, after, sameProducer, minLsn, stale, signal });
+    await new RecordPrinter(commandContext).print(found.records, { marked: seq });
     const { beforeCount, afterCount, moreBefore, moreAfter, firstSeq, nextSeq } = found;
     if (options.output !== 'json') {
       const isCut = (moreBefore && beforeCount < before) || (moreAfter && afterCount < after);

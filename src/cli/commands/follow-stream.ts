@@ -3,9 +3,10 @@ import type { TailPage } from '../../client/index.js';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { inTermsOfFlags, readSourceOf, type ShardOptions } from '../common/read-source.js';
 import { noRecordsText, RecordPrinter } from '../output/record-output.js';
 
-export interface FollowOptions extends CommonOptions {
+export interface FollowOptions extends CommonOptions, ShardOptions {
   readonly from?: number;
   readonly since?: number;
   readonly pageToken?: string;
@@ -14,10 +15,11 @@ export interface FollowOptions extends CommonOptions {
   readonly stale?: boolean;
 }
 
-/** Position behind the page's last record; its own `nextSeq` is that of the stream. */
-function endOf({ batches }: TailPage): number {
+/** The flag that goes on behind a page, of which the last `unprinted` records were not printed. A token cannot leave any. */
+function flagBehind({ batches, shardCount, nextPageToken }: TailPage, unprinted: number): string | undefined {
+  if (shardCount > 1) return unprinted === 0 ? `--page-token ${nextPageToken}` : undefined;
   const last = batches.at(-1);
-  return last === undefined ? 0 : last.firstSeq + last.windowOffset + last.recordCount;
+  return last && `--from ${last.firstSeq + last.windowOffset + last.recordCount - unprinted}`;
 }
 
 /** @param defaultStart where to begin when the options name no place */
@@ -31,19 +33,20 @@ export async function followStream(
   const { from: fromSeq, since: sinceMs, pageToken, minLsn, stale } = options;
   const named = fromSeq !== undefined || sinceMs !== undefined || pageToken !== undefined;
   const start = named ? { fromSeq, sinceMs, pageToken } : defaultStart;
+  const { name, isTopic } = readSourceOf(stream, options);
   await withClient(options, async (client) => {
     const printer = new RecordPrinter(context);
     let left = options.limit ?? Number.POSITIVE_INFINITY;
-    let nextSeq: number | undefined;
+    let goOn: string | undefined;
     try {
       // The tail itself says nothing until a record comes.
       if (sinceMs !== undefined && options.output !== 'json') {
         const first = { sinceMs, limit: 1, minLsn, stale, signal: context.signal };
         // What is wrong with the stream or the server is for the tail to report, or to wait out.
-        const page = await client.readPage(stream, first).catch(() => undefined);
+        const page = await client[isTopic ? 'readTopicPage' : 'readPage'](name, first).catch(() => undefined);
         if (page?.recordCount === 0) context.note(`${noRecordsText(options)} so far; waiting`);
       }
-      const pages = client.tailPages(stream, {
+      const pages = client[isTopic ? 'tailTopicPages' : 'tailPages'](name, {
         ...start,
         minLsn,
         stale,
@@ -52,17 +55,16 @@ export async function followStream(
         onResumption: () => context.note(context.messagePalette.green('resumed')),
       });
       for await (const page of pages) {
-        await printer.print(page.recordCount > left ? [...page].slice(0, left) : page);
-        nextSeq = endOf(page) - Math.max(0, page.recordCount - left);
+        await printer.print(page.recordCount > left ? [...page].slice(0, left) : page, page);
+        goOn = flagBehind(page, Math.max(0, page.recordCount - left));
         left -= page.recordCount;
         if (left <= 0) break;
       }
     } catch (error) {
       // An interrupt is its ordinary end.
-      if (!context.signal.aborted) throw error;
+      if (!context.signal.aborted) throw inTermsOfFlags(error);
     }
     const isRead = options.output === 'text' && !context.output.closed.aborted;
-    if (isRead && nextSeq !== undefined)
-      context.note(context.messagePalette.dim(`what comes later: --from ${nextSeq}`));
+    if (isRead && goOn !== undefined) context.note(context.messagePalette.dim(`what comes later: ${goOn}`));
   });
 }

@@ -12,11 +12,13 @@ import {
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
+import { formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { inTermsOfFlags, needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
 import { noRecordsText, RecordPrinter } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
 
-interface ReadCommandOptions extends CommonOptions, BoundOptions {
+interface ReadCommandOptions extends CommonOptions, BoundOptions, ShardOptions {
   readonly from?: number;
   readonly since?: number;
   readonly last?: number;
@@ -34,6 +36,9 @@ from the newest, to the end. TIME is ISO 8601 (2026-01-31T12:00:00Z), 18:00,
 yesterday, how long ago (10m), Unix time, or what date prints; it is compared
 with the time of the append.
 
+The shards of a topic are merged by the time of the append, and each record is
+shown with its shard. --from, --to and --min-lsn need one: --shard N.
+
 At its end it prints a page token, with which a later read goes on: on standard
 error, or with --output json as next_page_token in a last line of its own.
 --output raw prints each record's bytes and an LF, and no token. In JSON a
@@ -48,6 +53,7 @@ Examples:
   logboom read web --since 10m --limit 100
   logboom read web --since 2026-01-31T12:00Z --until 2026-01-31T13:00Z
   logboom read web --from 100 --to 199
+  logboom read web --shard 2 --from 100
   logboom read web --reverse --limit 5
   logboom read web --last 20 --stale
   logboom read web --output raw > copy.log
@@ -85,14 +91,15 @@ export function addStartOptions(command: Command): Command {
         .argParser(timeArgument)
         .conflicts(['last', 'pageToken']),
     )
-    .addOption(new Option('--page-token <token>', 'go on where an earlier read ended'));
+    .addOption(new Option('--page-token <token>', 'go on where an earlier read ended'))
+    .addOption(shardOption());
 }
 
 export function addReadCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('read')
-    .description('print records of a stream')
-    .argument('<stream>', 'name of the stream')
+    .description('print records of a topic or a stream')
+    .argument('<stream>', 'name of the topic or stream')
     .addOption(
       new Option('-n, --last <n>', 'begin with the newest so many records')
         .argParser(positiveArgument)
@@ -117,10 +124,16 @@ export function addReadCommand(program: Command, io: CommandIo): void {
   withCommonOptions(addBoundOptions(addStartOptions(command)), io, ['text', 'json', 'raw']);
 }
 
-function whereItEnded({ end, nextPageToken, nextSeq }: Page, reverse = false): string {
+function whereItEnded({ end, nextPageToken, nextSeq, shardCount }: Page, reverse = false): string {
   if (end === 'limit') return `more with --page-token ${nextPageToken}${reverse ? ' --reverse' : ''}`;
   if (reverse) return 'that was the oldest';
-  return `end of the stream, next seq ${nextSeq}; what comes later: --page-token ${nextPageToken}`;
+  const place = shardCount > 1 ? 'end of the topic' : `end of the stream, next seq ${nextSeq}`;
+  return `${place}; what comes later: --page-token ${nextPageToken}`;
+}
+
+/** What the last line of JSON says beside the token. */
+function stateOf({ shardCount, firstSeq, nextSeq, appliedLsn }: Page): object {
+  return shardCount > 1 ? { shardCount } : { firstSeq, nextSeq, appliedLsn };
 }
 
 /** Undefined when neither `--to` nor `--until` is given. */
@@ -135,6 +148,7 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
   const { from: fromSeq, since: sinceMs, last, pageToken, reverse, limit, minLsn, stale } = options;
   const start = { fromSeq, sinceMs, last, pageToken };
   const wanted: ReadOptions = { ...start, reverse, limit, minLsn, stale, signal: context.signal };
+  const { name, isTopic } = readSourceOf(stream, options);
   await withClient(options, async (client) => {
     const printer = new RecordPrinter(context);
     let end: Page | undefined;
@@ -142,10 +156,11 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
     let beyond: LogRecord | undefined;
     let isEmpty = true;
     try {
-      for await (const page of client.readPages(stream, wanted)) {
+      for await (const page of client[isTopic ? 'readTopicPages' : 'readPages'](name, wanted)) {
+        if (options.to !== undefined && page.shardCount > 1) throw needsOneShard('--to', name, page.shardCount);
         const records = isBeyond === undefined ? undefined : [...page];
         beyond = isBeyond && records?.find(isBeyond);
-        await printer.print(records?.slice(0, beyond && records.indexOf(beyond)) ?? page);
+        await printer.print(records?.slice(0, beyond && records.indexOf(beyond)) ?? page, page);
         isEmpty &&= page.recordCount === 0 || (beyond !== undefined && beyond === records?.[0]);
         end = page;
         context.signal.throwIfAborted();
@@ -154,22 +169,21 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
     } catch (error) {
       // Whoever makes a copy must not take a part of it for the whole.
       if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: not everything was read');
-      if (!context.output.closed.aborted) throw error;
+      if (!context.output.closed.aborted) throw inTermsOfFlags(error);
       return;
     }
     if (isEmpty && (sinceMs !== undefined || options.until !== undefined)) context.note(noRecordsText(options));
     if (!end) return;
-    const { nextPageToken, firstSeq, nextSeq, appliedLsn } = end;
     // The token of the page would leave out what is behind the bound.
     if (beyond) {
-      const goOn = `more with --from ${beyond.seq}${reverse ? ' --reverse' : ''}`;
-      if (options.output === 'json')
-        await context.output.write(toJsonLine({ end: 'bound', firstSeq, nextSeq, appliedLsn }));
+      const start = end.shardCount > 1 ? `--since ${formatTime(beyond.appendTimeMs)}` : `--from ${beyond.seq}`;
+      const goOn = `more with ${start}${reverse ? ' --reverse' : ''}`;
+      if (options.output === 'json') await context.output.write(toJsonLine({ end: 'bound', ...stateOf(end) }));
       else if (options.output === 'text') context.note(context.messagePalette.dim(goOn));
       return;
     }
     if (options.output === 'json')
-      await context.output.write(toJsonLine({ nextPageToken, end: end.end, firstSeq, nextSeq, appliedLsn }));
+      await context.output.write(toJsonLine({ nextPageToken: end.nextPageToken, end: end.end, ...stateOf(end) }));
     else if (options.output === 'text') context.note(context.messagePalette.dim(whereItEnded(end, reverse)));
   });
 }

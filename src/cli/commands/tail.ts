@@ -14,7 +14,8 @@ const examples = `
 Prints the newest records and then what is appended, until Ctrl-C. A lost
 connection is resumed without a gap or a repeat; when retention overtakes the
 reader, or the stream is deleted, it ends with an error that says so. With
---output text it says at its end with which --from to go on.
+--output text it says at its end with which --from to go on. Of a topic it
+follows every shard, also those that are added meanwhile.
 
 Examples:
   logboom tail web
@@ -28,8 +29,8 @@ export function addTailCommand(program: Command, io: CommandIo): void {
   const lines = new Option('-n, --lines <n>', 'newest records to begin with').argParser(countArgument).default(10);
   const command = program
     .command('tail')
-    .description('follow a stream')
-    .argument('<stream>', 'name of the stream')
+    .description('follow a topic or a stream')
+    .argument('<stream>', 'name of the topic or stream')
     .addOption(lines)
     .option('-f, --follow', 'accepted out of habit: tail always follows')
     .addOption(new Option('--limit <n>', 'end after so many records').argParser(positiveArgument))

@@ -6,6 +6,13 @@ import { escapeControls, formatTime } from '../common/format.js';
 
 const lineFeed = Buffer.from('\n');
 
+interface RecordStyle {
+  /** The seq of the record to point at. */
+  readonly marked?: number;
+  /** With more than one, each record is shown with its shard. */
+  readonly shardCount?: number;
+}
+
 /** Turns records into output, in portions that fit what a pipe takes at once. */
 export class RecordPrinter {
   readonly #context: CommandContext;
@@ -16,12 +23,12 @@ export class RecordPrinter {
     this.#forTerminal = context.io.stdout.isTTY === true;
   }
 
-  async print(records: Iterable<LogRecord>, marked?: number): Promise<void> {
+  async print(records: Iterable<LogRecord>, style: RecordStyle = {}): Promise<void> {
     const { output, format } = this.#context;
     let parts: Uint8Array[] = [];
     let bytes = 0;
     for (const record of records) {
-      for (const part of this.#parts(record, format, marked)) {
+      for (const part of this.#parts(record, format, style)) {
         parts.push(part);
         bytes += part.length;
       }
@@ -34,12 +41,14 @@ export class RecordPrinter {
     if (bytes > 0) await output.write(Buffer.concat(parts, bytes));
   }
 
-  #parts(record: LogRecord, format: OutputFormat, marked: number | undefined): Uint8Array[] {
+  #parts(record: LogRecord, format: OutputFormat, { marked, shardCount = 1 }: RecordStyle): Uint8Array[] {
     if (format === 'raw') return [record.value, lineFeed];
-    if (format === 'json') return [Buffer.from(toJsonLine(recordJson(record)))];
+    const shard = shardCount > 1 ? record.shard : undefined;
+    if (format === 'json') return [Buffer.from(toJsonLine({ shard, ...recordJson(record) }))];
     const { palette } = this.#context;
     const mark = marked === undefined ? '' : record.seq === marked ? palette.bold('> ') : '  ';
-    const head = Buffer.from(`${mark}${palette.dim(`${record.seq} ${formatTime(record.appendTimeMs)}`)} `);
+    const place = shard === undefined ? record.seq : `#${shard} ${record.seq}`;
+    const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(record.appendTimeMs)}`)} `);
     // The CR of a CRLF line end is stored, but is no part of the text.
     const value = this.#forTerminal ? Buffer.from(escapeControls(record.text.replace(/\r$/, ''))) : record.value;
     return [head, value, lineFeed];

@@ -1,6 +1,6 @@
-import { GrpcStatus, LogboomError } from '../../base/errors.js';
+import { LogboomError } from '../../base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { ClientError, decodeResponse, isClientError } from '../common/errors.js';
+import { ClientError, decodeResponse, isUnknownMethod } from '../common/errors.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import { messages as messagesOf } from '../read/tail.js';
 import { methods } from '../../proto/methods.js';
@@ -63,10 +63,6 @@ export interface Verification extends VerificationProgress {
   readonly appliedLsn: number;
   readonly damaged: readonly { readonly database: string; readonly keyHex: string; readonly problem: string }[];
 }
-
-/** gRPC itself refuses a method that the server lacks, so the error has a status and no reason. */
-const isUnknownMethod = (error: unknown): boolean =>
-  isClientError(error, 'REFUSED') && (error.cause as { code?: unknown } | undefined)?.code === GrpcStatus.unimplemented;
 
 /** The cluster, its nodes and partitions; `client.cluster`. */
 export class Cluster {

@@ -32,6 +32,10 @@ export function isClientError(error: unknown, code?: ClientErrorCode): error is 
   return error instanceof ClientError && (code === undefined || error.code === code);
 }
 
+/** gRPC itself refuses a method that the server lacks, so the error has a status and no reason. */
+export const isUnknownMethod = (error: unknown): boolean =>
+  isClientError(error, 'REFUSED') && (error.cause as { code?: unknown } | undefined)?.code === GrpcStatus.unimplemented;
+
 /** Refusals that come before anything is proposed: the append is certainly not stored. */
 const certainlyNotDone: ReadonlySet<Reason> = new Set<Reason>([
   'NOT_LEADER',

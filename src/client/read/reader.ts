@@ -1,6 +1,6 @@
 import { linkAbort } from '../../base/abort.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { ClientError } from '../common/errors.js';
+import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
 import { unpackBatches } from '../wire/records.js';
@@ -37,11 +37,17 @@ export interface ReadOptions extends ReadPageOptions {
   readonly limit?: number | undefined;
 }
 
-type ReadResponse = ResponseOf<'Read'>;
+type ReadResponse = ResponseOf<'Read'> & { readonly shardCount?: number };
+
+/** What is read: one stream, or all shards of a topic. */
+export interface Source {
+  readonly name: string;
+  readonly isTopic: boolean;
+}
 
 const endOf = ({ end }: ReadResponse): Page['end'] => (end === 2 ? 'stream' : 'limit');
 
-/** One page of a stream. Iterating it gives its records in reading order. */
+/** One page of a stream or a topic. Iterating it gives its records in reading order. */
 export class Page implements Iterable<LogRecord> {
   readonly batches: readonly BatchRecords[];
   readonly backward: boolean;
@@ -50,6 +56,8 @@ export class Page implements Iterable<LogRecord> {
   readonly nextPageToken: string;
   /** `limit`: there is more. `stream`: it ended at the newest record, or backward at the oldest. */
   readonly end: 'limit' | 'stream';
+  /** Of a topic; 1 for a stream. With more than one, the four numbers below are 0. */
+  readonly shardCount: number;
   /** Positions of the stream at the time of the read. */
   readonly firstSeq: number;
   readonly nextSeq: number;
@@ -65,6 +73,7 @@ export class Page implements Iterable<LogRecord> {
       throw new ClientError('PROTOCOL', `a page says ${response.recordCount} records and holds ${this.recordCount}`);
     this.nextPageToken = response.nextPageToken;
     this.end = endOf(response);
+    this.shardCount = response.shardCount ?? 1;
     this.firstSeq = response.firstSeq;
     this.nextSeq = response.nextSeq;
     this.streamEpoch = response.streamEpoch;
@@ -116,14 +125,13 @@ export function checkStart(start: ReadStart): void {
   if (given.length > 1) throw new RangeError(`a read begins at one place, given are ${given.join(' and ')}`);
 }
 
-export async function readPage(setup: ReaderSetup, stream: string, options: ReadPageOptions): Promise<Page> {
-  return pageOf(setup, await fetchPage(setup, stream, options), options);
+export async function readPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<Page> {
+  return pageOf(setup, await fetchPage(setup, source, options), options);
 }
 
-async function fetchPage(setup: ReaderSetup, stream: string, options: ReadPageOptions): Promise<ReadResponse> {
+async function fetchPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<ReadResponse> {
   checkStart(options);
   const value = {
-    stream,
     fromSeq: options.fromSeq,
     sinceUnixMs: options.sinceMs === undefined ? undefined : Math.trunc(options.sinceMs),
     last: options.last,
@@ -135,12 +143,16 @@ async function fetchPage(setup: ReaderSetup, stream: string, options: ReadPageOp
     expectedEpoch: options.expectedEpoch,
     bound: boundMessage(options),
   };
-  return setup.connection.unary(methods.Read, value, {
-    stream: leaderNeeded(stream, options),
-    signal: options.signal,
-    deadlineMs: options.deadlineMs,
-    idempotent: true,
-  });
+  const { signal, deadlineMs } = options;
+  const bounds = { stream: leaderNeeded(source.name, options), signal, deadlineMs, idempotent: true };
+  try {
+    if (source.isTopic)
+      return await setup.connection.unary(methods.ReadTopic, { topic: source.name, ...value }, bounds);
+  } catch (error) {
+    // Where a server knows no topics, each is one stream.
+    if (!isUnknownMethod(error)) throw error;
+  }
+  return setup.connection.unary(methods.Read, { stream: source.name, ...value }, bounds);
 }
 
 async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = false }: ReadPageOptions): Promise<Page> {
@@ -148,7 +160,7 @@ async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = fa
 }
 
 /** Pages one after another until the limit or the end of the stream; the next is fetched while one is unpacked and used. */
-export async function* readPages(setup: ReaderSetup, stream: string, options: ReadOptions): AsyncGenerator<Page> {
+export async function* readPages(setup: ReaderSetup, source: Source, options: ReadOptions): AsyncGenerator<Page> {
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
   if (remaining <= 0) return;
   const limit = (): number => Math.min(remaining, pageRecordsMax);
@@ -158,7 +170,7 @@ export async function* readPages(setup: ReaderSetup, stream: string, options: Re
   expectListeners(options.signal);
   const unlink = linkAbort(stopped, options.signal);
   const { deadlineMs, maxBytes, reverse, expectedEpoch, stale } = options;
-  let upcoming: Promise<ReadResponse> | undefined = fetchPage(setup, stream, { ...options, limit: limit(), signal });
+  let upcoming: Promise<ReadResponse> | undefined = fetchPage(setup, source, { ...options, limit: limit(), signal });
   try {
     while (upcoming) {
       const page: ReadResponse = await upcoming;
@@ -176,7 +188,7 @@ export async function* readPages(setup: ReaderSetup, stream: string, options: Re
           minLsn,
           pageToken: page.nextPageToken,
         };
-        upcoming = fetchPage(setup, stream, { ...continuation, limit: limit(), signal });
+        upcoming = fetchPage(setup, source, { ...continuation, limit: limit(), signal });
         // Its failure is told when its turn comes.
         upcoming.catch(() => {});
         // A request leaves with a turn of the event loop, and neither unpacking nor most consumers let there be one.

@@ -1,12 +1,12 @@
 import type { ClientReadableStream } from '@grpc/grpc-js';
-import { ClientError, isClientError, isRetryable, decodeResponse } from '../common/errors.js';
+import { ClientError, isClientError, isRetryable, isUnknownMethod, decodeResponse } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
 import { unpackBatches } from '../wire/records.js';
 import type { BatchRecords, LogRecord } from '../wire/records.js';
 import { checkStart } from './reader.js';
-import type { ReaderSetup, ReadStart } from './reader.js';
+import type { ReaderSetup, ReadStart, Source } from './reader.js';
 import { abortError, retryDelayMs, expectListeners, pause } from '../common/retry.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
@@ -31,6 +31,8 @@ export interface TailPage extends Iterable<LogRecord> {
   readonly recordCount: number;
   /** Continues behind this page, here or in a read. */
   readonly nextPageToken: string;
+  /** Of a topic; 1 for a stream. With more than one, the four numbers below are 0. */
+  readonly shardCount: number;
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly streamEpoch: number;
@@ -47,14 +49,16 @@ type Position =
  * Records from a position on, and then what is appended, as it is appended. It never ends by itself: break out of it, or
  * abort its signal. A lost connection is resumed behind the last page that was handed out, so that the sequence has
  * neither a gap nor a repeat; until the first page came, from a position that was fixed before the first connection
- * (`last` and "from now on" move with every append, so they are turned into a seq first).
+ * (`last` and "from now on" move with every append, so they are turned into a seq first; a topic's are fixed by
+ * its first message, which comes at once).
  *
  * A consumer that is slower than the stream holds at most what the flow control of its connection lets through.
  *
  * @throws LogboomError RECORD_TRIMMED when retention overtook the reader, STREAM_NOT_FOUND when the stream was deleted
  */
-export async function* tailPages(setup: ReaderSetup, stream: string, options: TailOptions): AsyncGenerator<TailPage> {
+export async function* tailPages(setup: ReaderSetup, source: Source, options: TailOptions): AsyncGenerator<TailPage> {
   checkStart(options);
+  const stream = source.name;
   const { connection } = setup;
   const { retry, random, logger } = connection.options;
   const { signal } = options;
@@ -62,7 +66,7 @@ export async function* tailPages(setup: ReaderSetup, stream: string, options: Ta
   const target = leaderNeeded(stream, options);
   // It stays where it goes: the leader is to be known before.
   const ready = target === undefined ? undefined : connection.ready(target);
-  let position = (await Promise.all([resolveStart(setup, stream, options), ready]))[0];
+  let position = (await Promise.all([resolveStart(setup, source, options), ready]))[0];
   let failures = 0;
   let reached = false;
   let interruptedAtMs: number | undefined;
@@ -70,7 +74,7 @@ export async function* tailPages(setup: ReaderSetup, stream: string, options: Ta
     const route = connection.route(target);
     let lost: Error;
     try {
-      for await (const page of tailOnce(setup, stream, position, options, route)) {
+      for await (const page of tailAt(setup, source, position, options, route)) {
         if (interruptedAtMs !== undefined) options.onResumption?.();
         interruptedAtMs = undefined;
         failures = 0;
@@ -100,21 +104,32 @@ export async function* tailPages(setup: ReaderSetup, stream: string, options: Ta
 }
 
 /** A position that means the same on every attempt. */
-async function resolveStart(setup: ReaderSetup, stream: string, options: TailOptions): Promise<Position> {
+async function resolveStart(setup: ReaderSetup, source: Source, options: TailOptions): Promise<Position> {
   const { fromSeq, sinceMs, pageToken, last, signal, deadlineMs } = options;
   if (pageToken !== undefined) return { pageToken };
   if (sinceMs !== undefined) return { sinceMs: Math.trunc(sinceMs) };
-  const request = { name: stream, bound: boundMessage(options) };
-  const bounds = { stream: leaderNeeded(stream, options), signal, deadlineMs, idempotent: true };
+  if (source.isTopic) return { fromSeq, last };
+  const request = { name: source.name, bound: boundMessage(options) };
+  const bounds = { stream: leaderNeeded(source.name, options), signal, deadlineMs, idempotent: true };
   const { stream: found } = await setup.connection.unary(methods.GetStream, request, bounds);
   if (!found) throw new ClientError('PROTOCOL', 'an answer without the stream');
   const from = fromSeq ?? Math.max(found.firstSeq, found.nextSeq - (last ?? 0));
   return { fromSeq: from, expectedEpoch: found.epoch };
 }
 
+/** Where a server knows no topics, each is one stream. */
+async function* tailAt(...[setup, source, ...rest]: Parameters<typeof tailOnce>): AsyncGenerator<TailPage> {
+  try {
+    yield* tailOnce(setup, source, ...rest);
+  } catch (error) {
+    if (!source.isTopic || !isUnknownMethod(error)) throw error;
+    yield* tailOnce(setup, { ...source, isTopic: false }, ...rest);
+  }
+}
+
 async function* tailOnce(
   setup: ReaderSetup,
-  stream: string,
+  { name, isTopic }: Source,
   position: Position,
   options: TailOptions,
   route: Route,
@@ -124,20 +139,24 @@ async function* tailOnce(
   // From here on it is listened to.
   if (signal?.aborted) throw abortError(signal);
   const bound = boundMessage(options);
-  const request = { stream, ...start, sinceUnixMs: sinceMs, maxBytes, acceptCodecs: setup.acceptCodecs, bound };
-  const call = setup.connection.serverStream(methods.Tail, methods.Tail.request.encode(request), route);
+  const request = { ...start, sinceUnixMs: sinceMs, maxBytes, acceptCodecs: setup.acceptCodecs, bound };
+  // The messages of the two methods are encoded alike.
+  const { request: requestCodec, response: responseCodec } = methods.TailTopic;
+  const method = isTopic ? methods.TailTopic : methods.Tail;
+  const call = setup.connection.serverStream(method, requestCodec.encode({ topic: name, ...request }), route);
   const onAbort = (): void => call.cancel();
   const watch = new SilenceWatch(setup.connection, route, onAbort, silenceMs);
   signal?.addEventListener('abort', onAbort, { once: true });
   try {
     for await (const bytes of messages(setup.connection, call, route.address)) {
       watch.heard();
-      const response = decodeResponse(methods.Tail.response, bytes);
+      const response = decodeResponse(responseCodec, bytes);
       const batches = await unpackBatches(response.batches, setup.compressor);
       yield {
         batches,
         recordCount: response.recordCount,
         nextPageToken: response.nextPageToken,
+        shardCount: Math.max(1, response.shardCount),
         firstSeq: response.firstSeq,
         nextSeq: response.nextSeq,
         streamEpoch: response.streamEpoch,

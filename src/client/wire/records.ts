@@ -41,6 +41,11 @@ export class LogRecord {
     return this.batch.appendTimeMs;
   }
 
+  /** In a read of a topic, the shard whose positions `seq` counts. 0 in a read of a stream. */
+  get shard(): number {
+    return this.batch.shard;
+  }
+
   get lsn(): number {
     return this.batch.lsn;
   }
@@ -128,6 +133,7 @@ export class BatchRecords {
   readonly firstSeq: number;
   readonly appendTimeMs: number;
   readonly lsn: number;
+  readonly shard: number;
   readonly producer: BatchSliceMessage['producer'];
   /** The encoded RecordSet. */
   readonly bytes: Buffer;
@@ -142,6 +148,7 @@ export class BatchRecords {
     this.firstSeq = slice.firstSeq;
     this.appendTimeMs = slice.appendTimeUnixMs;
     this.lsn = slice.lsn;
+    this.shard = slice.shard;
     this.producer = slice.producer;
     this.bytes = bytes;
     this.windowOffset = slice.windowOffset;

@@ -54,37 +54,52 @@ export function decodePageToken(
   direction: Direction,
   crc32: Crc32,
 ): ReadPosition {
-  const bytes = decodeBase64url(token, tokenBytes);
-  if (bytes === undefined) throw invalid('it is not the text of a token; it may have been cut');
-  if (crc32(bytes.subarray(0, checkedBytes)) !== readUint32(bytes, checkedBytes)) throw invalid('it was altered');
-  if (bytes[0] !== version) throw invalid(`it has version ${bytes[0]}, this node knows ${version}`);
-  const name = encodeUtf8(stream.name);
-  if (readUint32(bytes, 2) !== crc32(name) || (bytes[6] ?? 0) * 256 + (bytes[7] ?? 0) !== name.length) {
-    throw new LogboomError(
-      'PAGE_TOKEN_WRONG_STREAM',
-      `The page token belongs to another stream than ${JSON.stringify(stream.name)}.`,
-    );
-  }
-  const seq = readUint64(bytes, 16);
-  const boundSeq = readUint64(bytes, 24);
-  const epoch = readUint64(bytes, 8);
+  const { epoch, seq, boundSeq, direction: made } = parsePageToken(token, stream.name, crc32);
   const seqMax = epoch === stream.epoch ? Number.MAX_SAFE_INTEGER : forkSeqOf(stream, epoch);
   if (seqMax === undefined || seq > seqMax) {
     throw otherEpoch(stream, `and the page token is of epoch ${epoch} and stands at seq ${seq}`, epoch);
   }
-  const made = directionOf(bytes[1]);
-  if (made === undefined || !Number.isSafeInteger(seq) || !Number.isSafeInteger(boundSeq))
-    throw invalid('its content is impossible');
-  if (made !== direction) {
+  if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(boundSeq)) throw invalid('its content is impossible');
+  requireDirection(made, direction);
+  return { direction, seq: asSeq(seq), boundSeq: asSeq(boundSeq) };
+}
+
+/**
+ * What a token says, whatever has become of its stream.
+ *
+ * @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM
+ */
+export function parsePageToken(
+  token: string,
+  streamName: string,
+  crc32: Crc32,
+): { epoch: number; seq: number; boundSeq: number; direction: Direction | undefined } {
+  const bytes = decodeBase64url(token, tokenBytes);
+  if (bytes === undefined) throw invalid('it is not the text of a token; it may have been cut');
+  if (crc32(bytes.subarray(0, checkedBytes)) !== readUint32(bytes, checkedBytes)) throw invalid('it was altered');
+  if (bytes[0] !== version) throw invalid(`it has version ${bytes[0]}, this node knows ${version}`);
+  const name = encodeUtf8(streamName);
+  if (readUint32(bytes, 2) !== crc32(name) || (bytes[6] ?? 0) * 256 + (bytes[7] ?? 0) !== name.length) {
     throw new LogboomError(
-      'PAGE_TOKEN_WRONG_DIRECTION',
-      `The page token was made for reading ${made}, not ${direction}.`,
-      {
-        facts: { token_direction: made },
-      },
+      'PAGE_TOKEN_WRONG_STREAM',
+      `The page token belongs to another stream than ${JSON.stringify(streamName)}.`,
     );
   }
-  return { direction, seq: asSeq(seq), boundSeq: asSeq(boundSeq) };
+  return {
+    epoch: readUint64(bytes, 8),
+    seq: readUint64(bytes, 16),
+    boundSeq: readUint64(bytes, 24),
+    direction: directionOf(bytes[1]),
+  };
+}
+
+/** @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_DIRECTION */
+export function requireDirection(made: Direction | undefined, wanted: Direction): void {
+  if (made === undefined) throw invalid('its content is impossible');
+  if (made === wanted) return;
+  throw new LogboomError('PAGE_TOKEN_WRONG_DIRECTION', `The page token was made for reading ${made}, not ${wanted}.`, {
+    facts: { token_direction: made },
+  });
 }
 
 /**

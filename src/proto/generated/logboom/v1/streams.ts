@@ -417,7 +417,11 @@ export interface BatchSlice {
   readonly windowOffset: number;
   readonly windowCount: number;
   /** Of the first record in `batch`; not set when the append named no producer. */
-  readonly producer: ProducerPosition | undefined;
+  readonly producer:
+    | ProducerPosition
+    | undefined;
+  /** In ReadTopic and TailTopic: the shard that the records are of, and whose positions first_seq counts. */
+  readonly shard: number;
 }
 
 export interface ReadResponse {
@@ -3235,6 +3239,7 @@ function createBaseBatchSlice(): BatchSlice {
     windowOffset: 0,
     windowCount: 0,
     producer: undefined,
+    shard: 0,
   };
 }
 
@@ -3260,6 +3265,9 @@ export const BatchSlice: MessageFns<BatchSlice> = {
     }
     if (message.producer !== undefined) {
       ProducerPosition.encode(message.producer, writer.uint32(58).fork()).join();
+    }
+    if (message.shard !== 0) {
+      writer.uint32(64).uint32(message.shard);
     }
     return writer;
   },
@@ -3333,6 +3341,14 @@ export const BatchSlice: MessageFns<BatchSlice> = {
             message.producer = ProducerPosition.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.shard = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3361,6 +3377,7 @@ export const BatchSlice: MessageFns<BatchSlice> = {
     message.producer = (object.producer !== undefined && object.producer !== null)
       ? ProducerPosition.fromPartial(object.producer)
       : undefined;
+    message.shard = object.shard ?? 0;
     return message;
   },
 };

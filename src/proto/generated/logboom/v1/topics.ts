@@ -3,7 +3,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
-import { Stream, StreamConfig } from "./streams.js";
+import { BatchSlice, Codec, Direction, PageEnd, ReadBound, Stream, StreamConfig } from "./streams.js";
 
 export interface Topic {
   readonly name: string;
@@ -75,6 +75,67 @@ export interface DeleteTopicRequest {
 }
 
 export interface DeleteTopicResponse {
+}
+
+/** As ReadRequest. from_seq, expected_epoch and bound.at_least_lsn are for a topic of one shard; with more they are refused. */
+export interface ReadTopicRequest {
+  readonly topic: string;
+  readonly fromSeq?: number | undefined;
+  readonly sinceUnixMs?:
+    | number
+    | undefined;
+  /** The newest so many records of all shards together. */
+  readonly last?:
+    | number
+    | undefined;
+  /** Of ReadTopic or TailTopic, or of the topic's first stream: shards that it does not know are read from their first record. */
+  readonly pageToken?: string | undefined;
+  readonly direction: Direction;
+  readonly limit?: number | undefined;
+  readonly maxBytes?: number | undefined;
+  readonly acceptCodecs: readonly Codec[];
+  readonly expectedEpoch?: number | undefined;
+  readonly bound: ReadBound | undefined;
+}
+
+/** As ReadResponse. first_seq, next_seq, stream_epoch and applied_lsn are set for a topic of one shard only. */
+export interface ReadTopicResponse {
+  readonly batches: readonly BatchSlice[];
+  readonly recordCount: number;
+  /** Holds the position of every shard. */
+  readonly nextPageToken: string;
+  /** PAGE_END_STREAM: every shard was read to its end. */
+  readonly end: PageEnd;
+  readonly firstSeq: number;
+  readonly nextSeq: number;
+  readonly streamEpoch: number;
+  readonly shardCount: number;
+  readonly appliedLsn: number;
+}
+
+/** As TailRequest, with the limits of ReadTopicRequest. */
+export interface TailTopicRequest {
+  readonly topic: string;
+  readonly fromSeq?: number | undefined;
+  readonly sinceUnixMs?: number | undefined;
+  readonly last?: number | undefined;
+  readonly pageToken?: string | undefined;
+  readonly maxBytes?: number | undefined;
+  readonly acceptCodecs: readonly Codec[];
+  readonly expectedEpoch?: number | undefined;
+  readonly bound: ReadBound | undefined;
+}
+
+/** As TailResponse. first_seq, next_seq, stream_epoch and applied_lsn are set for a topic of one shard only. */
+export interface TailTopicResponse {
+  readonly batches: readonly BatchSlice[];
+  readonly recordCount: number;
+  readonly nextPageToken: string;
+  readonly firstSeq: number;
+  readonly nextSeq: number;
+  readonly streamEpoch: number;
+  readonly shardCount: number;
+  readonly appliedLsn: number;
 }
 
 export interface GetShardPlanRequest {
@@ -876,6 +937,695 @@ export const DeleteTopicResponse: MessageFns<DeleteTopicResponse> = {
   },
 };
 
+function createBaseReadTopicRequest(): ReadTopicRequest {
+  return {
+    topic: "",
+    fromSeq: undefined,
+    sinceUnixMs: undefined,
+    last: undefined,
+    pageToken: undefined,
+    direction: 0,
+    limit: undefined,
+    maxBytes: undefined,
+    acceptCodecs: [],
+    expectedEpoch: undefined,
+    bound: undefined,
+  };
+}
+
+export const ReadTopicRequest: MessageFns<ReadTopicRequest> = {
+  encode(message: ReadTopicRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.fromSeq !== undefined) {
+      writer.uint32(16).uint64(message.fromSeq);
+    }
+    if (message.sinceUnixMs !== undefined) {
+      writer.uint32(24).int64(message.sinceUnixMs);
+    }
+    if (message.last !== undefined) {
+      writer.uint32(32).uint64(message.last);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(42).string(message.pageToken);
+    }
+    if (message.direction !== 0) {
+      writer.uint32(48).int32(message.direction);
+    }
+    if (message.limit !== undefined) {
+      writer.uint32(56).uint32(message.limit);
+    }
+    if (message.maxBytes !== undefined) {
+      writer.uint32(64).uint32(message.maxBytes);
+    }
+    if (message.acceptCodecs.length !== 0) {
+      writer.uint32(74).fork();
+      for (const v of message.acceptCodecs) {
+        writer.int32(v);
+      }
+      writer.join();
+    }
+    if (message.expectedEpoch !== undefined) {
+      writer.uint32(80).uint64(message.expectedEpoch);
+    }
+    if (message.bound !== undefined) {
+      ReadBound.encode(message.bound, writer.uint32(122).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadTopicRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadTopicRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sinceUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.last = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.direction = reader.int32() as any;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.maxBytes = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag === 72) {
+              message.acceptCodecs.push(reader.int32() as any);
+
+              continue;
+            }
+
+            if (tag === 74) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.acceptCodecs.push(reader.int32() as any);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.expectedEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.bound = ReadBound.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadTopicRequest>): ReadTopicRequest {
+    return ReadTopicRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadTopicRequest>): ReadTopicRequest {
+    const message = createBaseReadTopicRequest() as any;
+    message.topic = object.topic ?? "";
+    message.fromSeq = object.fromSeq ?? undefined;
+    message.sinceUnixMs = object.sinceUnixMs ?? undefined;
+    message.last = object.last ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
+    message.direction = object.direction ?? 0;
+    message.limit = object.limit ?? undefined;
+    message.maxBytes = object.maxBytes ?? undefined;
+    message.acceptCodecs = object.acceptCodecs?.map((e) => e) || [];
+    message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.bound = (object.bound !== undefined && object.bound !== null)
+      ? ReadBound.fromPartial(object.bound)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseReadTopicResponse(): ReadTopicResponse {
+  return {
+    batches: [],
+    recordCount: 0,
+    nextPageToken: "",
+    end: 0,
+    firstSeq: 0,
+    nextSeq: 0,
+    streamEpoch: 0,
+    shardCount: 0,
+    appliedLsn: 0,
+  };
+}
+
+export const ReadTopicResponse: MessageFns<ReadTopicResponse> = {
+  encode(message: ReadTopicResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.batches) {
+      BatchSlice.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.recordCount !== 0) {
+      writer.uint32(16).uint32(message.recordCount);
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(26).string(message.nextPageToken);
+    }
+    if (message.end !== 0) {
+      writer.uint32(32).int32(message.end);
+    }
+    if (message.firstSeq !== 0) {
+      writer.uint32(40).uint64(message.firstSeq);
+    }
+    if (message.nextSeq !== 0) {
+      writer.uint32(48).uint64(message.nextSeq);
+    }
+    if (message.streamEpoch !== 0) {
+      writer.uint32(56).uint64(message.streamEpoch);
+    }
+    if (message.shardCount !== 0) {
+      writer.uint32(64).uint32(message.shardCount);
+    }
+    if (message.appliedLsn !== 0) {
+      writer.uint32(120).uint64(message.appliedLsn);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadTopicResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadTopicResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.batches.push(BatchSlice.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.recordCount = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.end = reader.int32() as any;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.firstSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.nextSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.shardCount = reader.uint32();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.appliedLsn = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadTopicResponse>): ReadTopicResponse {
+    return ReadTopicResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadTopicResponse>): ReadTopicResponse {
+    const message = createBaseReadTopicResponse() as any;
+    message.batches = object.batches?.map((e) => BatchSlice.fromPartial(e)) || [];
+    message.recordCount = object.recordCount ?? 0;
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.end = object.end ?? 0;
+    message.firstSeq = object.firstSeq ?? 0;
+    message.nextSeq = object.nextSeq ?? 0;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    message.shardCount = object.shardCount ?? 0;
+    message.appliedLsn = object.appliedLsn ?? 0;
+    return message;
+  },
+};
+
+function createBaseTailTopicRequest(): TailTopicRequest {
+  return {
+    topic: "",
+    fromSeq: undefined,
+    sinceUnixMs: undefined,
+    last: undefined,
+    pageToken: undefined,
+    maxBytes: undefined,
+    acceptCodecs: [],
+    expectedEpoch: undefined,
+    bound: undefined,
+  };
+}
+
+export const TailTopicRequest: MessageFns<TailTopicRequest> = {
+  encode(message: TailTopicRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.fromSeq !== undefined) {
+      writer.uint32(16).uint64(message.fromSeq);
+    }
+    if (message.sinceUnixMs !== undefined) {
+      writer.uint32(24).int64(message.sinceUnixMs);
+    }
+    if (message.last !== undefined) {
+      writer.uint32(32).uint64(message.last);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(42).string(message.pageToken);
+    }
+    if (message.maxBytes !== undefined) {
+      writer.uint32(48).uint32(message.maxBytes);
+    }
+    if (message.acceptCodecs.length !== 0) {
+      writer.uint32(58).fork();
+      for (const v of message.acceptCodecs) {
+        writer.int32(v);
+      }
+      writer.join();
+    }
+    if (message.expectedEpoch !== undefined) {
+      writer.uint32(64).uint64(message.expectedEpoch);
+    }
+    if (message.bound !== undefined) {
+      ReadBound.encode(message.bound, writer.uint32(122).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TailTopicRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTailTopicRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sinceUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.last = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.maxBytes = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag === 56) {
+              message.acceptCodecs.push(reader.int32() as any);
+
+              continue;
+            }
+
+            if (tag === 58) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.acceptCodecs.push(reader.int32() as any);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.expectedEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.bound = ReadBound.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TailTopicRequest>): TailTopicRequest {
+    return TailTopicRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TailTopicRequest>): TailTopicRequest {
+    const message = createBaseTailTopicRequest() as any;
+    message.topic = object.topic ?? "";
+    message.fromSeq = object.fromSeq ?? undefined;
+    message.sinceUnixMs = object.sinceUnixMs ?? undefined;
+    message.last = object.last ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
+    message.maxBytes = object.maxBytes ?? undefined;
+    message.acceptCodecs = object.acceptCodecs?.map((e) => e) || [];
+    message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.bound = (object.bound !== undefined && object.bound !== null)
+      ? ReadBound.fromPartial(object.bound)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTailTopicResponse(): TailTopicResponse {
+  return {
+    batches: [],
+    recordCount: 0,
+    nextPageToken: "",
+    firstSeq: 0,
+    nextSeq: 0,
+    streamEpoch: 0,
+    shardCount: 0,
+    appliedLsn: 0,
+  };
+}
+
+export const TailTopicResponse: MessageFns<TailTopicResponse> = {
+  encode(message: TailTopicResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.batches) {
+      BatchSlice.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.recordCount !== 0) {
+      writer.uint32(16).uint32(message.recordCount);
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(26).string(message.nextPageToken);
+    }
+    if (message.firstSeq !== 0) {
+      writer.uint32(32).uint64(message.firstSeq);
+    }
+    if (message.nextSeq !== 0) {
+      writer.uint32(40).uint64(message.nextSeq);
+    }
+    if (message.streamEpoch !== 0) {
+      writer.uint32(48).uint64(message.streamEpoch);
+    }
+    if (message.shardCount !== 0) {
+      writer.uint32(64).uint32(message.shardCount);
+    }
+    if (message.appliedLsn !== 0) {
+      writer.uint32(120).uint64(message.appliedLsn);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TailTopicResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTailTopicResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.batches.push(BatchSlice.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.recordCount = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.firstSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.nextSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.shardCount = reader.uint32();
+            continue;
+          }
+          case 15: {
+            if (tag !== 120) {
+              break;
+            }
+
+            message.appliedLsn = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TailTopicResponse>): TailTopicResponse {
+    return TailTopicResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TailTopicResponse>): TailTopicResponse {
+    const message = createBaseTailTopicResponse() as any;
+    message.batches = object.batches?.map((e) => BatchSlice.fromPartial(e)) || [];
+    message.recordCount = object.recordCount ?? 0;
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.firstSeq = object.firstSeq ?? 0;
+    message.nextSeq = object.nextSeq ?? 0;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    message.shardCount = object.shardCount ?? 0;
+    message.appliedLsn = object.appliedLsn ?? 0;
+    return message;
+  },
+};
+
 function createBaseGetShardPlanRequest(): GetShardPlanRequest {
   return { name: "" };
 }
@@ -1175,6 +1925,24 @@ export const TopicServiceDefinition = {
       requestStream: false,
       responseType: DeleteTopicResponse as typeof DeleteTopicResponse,
       responseStream: false,
+      options: {},
+    },
+    /** One page of all shards, merged by append time and then by shard. An error of one shard has the facts `topic` and `shard`. */
+    readTopic: {
+      name: "ReadTopic",
+      requestType: ReadTopicRequest as typeof ReadTopicRequest,
+      requestStream: false,
+      responseType: ReadTopicResponse as typeof ReadTopicResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Pages from a position on, and then what is appended, also to shards that are added meanwhile. */
+    tailTopic: {
+      name: "TailTopic",
+      requestType: TailTopicRequest as typeof TailTopicRequest,
+      requestStream: false,
+      responseType: TailTopicResponse as typeof TailTopicResponse,
+      responseStream: true,
       options: {},
     },
     /** What the first shard says of the others. */

@@ -1,0 +1,144 @@
+/**
+ * The tail of a topic, merged from a tail of each shard. A shard's next message is taken when its last one was passed on, so a
+ * slow reader costs one message a shard.
+ *
+ * While a shard has a backlog, the others wait for it, and the order is that of a read. Shards that have caught up are not waited
+ * for: their new records go out as they come.
+ */
+import { linkAbort } from '../../base/abort.js';
+import type { Clock } from '../../base/ports/clock.js';
+import type { BatchSliceMessage } from '../../proto/hot-messages.js';
+import { firstOf, ShardQueue, sliceBytes } from './shard-queue.js';
+import type { ShardPage, ShardPosition, ShardStart } from './shard-queue.js';
+import { startOfAddedShard } from './topic-start.js';
+
+export interface TailMessage {
+  readonly batches: readonly BatchSliceMessage[];
+  readonly positions: readonly ShardPosition[];
+}
+
+export interface MergedTailParts {
+  readonly clock: Clock;
+  readonly maxBytes: number;
+  readonly keepaliveMs: number;
+  /** Lasts until it fails or the signal aborts, and waits for `take` before it gives the next page. */
+  readonly tailShard: (
+    shard: number,
+    start: ShardStart,
+    take: (page: ShardPage) => Promise<void>,
+    signal: AbortSignal,
+  ) => Promise<void>;
+  readonly shardCount: () => Promise<number>;
+  readonly send: (message: TailMessage) => Promise<void>;
+}
+
+/** How often a tail looks whether its topic has grown. */
+export const growthCheckMs = 1000;
+
+interface Followed {
+  readonly controller: AbortController;
+  hasAnswered: boolean;
+  /** Lets the shard's tail go on. */
+  resume: (() => void) | undefined;
+}
+
+export class MergedTail {
+  readonly #parts: MergedTailParts;
+  readonly #queues: ShardQueue[] = [];
+  readonly #followed: Followed[] = [];
+  /** Aborts with the first failure. */
+  readonly #ended = new AbortController();
+  #wake: () => void = () => {};
+
+  constructor(parts: MergedTailParts) {
+    this.#parts = parts;
+  }
+
+  /** Rejects with the signal's reason, or with the first failure of a shard. */
+  async run(starts: readonly ShardStart[], signal: AbortSignal): Promise<never> {
+    const unlink = linkAbort(this.#ended, signal);
+    this.#ended.signal.addEventListener('abort', () => this.#wake(), { once: true });
+    try {
+      for (const start of starts) this.#follow(start);
+      return await this.#merge();
+    } finally {
+      unlink();
+      this.#ended.abort();
+      for (const { controller, resume } of this.#followed) {
+        controller.abort(this.#ended.signal.reason);
+        resume?.();
+      }
+    }
+  }
+
+  async #merge(): Promise<never> {
+    const { clock, keepaliveMs, send, shardCount } = this.#parts;
+    let sentMs = Number.NEGATIVE_INFINITY;
+    let checkedMs = clock.monotonicMs();
+    for (;;) {
+      this.#ended.signal.throwIfAborted();
+      if (clock.monotonicMs() - checkedMs >= growthCheckMs) {
+        for (const count = await shardCount(); this.#queues.length < count;) this.#follow(startOfAddedShard);
+        checkedMs = clock.monotonicMs();
+      }
+      // A token needs the position of every shard.
+      const hasBegun = this.#followed.every(({ hasAnswered }) => hasAnswered);
+      const batches = hasBegun ? this.#take() : [];
+      if (batches.length > 0 || (hasBegun && clock.monotonicMs() - sentMs >= keepaliveMs)) {
+        await send({ batches, positions: this.#queues.map((queue) => queue.position) });
+        sentMs = clock.monotonicMs();
+        this.#resumeEmptied();
+      } else {
+        await this.#news(Math.min(checkedMs + growthCheckMs, hasBegun ? sentMs + keepaliveMs : Infinity));
+      }
+    }
+  }
+
+  /** The slices whose turn it is, up to the first shard that has more on the way. */
+  #take(): BatchSliceMessage[] {
+    const batches: BatchSliceMessage[] = [];
+    let bytesLeft = this.#parts.maxBytes;
+    for (;;) {
+      const queue = firstOf(this.#queues, 'forward');
+      if (queue?.head === undefined || (batches.length > 0 && sliceBytes(queue.head) > bytesLeft)) return batches;
+      bytesLeft -= sliceBytes(queue.head);
+      batches.push(queue.take(Number.POSITIVE_INFINITY));
+    }
+  }
+
+  #resumeEmptied(): void {
+    for (const [shard, followed] of this.#followed.entries()) {
+      if (this.#queues[shard]?.head !== undefined) continue;
+      followed.resume?.();
+      followed.resume = undefined;
+    }
+  }
+
+  #follow(start: ShardStart): void {
+    const queue = new ShardQueue(this.#queues.length, 'forward', start);
+    const followed: Followed = { controller: new AbortController(), hasAnswered: false, resume: undefined };
+    this.#queues.push(queue);
+    this.#followed.push(followed);
+    const take = async (page: ShardPage): Promise<void> => {
+      queue.fill(page);
+      followed.hasAnswered = true;
+      this.#wake();
+      if (page.batches.length > 0) await new Promise<void>((resolve) => (followed.resume = resolve));
+    };
+    this.#parts
+      .tailShard(queue.shard, start, take, followed.controller.signal)
+      .catch((error: unknown) => this.#ended.abort(error));
+  }
+
+  #news(deadlineMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    if (this.#ended.signal.aborted) return Promise.resolve();
+    return new Promise((resolve) => {
+      const timer = clock.setTimer(Math.max(0, deadlineMs - clock.monotonicMs()), () => resolve());
+      this.#wake = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+  }
+}
