@@ -172,6 +172,8 @@ export type Action = { readonly atMs: number } & (
     }
   | { readonly kind: 'pause'; readonly target: Target; readonly forMs: number }
   | { readonly kind: 'clock-jump'; readonly node: number; readonly byMs: number }
+  /** The wall clock is a year ahead, and is then set right. */
+  | { readonly kind: 'clock-leap'; readonly node: number; readonly forMs: number }
   | { readonly kind: 'clock-drift'; readonly node: number; readonly drift: number }
   | { readonly kind: 'disk-slow'; readonly target: Target; readonly factor: number; readonly forMs: number }
   /** With `onlyStores` the databases alone, for ten seconds longer: the log goes on. */

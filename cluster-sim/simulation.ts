@@ -14,6 +14,7 @@ import { ownStreams } from './clients/own-stream-client.js';
 import { Reader, Walker } from './clients/readers.js';
 import { ProducerInstance, TokenHolder } from './clients/rivals.js';
 import { StreamKeeper } from './clients/stream-keeper.js';
+import { TimeKeeper } from './clients/time-keeper.js';
 import { withoutReality } from './engine/guards.js';
 import { World } from './engine/world.js';
 import { Ending } from './faults/ending.js';
@@ -211,9 +212,12 @@ class Simulation {
     if (plan.profile !== 'calm') made.push(new ElectionProbe(part('probe')));
     // Behind the others, whose ids are part of what they draw.
     for (let index = 0; index < clients.readers; index += 1) made.push(new BoundedReader(part('bounded reader')));
+    const { probed, tokens, epochs, timed } = ownStreams(plan);
+    if (plan.actions.some(({ kind }) => kind === 'clock-leap')) {
+      made.push(new TimeKeeper({ ...part('time keeper'), ...timed }));
+    }
     // Where appends have conditions at all, they have every kind.
     if (clients.conditionalAppenders === 0) return made;
-    const { probed, tokens, epochs } = ownStreams(plan);
     made.push(new ContractProbe({ ...part('contract probe'), ...probed }));
     for (const [kind, Rival, own] of [
       ['token holder', TokenHolder, tokens],

@@ -68,6 +68,8 @@ export const invariants = {
     'Any majority under one configuration has a replica in common with any majority under the next.',
   'snapshots-are-seen-whole':
     'A replica says that its node sees a snapshot only when all its chunks were there, at the place that the node sees.',
+  'streams-keep-their-own-time':
+    "An append has its leader's time, or that of its own stream's last append if that is later; no record is later than a reset that followed it.",
   'term-never-regresses': 'The term of a replica never goes back.',
   'trim-within-safe-point':
     'A replica trims its log no further than its own persisted LSN, nor, in a cluster, than the archived LSN.',

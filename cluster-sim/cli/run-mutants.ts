@@ -75,6 +75,8 @@ const provenBy: Readonly<Record<string, string>> = {
   'joint-election-by-all-voters': 'elected-by-a-quorum',
   'joint-election-by-new-voters': 'elected-by-a-quorum',
   'vote-for-a-shorter-log': 'votes-go-to-complete-logs',
+  'time-spreads-over-the-partition': 'streams-keep-their-own-time',
+  'time-reset-skips-stored-records': 'streams-keep-their-own-time',
   'fenced-producer-appends': 'fences-hold',
   'fencing-token-is-optional': 'fences-hold',
 };

@@ -68,6 +68,7 @@ export interface NodeCalls {
   getStream(stream: StreamPlan): Promise<SeenStream | undefined>;
   getProducer(stream: StreamPlan, producerId: string): Promise<SeenProducer>;
   replaceFencingToken(stream: StreamPlan, expected: string, token: string): Promise<void>;
+  resetTime(stream: StreamPlan): Promise<{ readonly nextSeq: number; readonly lastAppendMs: number | undefined }>;
   /** A page that shows everything acknowledged before the call. */
   readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage>;
   /** A page of the node's own replica, which may be behind, once it has applied an LSN; 0 is at once. */

@@ -2,6 +2,7 @@
 import { crc32 } from 'node:zlib';
 import { asLsn, asPartitionId } from '../../src/base/ids.js';
 import { nextIdentity } from '../../src/base/ports/random.js';
+import { supportedFeatureLevel } from '../../src/metadata/index.js';
 import { fromNewestState } from '../../src/api/streams/newest-state.js';
 import {
   appendCommand,
@@ -14,12 +15,14 @@ import {
   PageReader,
   parseRecordBatch,
   requireStream,
+  resetTimeCommand,
   updateStreamCommand,
   verifyBatch,
   type AppendConditions,
   type Page,
   type StreamsCommand,
   type StreamsResult,
+  type StreamView,
 } from '../../src/streams/index.js';
 import { SimulatedCompressor } from '../simulated-compressor.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
@@ -102,6 +105,14 @@ export class NodeService implements NodeCalls {
     expectResult(await this.#propose(replica, command), 'stream-updated');
   }
 
+  async resetTime(stream: StreamPlan): Promise<StreamView> {
+    const replica = this.#replicaOf(stream);
+    const command = await fromNewestState(replica, () =>
+      resetTimeCommand(requireStream(replica.machine, stream.name).id, 0),
+    );
+    return expectResult(await this.#propose(replica, command), 'stream-updated').stream;
+  }
+
   async readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage> {
     const replica = this.#replicaOf(stream);
     await replica.awaitLinearizable();
@@ -131,7 +142,7 @@ export class NodeService implements NodeCalls {
   }
 
   async #propose(replica: Replica, command: StreamsCommand): Promise<StreamsResult> {
-    const bytes = encodeCommand(command, { timeMs: Math.floor(this.#node.clock.wallMs()) });
+    const bytes = encodeCommand(command, { timeMs: this.#node.clock.wallMs(), featureLevel: supportedFeatureLevel });
     this.#onProposed(AppliedCommands.keyOf(bytes));
     return (await replica.propose(bytes)).result;
   }

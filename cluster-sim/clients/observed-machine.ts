@@ -5,6 +5,8 @@ import type { StateTransaction } from '../../src/base/state-machine.js';
 import { decodeCommand } from '../../src/streams/commands/codec.js';
 import { Keyspace } from '../../src/streams/format/keys.js';
 import { StreamsStateMachine, type StreamsResult } from '../../src/streams/index.js';
+import { TimeChecker } from '../checkers/time-checker.js';
+import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from './records.js';
 
 /** Results of applied commands. All replicas answer the same, which the state hash checks: the first is kept. */
@@ -16,6 +18,11 @@ export class AppliedCommands {
   readonly #appliedLsn = new Map<number, number>();
   /** By partition and LSN. */
   readonly #recordsChecksums = new Map<number, Map<number, number>>();
+  readonly #times: TimeChecker;
+
+  constructor(verdict: Verdict) {
+    this.#times = new TimeChecker(verdict);
+  }
 
   isApplied(partitionId: number, lsn: number): boolean {
     return lsn <= (this.#appliedLsn.get(partitionId) ?? 0);
@@ -38,6 +45,7 @@ export class AppliedCommands {
   note(partitionId: number, lsn: number, command: Uint8Array, result: StreamsResult): void {
     if (this.isApplied(partitionId, lsn)) return;
     this.#appliedLsn.set(partitionId, lsn);
+    this.#times.applied(partitionId, command, result);
     this.#results.set(AppliedCommands.keyOf(command), result);
     if (result.type !== 'stream-created' || !result.created) return;
     const { name } = result.stream;

@@ -17,12 +17,17 @@ export interface OwnStreamParts extends ClientParts, OwnStream {}
 /** Mean time between two steps: seldom, so that these clients add little to a run's time. */
 const intervalMs = 600;
 
-export function ownStreams({ seed, partitions }: Plan): Record<'probed' | 'tokens' | 'epochs', OwnStream> {
+export function ownStreams({ seed, partitions }: Plan): Record<'probed' | 'tokens' | 'epochs' | 'timed', OwnStream> {
   const own = (name: string, index: number): OwnStream => ({
     index,
     stream: placedByName(streamPlan(name, 1 + ((seed + index) % partitions)), partitions),
   });
-  return { probed: own('probed', 100), tokens: own('tokens', 101), epochs: own('epochs', 102) };
+  return {
+    probed: own('probed', 100),
+    tokens: own('tokens', 101),
+    epochs: own('epochs', 102),
+    timed: own('timed', 103),
+  };
 }
 
 export abstract class OwnStreamClient extends Client {

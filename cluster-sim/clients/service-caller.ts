@@ -142,6 +142,10 @@ class ServedNode implements NodeCalls {
     await this.#streams.update(name, { expectedFencingToken, fencingToken });
   }
 
+  resetTime({ name }: StreamPlan): Promise<StreamInfo> {
+    return this.#streams.resetTime(name);
+  }
+
   readPage(stream: StreamPlan, request: PageRequest): Promise<SeenPage> {
     return this.#read(stream, request, {});
   }

@@ -14,7 +14,10 @@ interface Draw {
 
 type Maker = (draw: Draw, atMs: number) => Action | undefined;
 
-const makers: Readonly<Record<ActionKind, Maker>> = {
+/** A leap of the clock is drawn as a jump. */
+type DrawnKind = Exclude<ActionKind, 'clock-leap'>;
+
+const makers: Readonly<Record<DrawnKind, Maker>> = {
   cut: ({ random, plan }, atMs) =>
     plan.nodes < 2
       ? undefined
@@ -63,12 +66,13 @@ const makers: Readonly<Record<ActionKind, Maker>> = {
     };
   },
   pause: (draw, atMs) => ({ atMs, kind: 'pause', target: target(draw), forMs: forMs(draw.random, 100, 8000) }),
-  'clock-jump': ({ random, plan }, atMs) => ({
-    atMs,
-    kind: 'clock-jump',
-    node: random.pick(nodesOf(plan)),
-    byMs: Math.floor(random.between(-120_000, 120_000)),
-  }),
+  'clock-jump': ({ random, plan }, atMs) => {
+    const node = random.pick(nodesOf(plan));
+    const byMs = Math.floor(random.between(-120_000, 120_000));
+    // From the same draw, so that the other faults of a seed stay as they are.
+    if (byMs > 40_000) return { atMs, kind: 'clock-leap', node, forMs: Math.floor(byMs / 10) };
+    return { atMs, kind: 'clock-jump', node, byMs };
+  },
   'clock-drift': ({ random, plan }, atMs) => ({
     atMs,
     kind: 'clock-drift',
@@ -290,7 +294,7 @@ const quietStartMs = 3000;
 
 export function drawActions(shared: RandomStream, plan: Omit<Plan, 'actions'>): Action[] {
   const actions: Action[] = [];
-  for (const kind of Object.keys(makers) as ActionKind[]) {
+  for (const kind of Object.keys(makers) as DrawnKind[]) {
     // Older seeds keep their course: what came later draws from a stream of its own.
     if (ofSnapshots.has(kind) && plan.snapshots === undefined) continue;
     if (ofMembership.has(kind) && plan.membership === undefined) continue;

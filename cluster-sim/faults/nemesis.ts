@@ -25,6 +25,7 @@ const replaceRottenMs = 30_000;
 /** Damage to the archive that somebody could not do without waits, for as long. */
 const damageAttempts = 40;
 const damageAgainMs = 500;
+const yearMs = 365 * 86_400_000;
 
 export class Nemesis {
   readonly budget: FaultBudget;
@@ -187,6 +188,7 @@ export class Nemesis {
         if (cluster.plan.streams[action.stream]?.mayBeDeleted === true) cluster.streamsToDelete.push(action.stream);
         return;
       case 'clock-jump':
+      case 'clock-leap':
       case 'clock-drift':
       case 'bit-rot':
       case 'wipe': {
@@ -221,7 +223,7 @@ export class Nemesis {
   }
 
   #doToNode(
-    action: Extract<Action, { readonly kind: 'clock-jump' | 'clock-drift' | 'bit-rot' | 'wipe' }>,
+    action: Extract<Action, { readonly kind: 'clock-jump' | 'clock-leap' | 'clock-drift' | 'bit-rot' | 'wipe' }>,
     node: SimulatedNode,
   ): void {
     const cluster = this.#cluster;
@@ -229,6 +231,10 @@ export class Nemesis {
       case 'clock-jump':
         node.clock.jumpWall(action.byMs);
         return this.#did(action, node.id, `wall clock jumps by ${action.byMs} ms`);
+      case 'clock-leap':
+        node.clock.jumpWall(yearMs);
+        cluster.world.after(action.forMs, () => node.clock.jumpWall(-yearMs));
+        return this.#did(action, node.id, `wall clock is a year ahead for ${action.forMs} ms`);
       case 'clock-drift':
         node.clock.setDrift(action.drift);
         return this.#did(action, node.id, `clock drifts by ${(100 * action.drift).toFixed(1)} %`);
@@ -470,6 +476,7 @@ const countOf: Partial<Record<Action['kind'], string>> = {
   pause: 'pauses',
   'rot-before-snapshot': 'values that rotted before a snapshot read them',
   'clock-jump': 'clock jumps',
+  'clock-leap': 'clocks a year ahead',
   'clock-drift': 'clock drifts',
   'disk-slow': 'slow disks',
   'disk-hang': 'hung disks',

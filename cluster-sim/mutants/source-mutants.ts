@@ -199,6 +199,20 @@ export const sourceMutants = {
       after(append, "verdict.type === 'answered'", '&& (command.expectedNextSeq ?? stream.nextSeq) === stream.nextSeq'),
     ],
   },
+  'time-spreads-over-the-partition': {
+    description: 'an append takes the latest time of any stream of its partition',
+    patches: [replace('src/streams/state/entry-time.ts', 'timeMs < setClockMsMin', 'true')],
+  },
+  'time-reset-skips-stored-records': {
+    description: 'a search by time goes by the times that batches were stored with, although they were set back',
+    patches: [
+      replace(
+        'src/streams/state/batch-index.ts',
+        'appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs)',
+        'batch.appendTimeMs',
+      ),
+    ],
+  },
   'append-time-goes-back': {
     description: "entries take their leader's time, also when it is behind that of the entry before",
     patches: [

@@ -60,7 +60,7 @@ export class Cluster implements Surroundings {
   readonly tables: TableChecker;
   readonly archives: ArchiveChecker;
   objectsOutage: OutagePeriod | undefined;
-  readonly applied = new AppliedCommands();
+  readonly applied: AppliedCommands;
   readonly nodes: readonly SimulatedNode[];
   readonly mutant: SimulationMutant | undefined;
   /** Indexes of streams that the keeper is to delete. */
@@ -97,6 +97,7 @@ export class Cluster implements Surroundings {
     );
     this.network = new Network(world, this.random('network'), plan.network);
     this.staleMessages = plan.profile === 'bootstrap' ? new StaleMessages(world, this.random('stale')) : undefined;
+    this.applied = new AppliedCommands(this.verdict);
     this.checker = new ClusterChecker(this.verdict, this.#events(), {
       nodesKnown: () => this.#nodesKnown,
       isPlaced: plan.membership !== undefined,

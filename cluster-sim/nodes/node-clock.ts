@@ -9,7 +9,7 @@ import type { World } from '../engine/world.js';
 const roundingMs = 1e-6;
 
 /** Wall time at the start of every run; any would do. */
-const epochMs = 1_700_000_000_000;
+export const epochMs = 1_700_000_000_000;
 
 export class NodeClock implements Clock {
   readonly #world: World;

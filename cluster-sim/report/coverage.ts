@@ -13,6 +13,7 @@ const everyFault = [
   'clean restarts',
   'clock drifts',
   'clock jumps',
+  'clocks a year ahead',
   'comparisons of states without a snapshot',
   'conditional appends refused',
   'configuration changes',

@@ -18,6 +18,8 @@ const uncaught = [
   'quiet-under-a-dead-leader',
   'replicas-move-at-once',
   'append-time-goes-back',
+  'time-spreads-over-the-partition',
+  'time-reset-skips-stored-records',
   'fenced-producer-appends',
   'fencing-token-is-optional',
   'fencing-token-replaced-blindly',
