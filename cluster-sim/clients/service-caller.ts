@@ -164,15 +164,19 @@ class ServedNode implements NodeCalls {
     bound: { readonly stale?: boolean; readonly minLsn?: number },
   ): Promise<SeenPage> {
     const setup = { connection: this.#connection, compressor: this.#compressor, acceptCodecs };
-    const page = await readPage(setup, name, {
-      ...bound,
-      limit,
-      reverse: direction === 'backward',
-      ...(start.type === 'seq' ? { fromSeq: start.seq } : {}),
-      ...(start.type === 'since' ? { sinceMs: start.timeMs } : {}),
-      ...(start.type === 'last' ? { last: start.count } : {}),
-      ...(start.type === 'token' ? { pageToken: start.token } : {}),
-    });
+    const page = await readPage(
+      setup,
+      { name, isTopic: false },
+      {
+        ...bound,
+        limit,
+        reverse: direction === 'backward',
+        ...(start.type === 'seq' ? { fromSeq: start.seq } : {}),
+        ...(start.type === 'since' ? { sinceMs: start.timeMs } : {}),
+        ...(start.type === 'last' ? { last: start.count } : {}),
+        ...(start.type === 'token' ? { pageToken: start.token } : {}),
+      },
+    );
     return seen(page);
   }
 }
