@@ -101,7 +101,9 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^(dist|coverage|data|docs|proto|artifacts)/|^(bin/logboom[.]cjs|scripts/start[.]cjs)$' },
+    exclude: {
+      path: '^(dist|coverage|data|docs|proto|artifacts)/|^(bin/logboom[.]cjs|scripts/start[.]cjs)$|/testdata/',
+    },
     // Type-only imports count: a layer that needs another's types depends on it.
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },

@@ -32,6 +32,8 @@ const long = ['test/integration/**/*.long.test.ts'];
 /** Apart from the other long tests, because in the soak it alone takes as long as they do. */
 const steps = ['test/integration/snapshots/snapshot-steps.long.test.ts'];
 const thirdParty = ['test/integration/third-party/*.test.ts'];
+/** Only in the soak: the program takes minutes to build. */
+const collector = ['test/integration/third-party/otel-collector.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
 /** The soak leaves out the files that have neither rounds nor a seed: they would do just what they do in CI. */
@@ -70,7 +72,8 @@ export default defineConfig({
       project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
       project('long', long, [...steps, ...sameAsInCi], bundled),
       project('steps', steps, [], bundled),
-      project('third-party', thirdParty, sameAsInCi, bundled),
+      project('third-party', thirdParty, [...collector, ...sameAsInCi], bundled),
+      project('collector', collector, [], bundled),
       project('upgrade', upgrade, []),
     ],
   },

@@ -6,19 +6,25 @@
 //   node scripts/ci-services.mjs --required [SERVICE...]   exit code 1 when one was left out
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
-//   SERVICE         s3, python, logrotate, grpcurl, promtool, containers or faults
+//   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
 import * as promtool from './services/promtool.mjs';
 import * as logrotate from './services/logrotate.mjs';
+import * as npmSenders from './services/npm-senders.mjs';
+import * as otelCollector from './services/otel-collector.mjs';
+import * as pythonSenders from './services/python-senders.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as s3Server from './services/s3-server.mjs';
 
 const services = new Map([
   ['s3', s3Server],
   ['python', pythonClient],
+  ['jssenders', npmSenders],
+  ['pysenders', pythonSenders],
+  ['otelcol', otelCollector],
   ['grpcurl', grpcurl],
   ['promtool', promtool],
   ['logrotate', logrotate],

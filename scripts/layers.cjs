@@ -91,7 +91,7 @@ const rooms = {
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
-  protocols: ['common', 'grpc', 'http'],
+  protocols: ['common', 'grpc', 'http', 'otlp', 'loki'],
   cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };
 
@@ -108,7 +108,7 @@ const confinedPackages = [
   {
     name: 'grpc',
     package: '(@grpc/[^/]+|grpc-health-check)',
-    importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-)|auth/|protocols/grpc/|client/)',
+    importers: '^src/(api/forwarding/|api/wire/(descriptors|cold-)|auth/|protocols/(grpc/|otlp/grpc-)|client/)',
   },
   { name: 'logging', package: 'pino', importers: '^src/platform/' },
   { name: 'metrics', package: 'prom-client', importers: '^src/platform/' },

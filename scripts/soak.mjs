@@ -67,8 +67,14 @@ const parts = {
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',
-    services: ['s3', 'python', 'logrotate', 'grpcurl', 'promtool'],
+    services: ['s3', 'python', 'jssenders', 'pysenders', 'logrotate', 'grpcurl', 'promtool'],
     commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
+  },
+  collector: {
+    about: 'the OpenTelemetry Collector sends a file while the leader is killed',
+    lane: 'rest',
+    services: ['otelcol'],
+    commands: [`${fullRounds} --project collector`],
   },
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',
@@ -111,6 +117,7 @@ const environment = {
   LOGBOOM_CI_S3: 'required',
   LOGBOOM_CI_CONTAINERS: 'required',
   LOGBOOM_CI_MOUNT: 'required',
+  LOGBOOM_CI_OTELCOL: 'required',
 };
 
 /** The process of each part that is running, by the part's name. */

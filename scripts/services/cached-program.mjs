@@ -8,7 +8,7 @@ import { cache } from './cache.mjs';
  * `where` and `install` of a service. `unpack` is given a function that runs a command in an empty directory and throws when
  * it fails, and that directory; it answers the path of the program in there.
  */
-export function cachedProgram(name, version, unpack) {
+export function cachedProgram(name, version, unpack, { timeoutMs = 600_000 } = {}) {
   const binary = path.join(cache, `${name}-${version}-${process.platform}-${process.arch}`, name);
   const where = () => (existsSync(binary) ? binary : undefined);
 
@@ -23,7 +23,11 @@ export function cachedProgram(name, version, unpack) {
     // In a directory of its own until it is whole, so that two that install at a time do not meet.
     const staging = mkdtempSync(path.join(cache, '.staging-'));
     const run = (command, ...args) => {
-      const { status, error, stderr } = spawnSync(command, args, { cwd: staging, encoding: 'utf8', timeout: 600_000 });
+      const { status, error, stderr } = spawnSync(command, args, {
+        cwd: staging,
+        encoding: 'utf8',
+        timeout: timeoutMs,
+      });
       if (error?.code === 'ENOENT') throw new Error(`there is no ${command} here to fetch it with`);
       if (status === 0) return;
       throw new Error(`${command} failed: ${error?.message ?? stderr.trim().split('\n').slice(-3).join('; ')}`);

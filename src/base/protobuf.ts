@@ -101,14 +101,28 @@ export class ProtobufReader {
     return this.#varint32('bool') !== 0;
   }
 
+  /** Moves behind a fixed64, sfixed64 or double, and answers where its eight bytes start. */
+  fixed64(): number {
+    this.#expect(WireType.fixed64);
+    this.skip();
+    return this.position - 8;
+  }
+
+  /** Moves behind a fixed32, and answers where its four bytes start. */
+  fixed32(): number {
+    this.#expect(WireType.fixed32);
+    this.skip();
+    return this.position - 4;
+  }
+
   /** Length-delimited bytes, without copy. */
   bytes(): Uint8Array {
-    const start = this.#lengthDelimited();
+    const start = this.range();
     return this.#bytes.subarray(start, this.position);
   }
 
   string(): string {
-    const start = this.#lengthDelimited();
+    const start = this.range();
     try {
       return utf8Decoder.decode(this.#bytes.subarray(start, this.position));
     } catch {
@@ -118,7 +132,7 @@ export class ProtobufReader {
 
   /** A nested message, without copy. */
   message(): ProtobufReader {
-    const start = this.#lengthDelimited();
+    const start = this.range();
     return new ProtobufReader(this.#bytes, start, this.position);
   }
 
@@ -132,8 +146,8 @@ export class ProtobufReader {
     }
   }
 
-  /** Moves behind the value and answers where it starts. */
-  #lengthDelimited(): number {
+  /** Moves behind a length-delimited value and answers where it starts; it ends at `position`. */
+  range(): number {
     this.#expect(WireType.lengthDelimited);
     const length = this.#varint32('length');
     const start = this.position;
@@ -144,6 +158,14 @@ export class ProtobufReader {
   }
 
   #varint32(what: string): number {
+    const first = this.#bytes[this.position] ?? 0x80;
+    // Most tags and lengths have one byte, and this much is inlined.
+    if (first >= 0x80 || this.position >= this.#end) return this.#longVarint32(what);
+    this.position += 1;
+    return first;
+  }
+
+  #longVarint32(what: string): number {
     const start = this.position;
     const value = readVarint32(this.#bytes, start, this.#end);
     if (value < 0) throw new ProtobufError(`${what} at byte ${start} is truncated or no 32-bit varint`);

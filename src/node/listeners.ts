@@ -7,10 +7,16 @@ import { Sink } from '../ingest/sink.js';
 import { WorkerPool } from '../platform/worker-pool.js';
 import type { ListenerName } from '../config/index.js';
 import type { Listener, ListenerParts } from '../protocols/common/listener.js';
+import type { GrpcHandler } from '../protocols/grpc/handlers.js';
 
 /** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
 const makers: Partial<Record<ListenerName, (parts: ListenerParts) => Promise<Listener>>> = {
-  api: async (parts) => (await import('../protocols/http/api-listener.js')).apiListener(parts, []),
+  api: async (parts) => {
+    const { apiListener } = await import('../protocols/http/api-listener.js');
+    const { otlpRoutes } = await import('../protocols/otlp/routes.js');
+    const { lokiRoutes } = await import('../protocols/loki/routes.js');
+    return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts)]);
+  },
 };
 
 /** The same from src/ and dist/: a worker thread cannot load TypeScript. */
@@ -54,6 +60,12 @@ export class Listeners {
         this.parts.environment.logger.warn('the node does without a listener', { listener: name, cause });
       }
     }
+  }
+
+  /** What senders call on the node's own gRPC port. */
+  async grpcHandlers(): Promise<GrpcHandler[]> {
+    if (!this.parts.configuration.otlp.grpc) return [];
+    return [(await import('../protocols/otlp/grpc-export.js')).otlpGrpcHandler(this.parts)];
   }
 
   /** Before the API drains: what the listeners have received still has to pass through it. */

@@ -18,6 +18,7 @@ import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../auth/node-security.js';
 import { StopSequence } from './stop-sequence.js';
+import type { GrpcHandler } from '../protocols/grpc/handlers.js';
 import type { Sink } from '../ingest/sink.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { MakeLinks } from '../transport/index.js';
@@ -249,7 +250,7 @@ class NodeProcess implements RunningNode {
     logger.info('the node starts', { http: address, version });
   }
 
-  async #startListeners(security: NodeSecurity): Promise<void> {
+  async #startListeners(security: NodeSecurity): Promise<GrpcHandler[]> {
     const server = this.#started;
     const tls = security.serverTlsOptions && {
       options: () => started(security.serverTlsOptions),
@@ -268,6 +269,7 @@ class NodeProcess implements RunningNode {
     this.#listeners = listeners;
     this.#stops.push(() => listeners.stop());
     await listeners.run();
+    return listeners.grpcHandlers();
   }
 
   async #runDrain(): Promise<void> {

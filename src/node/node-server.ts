@@ -14,7 +14,7 @@ import { NodeStorage } from './node-storage.js';
 import { EncodedApi } from '../api/encoded-api.js';
 import { LocalApi } from '../api/local-api.js';
 import { makeServices, type Services } from '../api/services.js';
-import { grpcHandlers } from '../protocols/grpc/handlers.js';
+import { grpcHandlers, type GrpcHandler } from '../protocols/grpc/handlers.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { Api } from '../api/api.js';
@@ -37,8 +37,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
-  /** Called when `api` can be used, before gRPC listens and the node is ready. */
-  readonly onApi?: () => Promise<void>;
+  /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
+  readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
 
 export class NodeServer {
@@ -110,9 +110,9 @@ export class NodeServer {
   async start(): Promise<string> {
     this.#stops.push(() => this.#storage.stop());
     await this.#storage.start();
-    await this.#startServices(opened(this.#storage.member));
-    await this.#parts.onApi?.();
-    const address = await this.#listen();
+    const encodedApi = await this.#startServices(opened(this.#storage.member));
+    const otherHandlers = await this.#parts.onApi?.();
+    const address = await this.#listen(encodedApi, otherHandlers ?? []);
     this.#health.setPhase('serving');
     return address;
   }
@@ -132,8 +132,8 @@ export class NodeServer {
     return this.#storage.manager;
   }
 
-  async #startServices(member: ClusterMember): Promise<void> {
-    const { environment, configuration, security, dataDirectory, makeGrpcServer, makeGrpcClient } = this.#parts;
+  async #startServices(member: ClusterMember): Promise<EncodedApi> {
+    const { environment, configuration, security, dataDirectory, makeGrpcClient } = this.#parts;
     const { clock } = environment;
     const { nodeId } = this.#storage.directory.identity;
     const opened = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
@@ -152,15 +152,6 @@ export class NodeServer {
     this.#services = services;
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
-    this.#grpc = makeGrpcServer({
-      host: configuration.host,
-      port: configuration.port,
-      messageBytesMax: encodedApi.requestBytesMax,
-      ...configuration.grpc,
-      credentials: security.serverCredentials,
-      authenticator: security.authenticator,
-      handlers: grpcHandlers(encodedApi, environment),
-    });
     const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
       services.admission.setDiskFull(state);
       this.#openedManager().walHealth.isShortOfSpace = state !== undefined;
@@ -170,15 +161,26 @@ export class NodeServer {
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
+    return encodedApi;
   }
 
-  async #listen(): Promise<string> {
-    const grpc = opened(this.#grpc);
+  async #listen(encodedApi: EncodedApi, otherHandlers: readonly GrpcHandler[]): Promise<string> {
+    const { environment, configuration, security, makeGrpcServer } = this.#parts;
+    const grpc = makeGrpcServer({
+      host: configuration.host,
+      port: configuration.port,
+      messageBytesMax: encodedApi.requestBytesMax,
+      ...configuration.grpc,
+      credentials: security.serverCredentials,
+      authenticator: security.authenticator,
+      handlers: [...grpcHandlers(encodedApi, environment), ...otherHandlers],
+    });
+    this.#grpc = grpc;
     const port = await grpc.run();
     this.#stops.push(() => grpc.stop());
     this.#advertised = this.#addressesAt(port);
     this.#storage.member?.announce(this.#advertised, this.#storage.repository?.connection);
-    return formatAddress(this.#parts.configuration.host, port);
+    return formatAddress(configuration.host, port);
   }
 
   #addressesAt(port: number): readonly string[] {

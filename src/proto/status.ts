@@ -3,7 +3,7 @@
  * language expect it in the trailer `grpc-status-details-bin`. Those files are not in proto/, where they would hide a
  * user's own copies, so their few messages are tables.
  */
-import { errorRegistry, type LogboomError } from '../base/errors.js';
+import type { LogboomError } from '../base/errors.js';
 import { ProtobufError } from '../base/protobuf.js';
 import { field, message } from './schema.js';
 
@@ -50,7 +50,7 @@ export function boundedFacts(error: LogboomError): readonly (readonly [string, s
 }
 
 /** An error with bounded message and facts: what a client is told of it. */
-export function encodeStatus(error: LogboomError): Buffer {
+export function encodeStatus(error: LogboomError, code: number = error.status): Buffer {
   const { reason, retryAfterMs } = error;
   const info = errorInfo.encode({ reason, domain, metadata: Object.fromEntries(boundedFacts(error)) });
   const details = [{ typeUrl: 'type.googleapis.com/google.rpc.ErrorInfo', value: info }];
@@ -58,7 +58,7 @@ export function encodeStatus(error: LogboomError): Buffer {
   if (error.retryable || retryAfterMs !== undefined) {
     details.push({ typeUrl: 'type.googleapis.com/google.rpc.RetryInfo', value: encodeRetryInfo(retryAfterMs) });
   }
-  return rpcStatus.encode({ code: errorRegistry[reason].status, message: boundedText(error.message), details });
+  return rpcStatus.encode({ code, message: boundedText(error.message), details });
 }
 
 function encodeRetryInfo(hintMs: number | undefined): Buffer {

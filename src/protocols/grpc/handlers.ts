@@ -18,7 +18,7 @@ import { allMethods, type Method } from '../../proto/methods.js';
 import { toServiceError } from './errors.js';
 
 export interface GrpcHandler {
-  readonly method: Pick<Method, 'path' | 'kind'>;
+  readonly method: { readonly path: string; readonly kind: Method['kind'] | 'clientStream' };
   /** Its messages are Buffers. */
   readonly handle: UntypedHandleCall;
 }

@@ -1,5 +1,6 @@
 /** Reads the bodies of requests within the node's budget of memory. */
 import type { IncomingMessage } from 'node:http';
+import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ReadBudget } from '../../../api/common/admission.js';
 import { withAnySignal } from '../../../base/abort.js';
@@ -15,8 +16,11 @@ export interface BodyReaderParts {
   readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
 }
 
+/** A request of HTTP/1, or a bare stream, whose length is not announced. */
+type Source = Readable & Partial<Pick<IncomingMessage, 'headers' | 'complete'>>;
+
 export interface BodyRequest {
-  readonly request: IncomingMessage;
+  readonly request: Source;
   /** A limit below that of the listener. */
   readonly bytesMax: number | undefined;
   readonly signal: AbortSignal;
@@ -48,8 +52,9 @@ export class BodyReader {
     const { request, signal, releases } = asked;
     const bytesMax = Math.min(asked.bytesMax ?? Infinity, this.#parts.bodyBytesMax);
     const tooLarge = (): LogboomError => (bytesMax === asked.bytesMax ? tooLargeForRoute : bodyTooLarge)(bytesMax);
-    const isChunked = request.headers['transfer-encoding'] !== undefined;
-    const expected = isChunked ? bytesMax : Number(request.headers['content-length'] ?? 0);
+    const { headers } = request;
+    const isChunked = headers === undefined || headers['transfer-encoding'] !== undefined;
+    const expected = isChunked ? bytesMax : Number(headers['content-length'] ?? 0);
     if (expected > bytesMax) throw tooLarge();
     asked.onReady();
     let body = Buffer.allocUnsafe(Math.min(expected, freeBytes));
@@ -109,7 +114,7 @@ export class BodyReader {
 
 /** Unlike the stream's own iterator, it leaves the connection open when reading stops early, for the refusal to be sent. */
 class Chunks {
-  readonly #request: IncomingMessage;
+  readonly #request: Source;
   readonly #signal: AbortSignal;
   readonly #parts: BodyReaderParts;
   #timer: Timer | undefined;
@@ -119,7 +124,7 @@ class Chunks {
   #waiting: (() => void) | undefined;
   readonly #wake = (): void => this.#waiting?.();
 
-  constructor(request: IncomingMessage, signal: AbortSignal, parts: BodyReaderParts) {
+  constructor(request: Source, signal: AbortSignal, parts: BodyReaderParts) {
     this.#request = request;
     this.#signal = signal;
     this.#parts = parts;
@@ -134,7 +139,7 @@ class Chunks {
       this.#signal.throwIfAborted();
       const chunk = this.#request.read() as Buffer | null;
       if (chunk !== null) return chunk;
-      if (this.#request.complete) return undefined;
+      if (this.#request.complete ?? this.#request.readableEnded) return undefined;
       if (this.#isLate) throw tooSlow(this.#parts.receiveTimeoutMs);
       this.#timer ??= this.#runClock();
       await new Promise<void>((resolve) => (this.#waiting = resolve));
