@@ -9,6 +9,10 @@ import type { AppendBatchOptions, AppendBatchResult } from './append/append.js';
 import type { RecordInput } from './append/batch-buffer.js';
 import { SharedLabels } from './append/labels.js';
 import type { Labels } from './append/labels.js';
+import { chooseShard } from './append/shard-choice.js';
+import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
+import { TopicAppender } from './append/topic-appender.js';
+import { shardName } from '../base/shards.js';
 import { Cluster } from './admin/cluster.js';
 import type { Limits } from './admin/cluster.js';
 import { Connection } from './routing/connection.js';
@@ -82,6 +86,14 @@ export interface AppenderOptions extends Partial<AppenderLimits> {
   readonly onInterruption?: ((error: Error) => void) | undefined;
   /** Called when records are stored again after an interruption. */
   readonly onResumption?: (() => void) | undefined;
+}
+
+/** The limits are those of each shard. */
+export interface TopicAppenderOptions extends Omit<AppenderOptions, 'expectedNextSeq'> {
+  /** Chooses the shard of records that have no key of their own, and that of a named producer that is new. */
+  readonly key?: string | Uint8Array | undefined;
+  /** While records are appended, the number of shards is asked for so often; 5,000 ms by default. */
+  readonly refreshMs?: number | undefined;
 }
 
 const defaultAppenderLimits: AppenderLimits = {
@@ -223,6 +235,61 @@ export class LogboomClient {
     return appender;
   }
 
+  /**
+   * Opens an appender for all shards of a topic; with a named producer, for the one shard that has it.
+   *
+   * @throws LogboomError STREAM_NOT_FOUND
+   */
+  async topicAppender(topic: string, options: TopicAppenderOptions = {}): Promise<TopicAppender> {
+    const { key: givenKey, refreshMs = 5000, ...ofShard } = options;
+    const { signal, producer } = options;
+    const key = givenKey instanceof Uint8Array ? Uint8Array.from(givenKey) : givenKey;
+    const labels = { ...options.labels };
+    const producerId = producer === false ? undefined : producer?.id;
+    const { shard, shardCount, topicEpoch } = await this.shardOf(topic, { producerId, key }, { signal });
+    return TopicAppender.open({
+      topic,
+      shardCount,
+      producerShard: producerId === undefined ? undefined : shard,
+      key,
+      labels,
+      refreshMs,
+      countShards: async () => {
+        const now = await this.#shardLookup.topic(topic, { signal });
+        // The shards of a later topic of the same name are not this one's.
+        return now.epoch === topicEpoch ? now.shardCount : 0;
+      },
+      openShard: (index, count) => {
+        const shares = pendingShares(ofShard, producerId === undefined ? count : 1);
+        return this.appender(shardName(topic, index), { ...ofShard, ...shares, labels });
+      },
+      ports: this.#ports,
+      random: this.#connection.options.random,
+      logger: this.#connection.options.logger,
+    });
+  }
+
+  /**
+   * The shard of a topic that a topic appender would choose for one source; for who sends batches with {@link append}.
+   *
+   * @throws LogboomError STREAM_NOT_FOUND
+   */
+  shardOf(topic: string, source: RecordSource, options: CallOptions = {}): Promise<ChosenShard> {
+    return chooseShard(this.#shardLookup, topic, source, options);
+  }
+
+  get #shardLookup(): ShardLookup {
+    return {
+      // GetStream, which servers without topics have too. A further shard, named by itself, is one stream.
+      topic: async (name, options) => {
+        const { shardCount, epoch } = await this.streams.get(name, options);
+        return { shardCount: Math.max(1, shardCount), epoch };
+      },
+      knows: async (stream, producerId, options) => (await this.producer(stream, producerId, options)).known,
+      random: this.#connection.options.random,
+    };
+  }
+
   /** Where a producer stands: what a restarted producer asks before it goes on. */
   async producer(stream: string, producerId: string, options: CallOptions = {}): Promise<ProducerState> {
     const request = { stream, producerId };
@@ -330,6 +397,13 @@ function appenderLimits(options: AppenderOptions, server: Limits): AppenderLimit
     backlogBatchBytesMax: Math.min(limits.backlogBatchBytesMax, server.batchBytes),
     batchRecordsMax: Math.min(limits.batchRecordsMax, server.batchRecords),
   };
+}
+
+/** The shards of a topic share the default bounds of memory, down to a sixteenth for each. */
+function pendingShares(options: AppenderOptions, shardCount: number): Partial<AppenderLimits> {
+  const share = (name: 'pendingBytesMax' | 'pendingRecordsMax'): number =>
+    options[name] ?? Math.ceil(defaultAppenderLimits[name] / Math.min(shardCount, 16));
+  return { pendingBytesMax: share('pendingBytesMax'), pendingRecordsMax: share('pendingRecordsMax') };
 }
 
 function unnamedProducer({ makeId }: ClientPorts): {

@@ -1,10 +1,13 @@
 /** The TypeScript client of Logboom. Start at {@link LogboomClient}; docs/client.md is its guide. */
 export { LogboomClient } from './client.js';
-export type { AppenderOptions, ClientOptions, ProducerState } from './client.js';
+export type { AppenderOptions, ClientOptions, ProducerState, TopicAppenderOptions } from './client.js';
 export type { AppendBatchOptions, AppendBatchResult } from './append/append.js';
 export { Appender } from './append/appender.js';
 export type { AppenderLimits, AppendResult } from './append/appender.js';
 export type { RecordFields, RecordInput } from './append/batch-buffer.js';
+export { TopicAppender } from './append/topic-appender.js';
+export type { TopicAppendResult, TopicRecordFields, TopicRecordInput } from './append/topic-appender.js';
+export type { ChosenShard, RecordSource } from './append/shard-choice.js';
 export type { Labels } from './append/labels.js';
 export type {
   Cause,

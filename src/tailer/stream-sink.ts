@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError } from '../base/errors.js';
+import { encodeLabels } from '../client/append/labels.js';
 import { isRetryable } from '../client/common/errors.js';
-import type { Limits, LogboomClient, ProducerState } from '../client/index.js';
+import type { Labels, Limits, LogboomClient, ProducerState } from '../client/index.js';
 import type { Sink } from './sink.js';
 
 export interface Patience {
@@ -15,6 +16,7 @@ export interface Patience {
 export interface StreamSinkOptions extends Patience {
   readonly stream: string;
   readonly producerId: string;
+  readonly labels?: Labels | undefined;
   readonly fencingToken: string | undefined;
   readonly codec: 'zstd' | 'none';
   /** Ends the wait for everything but `send`. */
@@ -22,10 +24,17 @@ export interface StreamSinkOptions extends Patience {
 }
 
 /** Encoding adds this much to a value at most: the field's tag and its length. */
-export const encodingBytesMax = 6;
+const encodingBytesMax = 6;
 const comparedRecordsMax = 5000;
 /** Shorter interruptions, such as an election, are not worth a notice. */
 const quietMs = 1000;
+
+/** What labels add to each record where the cluster takes them only as attributes. */
+const labelBytesOf = (labels: Labels | undefined): number => encodeLabels(labels)?.bytes.length ?? 0;
+
+/** The same before and after an upgrade of the cluster, so that a line is cut alike. */
+export const lineBytesMaxOf = (limits: Limits, labels: Labels | undefined): number =>
+  Math.max(1, limits.recordBytes - encodingBytesMax - labelBytesOf(labels));
 
 /** Calls again while the server is absent or refuses for now. Only for calls that do no harm when they are repeated. */
 export async function patiently<Result>(
@@ -96,9 +105,15 @@ export class StreamSink implements Sink {
     this.#epoch = producer.epoch + randomInt(1, 1001);
     this.#lastSeqAtOpen = producer.lastSeq;
     this.nextNumber = producer.nextRecordNumber;
-    this.lineBytesMax = limits.recordBytes - encodingBytesMax;
-    this.batchLinesMax = limits.batchRecords;
-    this.batchBytes = Math.max(1, Math.min(4 * 1024 * 1024, limits.batchBytes - limits.recordBytes - encodingBytesMax));
+    this.lineBytesMax = lineBytesMaxOf(limits, options.labels);
+    const batchBytes = Math.max(
+      1,
+      Math.min(4 * 1024 * 1024, limits.batchBytes - limits.recordBytes - encodingBytesMax),
+    );
+    // Half of a batch is left for the labels of its lines.
+    const labelBytes = labelBytesOf(options.labels);
+    this.batchBytes = labelBytes === 0 ? batchBytes : Math.ceil(batchBytes / 2);
+    this.batchLinesMax = Math.min(limits.batchRecords, Math.max(1, Math.floor(this.batchBytes / labelBytes)));
     this.key = { clusterId, stream: options.stream, streamEpoch: producer.streamEpoch, producer: options.producerId };
   }
 
@@ -107,9 +122,9 @@ export class StreamSink implements Sink {
     values: readonly Buffer[],
     signal: AbortSignal,
   ): Promise<'stored' | 'forgotten'> {
-    const { stream, producerId: id, fencingToken, codec } = this.#options;
+    const { stream, producerId: id, labels, fencingToken, codec } = this.#options;
     const producer = { id, epoch: this.#epoch, firstRecordNumber };
-    const options = { producer, fencingToken, codec, expectedEpoch: this.#streamEpoch, signal };
+    const options = { producer, labels, fencingToken, codec, expectedEpoch: this.#streamEpoch, signal };
     try {
       const stored = await patiently(() => this.#client.append(stream, values, options), this.#options, signal);
       this.firstSeq ??= stored.firstSeq;

@@ -8,7 +8,7 @@ test('a producer that is appending in another process is refused, not taken for 
   // Between the two questions of this run the other process has appended a thousand lines.
   const client = {
     cluster: { limits: () => Promise.resolve({ recordBytes: 1_000_000 }) },
-    appender: () => Promise.resolve({ nextRecordNumber: 5000 }),
+    topicAppender: () => Promise.resolve({ nextRecordNumber: 5000 }),
     producer: () => Promise.resolve({ nextRecordNumber: 6000, lastSeq: 5999 }),
   } as unknown as LogboomClient;
   const options = {

@@ -1,8 +1,8 @@
 import { devNull } from 'node:os';
-import { Option } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { isLogboomError } from '../../base/errors.js';
-import type { LogboomClient } from '../../client/index.js';
+import type { Labels, LogboomClient } from '../../client/index.js';
 import { historyOf, isAbsence } from '../../tailer/paths.js';
 import { patiently } from '../../tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
@@ -22,6 +22,8 @@ import { AppendTotals } from '../input/totals.js';
 interface AppendCommandOptions extends CommonOptions {
   readonly follow?: boolean;
   readonly producer?: string;
+  readonly key?: string;
+  readonly attribute?: Labels;
   readonly stateDir?: string;
   readonly fencingToken?: string;
   readonly codec: 'zstd' | 'none';
@@ -36,7 +38,10 @@ interface AppendCommandOptions extends CommonOptions {
 const examples = `
 Each line is one record: its bytes without the final LF. A CR stays, and so do
 bytes that are no UTF-8; an empty line is a record, and so is a last line
-without LF. The stream is made when it is missing.
+without LF. The topic is made, with one shard, when it is missing.
+
+In a topic of several shards, lines stay in order in one shard with --producer,
+--key, --attribute or --follow. Otherwise batches go to one shard after another.
 
 gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
 to UTF-8. Both are recognized by the first bytes, not by the file name.
@@ -53,6 +58,7 @@ Examples:
   logboom append web access.log
   logboom append web access.log.2.gz access.log.1 access.log --producer web-1
   logboom append old export.txt --encoding latin1 --long-lines cut
+  logboom append web access.log --attribute host=web-1 --attribute env=prod
   journalctl -f | logboom append journal -
   logboom append app /var/log/app.log --follow --producer app@$(hostname)
 `;
@@ -60,11 +66,13 @@ Examples:
 export function addAppendCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('append')
-    .description('append lines of files or of standard input to a stream')
-    .argument('<stream>', 'name of the stream')
+    .description('append lines of files or of standard input to a topic or stream')
+    .argument('<stream>', 'name of the topic or stream')
     .argument('[files...]', 'files; - or none: standard input')
     .option('-f, --follow', 'go on as the files grow, until interrupted')
     .option('-p, --producer <id>', 'append every line once, also over several runs')
+    .option('--key <key>', 'append to the shard of this key')
+    .option('--attribute <key=value>', 'a label of every record; can be repeated', addLabel)
     .option('--state-dir <dir>', 'with --producer: where checkpoints are kept')
     .addOption(new Option('--complete', 'with --producer: append a last line without LF too').conflicts('follow'))
     .option('--encoding <name>', 'convert from this encoding to UTF-8', parseEncoding)
@@ -83,6 +91,14 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
   withCommonOptions(command, io, ['text', 'json']);
 }
 
+function addLabel(text: string, labels: Labels | undefined): Labels {
+  const at = text.indexOf('=');
+  if (at < 1) throw new InvalidArgumentError('Give KEY=VALUE, such as host=web-1.');
+  const key = text.slice(0, at);
+  if (Object.hasOwn(labels ?? {}, key)) throw new InvalidArgumentError(`The key ${key} is given twice.`);
+  return { ...labels, [key]: text.slice(at + 1) };
+}
+
 async function append(io: CommandIo, stream: string, files: string[], options: AppendCommandOptions): Promise<void> {
   const context = makeContext(io, options.output);
   const totals = new AppendTotals();
@@ -92,7 +108,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
     totalBytes,
   }));
   const notice = (message: string): void => progress.interrupt(() => context.note(message));
-  const { producer: producerId, fencingToken, codec, encoding, longLines, stateDir } = options;
+  const { producer: producerId, key, attribute: labels, fencingToken, codec, encoding, longLines, stateDir } = options;
   const { follow = false, binary = false, complete = false } = options;
   const sources = await openSources(context, files, options);
   const totalBytes = follow ? undefined : sumOf(sources);
@@ -109,7 +125,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
     onResumption: () => notice(palette.green('resumed')),
   };
   const reading = { encoding, binary, longLines, complete: complete || files.at(-1) === devNull, onNotice: notice };
-  const settings = { producerId, fencingToken, codec, signal, ...reading, ...patience };
+  const settings = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...patience };
   const startedMs = performance.now();
   let failed = false;
   try {
@@ -169,6 +185,7 @@ async function openSources(
 ): Promise<Source[]> {
   const { stdin } = context.io;
   if (options.producer === '') throw new UsageError('--producer: an id has 1 to 128 bytes');
+  if (options.key === '') throw new UsageError('--key is empty; give a key, or leave the option out');
   const names = files.length === 0 ? ['-'] : files;
   if (names.filter((name) => name === '-').length > 1)
     throw new UsageError('standard input (-) can be given only once');
@@ -202,7 +219,7 @@ async function report(
   options: AppendCommandOptions,
 ): Promise<void> {
   const { appendedRecords: records, appendedBytes: bytes, firstSeq, lastSeq } = totals.stored;
-  const { skipped, leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes } = totals;
+  const { shards, skipped, leftBytes, longLinesSkipped, longLinesCut, unconvertedLines, lostBytes } = totals;
   const seconds = elapsedMs / 1000;
   if (context.format === 'json') {
     const producer = options.producer;
@@ -213,6 +230,7 @@ async function report(
       records,
       bytes,
       skipped,
+      shards,
       firstSeq,
       lastSeq,
       seconds: Math.round(seconds * 1e6) / 1e6,
@@ -231,7 +249,8 @@ async function report(
   ];
   if (records > 0) {
     parts[0] += ` (${formatCount(records / seconds)} records/s, ${formatBytes(bytes / seconds)}/s)`;
-    parts.push(records === 1 ? `seq ${firstSeq}` : `seq ${firstSeq} to ${lastSeq}`);
+    if (shards !== undefined) parts.push(shards.length === 1 ? `shard ${shards[0]}` : `over ${shards.length} shards`);
+    if (firstSeq !== undefined) parts.push(records === 1 ? `seq ${firstSeq}` : `seq ${firstSeq} to ${lastSeq}`);
   }
   if (skipped > 0) parts.push(`${plural(skipped, 'line')} skipped: appended before`);
   if (longLinesSkipped > 0) parts.push(`${plural(longLinesSkipped, 'long line')} skipped`);

@@ -8,7 +8,7 @@ import type { Checkpoints } from '../../tailer/checkpoints.js';
 import { MismatchError, TakenOverError } from '../../tailer/events.js';
 import type { Loss, TailerEvent } from '../../tailer/events.js';
 import type { History } from '../../tailer/paths.js';
-import { StreamSink } from '../../tailer/stream-sink.js';
+import { patiently, StreamSink } from '../../tailer/stream-sink.js';
 import { tailFiles } from '../../tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
@@ -29,16 +29,24 @@ export interface AppendFilesOptions extends AppendLinesOptions {
 /** @throws CommandError PRODUCER_MISMATCH, PRODUCER_FENCED, LINE_TOO_LONG */
 export async function appendFiles(
   client: LogboomClient,
-  stream: string,
+  topic: string,
   paths: readonly string[],
   options: AppendFilesOptions,
   totals: AppendTotals,
 ): Promise<void> {
   const { producerId = `auto-${randomUUID()}`, follow, signal, onNotice } = options;
   const giveUpAfterMs = follow ? Infinity : 60_000;
+  const source = { producerId: options.producerId, key: options.key, labels: options.labels };
+  const { stream, shard, shardCount, topicEpoch } = await patiently(
+    () => client.shardOf(topic, source, { signal }),
+    { ...options, giveUpAfterMs: follow ? Infinity : 0 },
+    signal,
+  );
   const sink = await StreamSink.open(client, { ...options, stream, producerId, giveUpAfterMs });
   totals.stored = sink;
-  const checkpoints = options.producerId === undefined ? noCheckpoints : await openCheckpoints(sink.key, options);
+  // The topic's: a producer that the server has forgotten may get another shard, and must not read its files anew.
+  const key = shard === 0 ? sink.key : { ...sink.key, stream: topic, streamEpoch: topicEpoch };
+  const checkpoints = options.producerId === undefined ? noCheckpoints : await openCheckpoints(key, options);
   // Messages name a file as the user did.
   const nameOf = (file: string): string => paths.find((given) => path.resolve(given) === file) ?? file;
   try {
@@ -72,6 +80,8 @@ export async function appendFiles(
     const reason = sink.appendedRecords > 0 ? 'PRODUCER_FENCED' : 'PRODUCER_BUSY';
     const hint = 'Only one process at a time can append with an ID. Other input needs another --producer ID.';
     throw new CommandError(reason, `another process is appending as producer ${producerId}`, hint);
+  } finally {
+    if (shardCount > 1) totals.shards = sink.appendedRecords > 0 ? [shard] : [];
   }
 }
 

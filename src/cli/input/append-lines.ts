@@ -1,18 +1,22 @@
 /** `append` for input that is read once, from start to end: pipes, and files without a producer. */
 import { isLogboomError } from '../../base/errors.js';
-import type { Appender, AppenderOptions, LogboomClient } from '../../client/index.js';
+import { shardName } from '../../base/shards.js';
+import type { AppenderOptions, Labels, LogboomClient, TopicAppender } from '../../client/index.js';
 import { LineReader } from '../../tailer/content/line-reader.js';
 import { MismatchError } from '../../tailer/events.js';
 import { StoredLines } from '../../tailer/stored-lines.js';
-import { encodingBytesMax, lastValuesOf } from '../../tailer/stream-sink.js';
+import { lastValuesOf, lineBytesMaxOf } from '../../tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
 import { admitLine, contentFailure } from './content.js';
 import type { LongLinePolicy } from './content.js';
 import type { Source } from './sources.js';
+import { storedBy, usedShards } from './totals.js';
 import type { AppendTotals } from './totals.js';
 
 export interface AppendLinesOptions {
   readonly producerId: string | undefined;
+  readonly key?: string | undefined;
+  readonly labels?: Labels | undefined;
   readonly fencingToken: string | undefined;
   readonly codec: 'zstd' | 'none';
   readonly encoding: string | undefined;
@@ -36,25 +40,28 @@ export interface AppendLinesOptions {
  */
 export async function appendLines(
   client: LogboomClient,
-  stream: string,
+  topic: string,
   sources: readonly Source[],
   options: AppendLinesOptions,
   totals: AppendTotals,
 ): Promise<void> {
-  const { producerId, fencingToken, codec, signal, onInterruption, onResumption } = options;
+  const { producerId, key, labels, fencingToken, codec, signal, onInterruption, onResumption } = options;
   // A new epoch fences what an earlier run, killed a moment ago, may still have under way.
   const producer: AppenderOptions['producer'] =
     producerId === undefined ? undefined : { id: producerId, takeOver: true };
-  const lineBytesMax = (await client.cluster.limits()).recordBytes - encodingBytesMax;
-  const appender = await client.appender(stream, {
+  const lineBytesMax = lineBytesMaxOf(await client.cluster.limits(), labels);
+  const appender = await client.topicAppender(topic, {
     producer,
+    key,
+    labels,
     fencingToken,
     codec,
     inFlightBatchesMax: 8,
     onInterruption,
     onResumption,
   });
-  totals.stored = appender;
+  totals.stored = storedBy(appender);
+  const stream = shardName(topic, appender.producerShard ?? 0);
   const count = appender.nextRecordNumber;
   const lastValues = producerId === undefined ? [] : await lastLines(client, stream, producerId, count, signal);
   let failure: unknown;
@@ -76,11 +83,12 @@ export async function appendLines(
     // The server's refusal is the cause of whatever came after it.
     failure = isLogboomError(error) || failure === undefined ? error : failure;
   }
+  if (appender.shardCount > 1) totals.shards = usedShards(appender);
   if (failure !== undefined) throw failure as Error;
 }
 
 interface Run {
-  readonly appender: Appender;
+  readonly appender: TopicAppender;
   readonly stored: StoredLines;
   readonly lineBytesMax: number;
   readonly options: AppendLinesOptions;

@@ -1,3 +1,4 @@
+import type { Appender, TopicAppender } from '../../client/index.js';
 import type { TailerTotals } from '../../tailer/tailer.js';
 
 /** What a run has stored. */
@@ -9,9 +10,36 @@ interface Appended {
   readonly lastSeq: number | undefined;
 }
 
+/** Positions count within a shard: there are none when several got records. */
+export function storedBy(appender: TopicAppender): Appended {
+  const only = (): Appender | undefined => {
+    const [shard, ...others] = usedShards(appender);
+    return shard === undefined || others.length > 0 ? undefined : appender.shards.get(shard);
+  };
+  return {
+    get appendedRecords() {
+      return appender.appendedRecords;
+    },
+    get appendedBytes() {
+      return appender.appendedBytes;
+    },
+    get firstSeq() {
+      return only()?.firstSeq;
+    },
+    get lastSeq() {
+      return only()?.lastSeq;
+    },
+  };
+}
+
+export const usedShards = ({ shards }: TopicAppender): number[] =>
+  [...shards].flatMap(([shard, { appendedRecords }]) => (appendedRecords > 0 ? [shard] : []));
+
 /** What `append` has done so far, at any time. */
 export class AppendTotals implements TailerTotals {
   stored: Appended = { appendedRecords: 0, appendedBytes: 0, firstSeq: undefined, lastSeq: undefined };
+  /** Those that got records, once the run has ended; undefined for a topic of one shard. */
+  shards: readonly number[] | undefined;
   skipped = 0;
   readBytes = 0;
   leftBytes = 0;

@@ -1,0 +1,50 @@
+/** Which shard of a topic the records of one source go to. */
+import { shardName, shardOfKey } from '../../base/shards.js';
+import type { CallOptions } from '../routing/connection.js';
+import { encodeLabels } from './labels.js';
+import type { Labels } from './labels.js';
+
+/** What is known of a source; the first that is given decides. */
+export interface RecordSource {
+  /** Stays in the shard that knows it. A new one goes by its `key`, or without one by its id. */
+  readonly producerId?: string | undefined;
+  readonly key?: string | Uint8Array | undefined;
+  readonly labels?: Labels | undefined;
+}
+
+export interface ChosenShard {
+  readonly shard: number;
+  /** The name of the shard. */
+  readonly stream: string;
+  readonly shardCount: number;
+  /** Of the topic's first shard: another one after the topic was deleted and created again. */
+  readonly topicEpoch: number;
+}
+
+/** What choosing asks of the cluster. */
+export interface ShardLookup {
+  topic(name: string, options: CallOptions): Promise<{ readonly shardCount: number; readonly epoch: number }>;
+  knows(stream: string, producerId: string, options: CallOptions): Promise<boolean>;
+  /** In [0, 1). */
+  random(): number;
+}
+
+/** Any shard for a source of which nothing is known. */
+export async function chooseShard(
+  lookup: ShardLookup,
+  topic: string,
+  { producerId, key, labels }: RecordSource,
+  options: CallOptions,
+): Promise<ChosenShard> {
+  const { shardCount, epoch: topicEpoch } = await lookup.topic(topic, options);
+  const chosen = (shard: number): ChosenShard => ({ shard, stream: shardName(topic, shard), shardCount, topicEpoch });
+  if (shardCount === 1) return chosen(0);
+  const hashed = key ?? producerId ?? encodeLabels(labels)?.bytes;
+  const usual = hashed === undefined ? Math.floor(lookup.random() * shardCount) : shardOfKey(hashed, shardCount);
+  if (producerId === undefined) return chosen(usual);
+  const knows = (shard: number): Promise<boolean> => lookup.knows(shardName(topic, shard), producerId, options);
+  if (await knows(usual)) return chosen(usual);
+  // It may have begun before the topic grew. Every shard must answer: a guess would store its records again.
+  const found = (await Promise.all(Array.from({ length: shardCount }, (_, shard) => knows(shard)))).indexOf(true);
+  return chosen(found < 0 ? usual : found);
+}
