@@ -18,8 +18,10 @@ import * as otelCollector from './services/otel-collector.mjs';
 import * as pythonSenders from './services/python-senders.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as s3Server from './services/s3-server.mjs';
+import * as victoriaLogs from './services/victoria-logs.mjs';
 
 const services = new Map([
+  ['victoria-logs', victoriaLogs],
   ['s3', s3Server],
   ['python', pythonClient],
   ['jssenders', npmSenders],

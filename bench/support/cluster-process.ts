@@ -96,6 +96,8 @@ export class ClusterProcesses {
   static async start(options: {
     readonly parentDirectory: string;
     readonly flags?: readonly string[];
+    /** Further ones for each node, by its index from 0. */
+    readonly flagsOfNode?: (index: number) => readonly string[];
     readonly nodeFlags?: readonly string[];
   }): Promise<ClusterProcesses> {
     const directory = await mkdtemp(path.join(options.parentDirectory, 'logboom-bench-cluster-'));
@@ -105,7 +107,14 @@ export class ClusterProcesses {
     const list = ports.map((port, index) => `${index + 1}@127.0.0.1:${port + 2}`).join(',');
     const flags = [`--cluster-nodes=${list}`, ...(options.flags ?? [])];
     const nodes = ports.map(
-      (port, index) => new ClusterNode(index + 1, port, directory, flags, options.nodeFlags ?? []),
+      (port, index) =>
+        new ClusterNode(
+          index + 1,
+          port,
+          directory,
+          [...flags, ...(options.flagsOfNode?.(index) ?? [])],
+          options.nodeFlags ?? [],
+        ),
     );
     const cluster = new ClusterProcesses(nodes, directory);
     process.once('exit', () => cluster.abandon());

@@ -110,7 +110,6 @@ export class RecordWriter {
   }
 
   /** Attributes are text: bytes that are not UTF-8 become U+FFFD. */
-  // eslint-disable-next-line max-params -- two ranges of bytes, without an object for each
   rawAttribute(key: Uint8Array, keyStart: number, keyEnd: number, value: Uint8Array, start: number, end: number): void {
     if (!isUtf8(key, keyStart, keyEnd) || !isUtf8(value, start, end)) {
       return this.attribute(textOf(key, keyStart, keyEnd), textOf(value, start, end));

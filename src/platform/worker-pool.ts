@@ -132,7 +132,8 @@ export class WorkerPool implements Workers {
     if (idle !== undefined) return idle.worker;
     const { module, heapBytes } = this.#options;
     const worker = new Worker(module, {
-      execArgv: [],
+      // Loaders and the like are for the main thread; a profile is of use only with the workers in it.
+      execArgv: process.execArgv.filter((flag) => flag.startsWith('--cpu-prof')),
       resourceLimits: {
         maxOldGenerationSizeMb: Math.ceil(heapBytes / mib),
         maxYoungGenerationSizeMb: youngGenerationMib,

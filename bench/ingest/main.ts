@@ -1,0 +1,115 @@
+/** Ingest beside VictoriaLogs, and a cluster under the same load: README.md here has the method. */
+import { tmpdir } from 'node:os';
+import { setTimeout as delay } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { freePorts } from '../../test/integration/support/free-ports.js';
+import { ClusterProcesses } from '../support/cluster-process.js';
+import { cpuSecondsOf, peakResidentBytesOf, anonymousBytesOf } from '../support/proc.js';
+import { loadOf, protocols } from './requests.js';
+import { countRecords, logboomUrl, startLogboom, startVictoriaLogs, topic } from './servers.js';
+import type { Load, Protocol } from './requests.js';
+import type { Server } from './servers.js';
+
+const usage = `usage: npm run bench:ingest -- CORPUS [--protocol ${protocols.join('|')}]... [--no-peer] [--no-cluster]
+         [--directory DIR] [--profile DIR]
+CORPUS is a directory of plain log files, one a source. Data goes under DIR; profiles of the node's threads to --profile.`;
+
+const connections = 4;
+const settleMs = 5000;
+
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: {
+    protocol: { type: 'string', multiple: true, default: [...protocols] },
+    'no-peer': { type: 'boolean' },
+    'no-cluster': { type: 'boolean' },
+    directory: { type: 'string', default: tmpdir() },
+    profile: { type: 'string' },
+  },
+});
+const [corpus] = positionals;
+if (corpus === undefined || !values.protocol.every((name) => protocols.includes(name as Protocol))) {
+  console.error(usage);
+  process.exit(2);
+}
+
+async function send({ bodies, headers }: Load, urls: readonly string[]): Promise<void> {
+  const queue = bodies.values();
+  const lane = async (url: string): Promise<void> => {
+    for (const body of queue) {
+      const answer = await fetch(url, { method: 'POST', headers, body });
+      const text = await answer.text();
+      if (!answer.ok) throw new Error(`${url} answered ${answer.status}: ${text}`);
+    }
+  };
+  await Promise.all(urls.flatMap((url) => Array.from({ length: connections }, () => lane(url))));
+}
+
+function requireAll(stored: number, { lines }: Load): void {
+  if (stored !== lines) throw new Error(`${lines} lines were sent, and ${stored} are stored`);
+}
+
+/** Answers MB of log text per second of the server's CPU. */
+async function measure(name: string, server: Server, load: Load): Promise<number> {
+  let anonymousBytes = 0;
+  const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, anonymousBytesOf(server.pid))), 50);
+  try {
+    const [startedMs, cpuBefore] = [performance.now(), cpuSecondsOf(server.pid)];
+    await send(load, [server.urlOf(load.protocol)]);
+    await server.settle();
+    const megabytes = load.textBytes / 1e6;
+    const perCpuSecond = megabytes / (cpuSecondsOf(server.pid) - cpuBefore);
+    const perSecond = (1000 * megabytes) / (performance.now() - startedMs);
+    const memory = [anonymousBytes, peakResidentBytesOf(server.pid)].map((bytes) => (bytes / 1e6).toFixed(0));
+    requireAll(await server.countRecords(), load);
+    console.log(
+      `  ${name.padEnd(13)} ${perCpuSecond.toFixed(1)} MB a CPU second, ${perSecond.toFixed(1)} MB/s, ` +
+        `at most ${memory[0]} MB anonymous and ${memory[1]} MB resident`,
+    );
+    return perCpuSecond;
+  } finally {
+    clearInterval(sampler);
+    await server.stop();
+  }
+}
+
+async function measureCluster(load: Load): Promise<void> {
+  const firstPort = await freePorts(3);
+  const cluster = await ClusterProcesses.start({
+    parentDirectory: values.directory,
+    flagsOfNode: (index) => ['--api-enabled', `--api-port=${firstPort + index}`],
+  });
+  try {
+    const client = cluster.client();
+    await client.topics.create(topic, { shards: 8 });
+    const terms = async (): Promise<number> =>
+      (await client.cluster.describe()).leaders.reduce((sum, { term }) => sum + term, 0);
+    // Leaderships are balanced after a start, and a transfer raises a term as an election does.
+    let before = await terms();
+    for (let earlier = -1; earlier !== before; [earlier, before] = [before, await terms()]) await delay(settleMs);
+    const startedMs = performance.now();
+    await send(
+      load,
+      cluster.nodes.map((_, index) => logboomUrl(firstPort + index, load.protocol)),
+    );
+    const perSecond = load.textBytes / 1000 / (performance.now() - startedMs);
+    const elections = (await terms()) - before;
+    console.log(`  three nodes   ${perSecond.toFixed(1)} MB/s, ${elections} elections`);
+    requireAll(await countRecords(client), load);
+  } finally {
+    await cluster.stop();
+  }
+}
+
+const nodeFlags = values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`];
+for (const protocol of values.protocol as Protocol[]) {
+  console.log(`${protocol}: making the requests`);
+  const load = loadOf(protocol, corpus);
+  console.log(`  ${load.lines} lines, ${(load.textBytes / 1e6).toFixed(0)} MB of text, ${load.bodies.length} requests`);
+  const own = await measure('Logboom', await startLogboom(values.directory, nodeFlags), load);
+  if (!values['no-peer']) {
+    const peer = await measure('VictoriaLogs', await startVictoriaLogs(values.directory), load);
+    console.log(`  ratio         ${(own / peer).toFixed(2)}`);
+  }
+  if (!values['no-cluster']) await measureCluster(load);
+}

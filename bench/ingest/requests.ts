@@ -1,0 +1,94 @@
+/** A corpus of log files as the requests that senders would make of it. */
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { ProtobufWriter } from '../../src/base/protobuf.js';
+
+export const protocols = ['json-lines', 'otlp', 'otlp-gzip'] as const;
+export type Protocol = (typeof protocols)[number];
+
+export interface Load {
+  readonly protocol: Protocol;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly bodies: readonly Uint8Array[];
+  readonly lines: number;
+  /** Of the lines themselves: what rates are counted in. */
+  readonly textBytes: number;
+}
+
+/** What the OpenTelemetry Collector's batches come to with lines of this length. */
+const requestTextBytes = 1_000_000;
+/** Between two lines. Near the present, because VictoriaLogs drops what is older than its retention. */
+const stepMicros = 100;
+
+interface Chunk {
+  readonly system: string;
+  readonly lines: readonly string[];
+  readonly firstMicros: number;
+}
+
+export function loadOf(protocol: Protocol, corpus: string): Load {
+  const firstMicros = (Date.now() - 6 * 3_600_000) * 1000;
+  const perFile: Uint8Array[][] = [];
+  let [lines, textBytes] = [0, 0];
+  for (const name of readdirSync(corpus).toSorted()) {
+    const file = readFileSync(path.join(corpus, name));
+    const bodies: Uint8Array[] = [];
+    for (let at = 0; at < file.length;) {
+      const end = file.indexOf(0x0a, at + requestTextBytes) + 1 || file.length;
+      const chunk = file
+        .toString('utf8', at, end)
+        .split('\n')
+        .filter((line) => line !== '');
+      const system = path.parse(name).name;
+      bodies.push(encoders[protocol]({ system, lines: chunk, firstMicros: firstMicros + lines * stepMicros }));
+      lines += chunk.length;
+      at = end;
+    }
+    textBytes += file.length;
+    perFile.push(bodies);
+  }
+  // The sources take turns, as they would in life.
+  const rounds = Math.max(...perFile.map(({ length }) => length));
+  const bodies = Array.from({ length: rounds }, (_, round) => perFile.flatMap((file) => file[round] ?? [])).flat();
+  return { protocol, headers: headers[protocol], bodies, lines, textBytes };
+}
+
+const headers: Record<Protocol, Record<string, string>> = {
+  'json-lines': { 'content-type': 'application/x-ndjson' },
+  otlp: { 'content-type': 'application/x-protobuf' },
+  'otlp-gzip': { 'content-type': 'application/x-protobuf', 'content-encoding': 'gzip' },
+};
+
+const encoders: Record<Protocol, (chunk: Chunk) => Uint8Array> = {
+  'json-lines': jsonLines,
+  otlp: exportLogsRequest,
+  'otlp-gzip': (chunk) => gzipSync(exportLogsRequest(chunk), { level: 1 }),
+};
+
+function jsonLines({ system, lines, firstMicros }: Chunk): Uint8Array {
+  const objects = lines.map((message, index) => {
+    const time = new Date((firstMicros + index * stepMicros) / 1000).toISOString();
+    return `${JSON.stringify({ time, app: system, host: `${system}-1`, level: 'info', message })}\n`;
+  });
+  return Buffer.from(objects.join(''));
+}
+
+const stringValue = (text: string): ProtobufWriter => new ProtobufWriter().string(1, text);
+const keyValue = (key: string, text: string): ProtobufWriter =>
+  new ProtobufWriter().string(1, key).message(2, stringValue(text));
+
+/** Field numbers of opentelemetry/proto/logs/v1/logs.proto. */
+function exportLogsRequest({ system, lines, firstMicros }: Chunk): Uint8Array {
+  const scope = new ProtobufWriter();
+  for (const [index, line] of lines.entries()) {
+    const time = Buffer.alloc(9, 0x09);
+    time.writeBigUInt64LE(BigInt(firstMicros + index * stepMicros) * 1000n, 1);
+    const rest = new ProtobufWriter().uint64(2, 9).string(3, 'INFO').message(5, stringValue(line));
+    scope.bytes(2, Buffer.concat([time, rest.finish()]));
+  }
+  const resource = new ProtobufWriter()
+    .message(1, keyValue('service.name', system))
+    .message(1, keyValue('host.name', `${system}-1`));
+  return new ProtobufWriter().message(1, new ProtobufWriter().message(1, resource).message(2, scope)).finish();
+}

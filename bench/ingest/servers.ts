@@ -1,0 +1,82 @@
+/** The servers that take the load, each new and empty. */
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { LogboomClient } from '../../src/client/index.js';
+import { freePorts } from '../../test/integration/support/free-ports.js';
+import { startNodeProcess } from '../support/node-process.js';
+import type { Protocol } from './requests.js';
+
+export interface Server {
+  readonly pid: number;
+  urlOf(protocol: Protocol): string;
+  /** Resolves when all that it has acknowledged can be read. */
+  settle(): Promise<void>;
+  countRecords(): Promise<number>;
+  stop(): Promise<void>;
+}
+
+export const topic = 'logs';
+
+export function logboomUrl(apiPort: number, protocol: Protocol): string {
+  const records = `/v1/topics/${topic}/records?message_field=message&time_field=time&label_fields=app,host`;
+  return `http://127.0.0.1:${apiPort}${protocol === 'json-lines' ? records : '/v1/logs'}`;
+}
+
+export async function countRecords(client: LogboomClient): Promise<number> {
+  const { shards } = await client.topics.get(topic);
+  return shards.reduce((sum, { nextSeq }) => sum + nextSeq, 0);
+}
+
+export async function startLogboom(parentDirectory: string, nodeFlags: readonly string[]): Promise<Server> {
+  const node = await startNodeProcess({ parentDirectory, nodeFlags });
+  const client = new LogboomClient({ address: node.address });
+  return {
+    pid: node.pid,
+    urlOf: (protocol) => logboomUrl(Number(node.address.split(':')[1]) + 3, protocol),
+    settle: () => Promise.resolve(),
+    countRecords: () => countRecords(client),
+    async stop() {
+      await client.close();
+      await node.stop();
+    },
+  };
+}
+
+export async function startVictoriaLogs(parentDirectory: string): Promise<Server> {
+  const directory = await mkdtemp(path.join(parentDirectory, 'victoria-logs-bench-'));
+  const address = `127.0.0.1:${await freePorts(1)}`;
+  const flags = [`-httpListenAddr=${address}`, `-storageDataPath=${directory}`, '-loggerLevel=ERROR'];
+  const child = spawn(victoriaLogsProgram(), flags, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const exited = once(child, 'exit');
+  const ask = async (route: string): Promise<string> =>
+    (await fetch(`http://${address}${route}`, { method: 'POST' })).text();
+  while ((await ask('/health').catch(() => '')) !== 'OK') {
+    if (child.exitCode !== null) throw new Error(`VictoriaLogs ended with code ${child.exitCode}`);
+    await delay(20);
+  }
+  const jsonLines = '/insert/jsonline?_msg_field=message&_time_field=time&_stream_fields=app,host';
+  return {
+    pid: child.pid as number,
+    urlOf: (protocol) => `http://${address}${protocol === 'json-lines' ? jsonLines : '/insert/opentelemetry/v1/logs'}`,
+    settle: async () => void (await ask('/internal/force_flush')),
+    async countRecords() {
+      const answer = await ask(`/select/logsql/query?query=${encodeURIComponent('* | count() as n')}`);
+      return Number((JSON.parse(answer) as { n: string }).n);
+    },
+    async stop() {
+      child.kill('SIGTERM');
+      await exited;
+      await rm(directory, { recursive: true, force: true });
+    },
+  };
+}
+
+function victoriaLogsProgram(): string {
+  const services = path.resolve(import.meta.dirname, '../../scripts/ci-services.mjs');
+  const program = execFileSync(process.execPath, [services, '--where', 'victoria-logs'], { encoding: 'utf8' }).trim();
+  if (program === '') throw new Error('VictoriaLogs is missing: run `node scripts/ci-services.mjs victoria-logs`');
+  return program;
+}
