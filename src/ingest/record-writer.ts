@@ -24,6 +24,8 @@ export interface Routing {
 export interface Problem {
   readonly reason: Reason;
   readonly message: string;
+  /** Of the body, for formats that have lines. */
+  readonly line?: number;
 }
 
 export interface WrittenRecords {
@@ -146,7 +148,8 @@ export class RecordWriter {
     this.#rejected.set(reason, (this.#rejected.get(reason) ?? 0) + 1);
     if (this.#problems.length === problemsMax) return;
     const where = this.line > 0 ? `line ${this.line}` : `record ${this.#seen}`;
-    this.#problems.push({ reason, message: `${where}: ${message.slice(0, problemCharactersMax)}` });
+    const problem = { reason, message: `${where}: ${message.slice(0, problemCharactersMax)}` };
+    this.#problems.push(this.line > 0 ? { ...problem, line: this.line } : problem);
   }
 
   finish(): WrittenRecords {

@@ -2,13 +2,15 @@
 import { listenerAddress } from '../../config/index.js';
 import { formatAddress } from '../../platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
+import { adminRoutes } from './admin-routes.js';
+import { openApiRoute } from './openapi-route.js';
 import { appendRoute } from './records/append-route.js';
 import type { Route } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
 
-/** The routes that docs/openapi.json describes. */
-export function apiRoutes({ sink }: ListenerParts): Route[] {
-  return [appendRoute(sink)];
+/** The routes that proto/openapi.yaml describes. */
+export function apiRoutes(parts: ListenerParts): Route[] {
+  return [appendRoute(parts.sink), ...adminRoutes(parts.api), openApiRoute()];
 }
 
 /** @param otherRoutes those of other protocols */

@@ -12,7 +12,7 @@ import type { JsonOptions } from './json-records.js';
 import { linesFormat } from './lines-format.js';
 
 const fieldParameters = ['message_field', 'time_field', 'label_fields', 'key_field'] as const;
-export const appendParameters = [
+const appendParameters = [
   'format',
   ...fieldParameters,
   'label',
@@ -101,7 +101,7 @@ function encodingOf(exchange: Exchange): string | undefined {
 
 function producerOf(query: AppendQuery): IngestProducer | undefined {
   const id = query.text('producer_id');
-  const epoch = query.count('producer_epoch', 0xffff_ffff);
+  const epoch = query.count('producer_epoch');
   const firstRecordNumber = query.count('record_number');
   if (id === undefined && epoch === undefined && firstRecordNumber === undefined) return undefined;
   if (id === undefined || id === '')

@@ -1,0 +1,356 @@
+openapi: 3.1.0
+info:
+  title: Logboom HTTP API
+  version: '1'
+  license: { name: Apache-2.0, identifier: Apache-2.0 }
+  description: >-
+    Records, topics and the status of a Logboom cluster. Any node takes any request. Later versions may add fields to answers. The
+    same port takes OTLP and Loki push, which their own specifications describe.
+servers:
+  - url: /
+security:
+  - bearer: []
+  - basic: []
+  - {}
+paths:
+  /v1/topics/{topic}/records:
+    parameters:
+      - $ref: '#/components/parameters/topic'
+    post:
+      operationId: appendRecords
+      summary: Append plain lines or JSON Lines
+      description: Answers when the accepted records are durable on a quorum. Creates a missing topic if the token may.
+      parameters:
+        - name: format
+          in: query
+          description: By default `json` if a field is named or Content-Type is a JSON type, otherwise `lines`.
+          schema: { type: string, enum: [lines, json] }
+        - name: message_field
+          in: query
+          description: >-
+            The field that becomes the value; the other fields become attributes. Without it the object is stored whole. Nested
+            fields are named with dots. Of several, with commas between, the first that a record has.
+          schema: { type: string }
+        - name: time_field
+          in: query
+          description: The field that becomes the timestamp. Of several, the first that a record has.
+          schema: { type: string }
+        - name: label_fields
+          in: query
+          description: The fields that become labels, with commas between.
+          schema: { type: string }
+        - name: key_field
+          in: query
+          description: The field whose value chooses the shard. Of several, the first that a record has.
+          schema: { type: string }
+        - name: label
+          in: query
+          description: A label of every record, as KEY=VALUE.
+          schema: { type: array, items: { type: string } }
+        - name: key
+          in: query
+          description: Chooses the shard of the records that have no key field.
+          schema: { type: string }
+        - name: producer_id
+          in: query
+          description: With record_number, makes it safe to send the same request again.
+          schema: { type: string }
+        - name: producer_epoch
+          in: query
+          description: A higher epoch of a producer fences the lower ones.
+          schema: { type: integer, minimum: 0, default: 0 }
+        - name: record_number
+          in: query
+          description: The producer's number of the first record; 0 at first, then `next_record_number` of the last answer.
+          schema: { type: integer, minimum: 0 }
+      requestBody:
+        description: May be compressed with gzip, deflate or zstd (Content-Encoding).
+        content:
+          text/plain:
+            schema: { type: string }
+          application/x-ndjson:
+            schema: { type: string }
+          application/json:
+            schema:
+              oneOf:
+                - type: object
+                - { type: array, items: { type: object } }
+      responses:
+        '200':
+          description: The accepted records are durable. Others may have been rejected.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/AppendResult' }
+        '400':
+          description: The request is invalid, or all of its records are.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [error]
+                properties:
+                  error: { $ref: '#/components/schemas/Error' }
+                  accepted: { type: integer }
+                  rejected: { type: integer }
+                  problems: { type: array, items: { $ref: '#/components/schemas/Problem' } }
+                  repeated: { type: integer }
+                  next_record_number: { type: integer }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/topics:
+    get:
+      operationId: listTopics
+      summary: List the topics on which the token has a right, by name
+      parameters:
+        - { name: prefix, in: query, schema: { type: string } }
+        - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
+        - { name: page_token, in: query, schema: { type: string } }
+      responses:
+        '200':
+          description: A page of topics.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [topics, next_page_token]
+                properties:
+                  topics: { type: array, items: { $ref: '#/components/schemas/Topic' } }
+                  next_page_token: { type: string, description: Empty after the last page. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: createTopic
+      summary: Create a topic
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [name]
+              properties:
+                name: { type: string }
+                shards: { type: integer, minimum: 1, maximum: 256, default: 1 }
+                retention_age_ms: { type: integer, minimum: 0 }
+                retention_bytes: { type: integer, minimum: 0 }
+                if_not_exists: { type: boolean, description: Answers an existing topic even if it is configured otherwise. }
+      responses:
+        '200': { $ref: '#/components/responses/Topic', description: The topic was there already. }
+        '201': { $ref: '#/components/responses/Topic' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/topics/{topic}:
+    parameters:
+      - $ref: '#/components/parameters/topic'
+    get:
+      operationId: getTopic
+      summary: Describe a topic and its shards
+      responses:
+        '200': { $ref: '#/components/responses/Topic' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    patch:
+      operationId: updateTopic
+      summary: Add shards or change the retention
+      requestBody:
+        required: true
+        description: Fields that are left out stay as they are.
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                shards: { type: integer, minimum: 1, maximum: 256, description: Not fewer than the topic has. }
+                retention_age_ms: { type: integer, minimum: 0 }
+                retention_bytes: { type: integer, minimum: 0 }
+      responses:
+        '200': { $ref: '#/components/responses/Topic' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deleteTopic
+      summary: Delete a topic with its records
+      parameters:
+        - name: expected_epoch
+          in: query
+          description: Only if this is the epoch of the first shard.
+          schema: { type: integer }
+      responses:
+        '204': { description: The topic is deleted. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/cluster:
+    get:
+      operationId: getCluster
+      summary: Nodes, partitions, and what is wrong with them
+      responses:
+        '200':
+          description: Also when the cluster has problems; they are in `findings`.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Cluster' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/openapi.json:
+    get:
+      operationId: getOpenApi
+      summary: This description
+      security: []
+      responses:
+        '200':
+          description: An OpenAPI 3.1 document.
+          content:
+            application/json:
+              schema: { type: object }
+        4XX: { $ref: '#/components/responses/Refusal' }
+components:
+  securitySchemes:
+    bearer: { type: http, scheme: bearer }
+    basic: { type: http, scheme: basic, description: The token is the password; the user name is ignored. }
+  parameters:
+    topic:
+      name: topic
+      in: path
+      required: true
+      description: A `/` in the name is written `%2F`.
+      schema: { type: string }
+  responses:
+    Topic:
+      description: The topic.
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Topic' }
+    Refusal:
+      description: Sending the same request again does not help.
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Failure' }
+    Retry:
+      description: Overload, an election, a shutdown or a full disk. Send the request again, to this node or another.
+      headers:
+        Retry-After:
+          description: Seconds.
+          schema: { type: integer }
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Failure' }
+  schemas:
+    Failure:
+      type: object
+      required: [error]
+      properties:
+        error: { $ref: '#/components/schemas/Error' }
+    Error:
+      type: object
+      required: [reason, message, retryable, facts]
+      properties:
+        reason: { type: string, description: One of docs/errors.md. }
+        message: { type: string }
+        retryable: { type: boolean }
+        facts: { type: object, additionalProperties: { type: string } }
+    AppendResult:
+      type: object
+      required: [accepted, rejected, problems]
+      properties:
+        accepted: { type: integer }
+        rejected: { type: integer }
+        problems:
+          type: array
+          description: Of the first ten rejected records.
+          items: { $ref: '#/components/schemas/Problem' }
+        repeated: { type: integer, description: 'With a producer: how many of the accepted records were stored before.' }
+        next_record_number: { type: integer, description: 'With a producer: the record_number of its next request.' }
+    Problem:
+      type: object
+      required: [reason, message]
+      properties:
+        reason: { type: string }
+        message: { type: string }
+        line: { type: integer, description: 'Where in the body the record begins, from 1.' }
+    Topic:
+      type: object
+      required: [name, config, shard_count, shards]
+      properties:
+        name: { type: string }
+        config: { $ref: '#/components/schemas/Retention' }
+        shard_count: { type: integer }
+        shards: { type: array, items: { $ref: '#/components/schemas/Shard' } }
+        deleting: { type: boolean }
+    Retention:
+      type: object
+      description: Of each shard; 0 keeps the records.
+      required: [retention_age_ms, retention_bytes]
+      properties:
+        retention_age_ms: { type: integer }
+        retention_bytes: { type: integer }
+    Shard:
+      type: object
+      description: The message Stream of streams.proto.
+      required: [name, epoch, partition, first_seq, next_seq, stored_bytes]
+      properties:
+        name: { type: string }
+        epoch: { type: integer, format: int64 }
+        partition: { type: integer }
+        config: { $ref: '#/components/schemas/Retention' }
+        first_seq: { type: integer, format: int64 }
+        next_seq: { type: integer, format: int64 }
+        stored_bytes: { type: integer, format: int64 }
+        created_unix_ms: { type: integer, format: int64 }
+        last_append_unix_ms: { type: integer, format: int64 }
+        fencing_token: { type: string }
+        producer_count: { type: integer }
+        shard_count: { type: integer }
+        deleting: { type: boolean }
+    Cluster:
+      type: object
+      description: The messages of cluster.proto, which explains all of their fields.
+      required: [cluster_id, answered_by, nodes, leaders, partitions, findings]
+      additionalProperties: true
+      properties:
+        cluster_id: { type: string }
+        answered_by: { type: integer, description: The id of the node. }
+        nodes:
+          type: array
+          items:
+            type: object
+            required: [id, name, state]
+            additionalProperties: true
+            properties:
+              id: { type: integer }
+              name: { type: string }
+              state: { type: string, description: '`ok` for a node without a problem.' }
+              version: { type: string }
+              advertised_addresses: { type: array, items: { type: string } }
+              disk_free_bytes: { type: integer, format: int64 }
+        leaders:
+          type: array
+          items:
+            type: object
+            properties:
+              partition: { type: integer }
+              node: { type: integer }
+              term: { type: integer }
+        partitions:
+          type: array
+          items:
+            type: object
+            required: [id, replicas]
+            additionalProperties: true
+            properties:
+              id: { type: integer }
+              stream_count: { type: integer }
+              replicas: { type: array, items: { type: object } }
+        findings:
+          type: array
+          items:
+            type: object
+            required: [code, severity, what, action]
+            properties:
+              code: { type: string }
+              severity: { type: string }
+              what: { type: string }
+              action: { type: string }
+              nodes: { type: array, items: { type: integer } }
+              partitions: { type: array, items: { type: integer } }
+              details: { type: object, additionalProperties: { type: string } }

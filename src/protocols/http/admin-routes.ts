@@ -1,0 +1,98 @@
+/** Topics and the status of the cluster: the methods of the gRPC API, with the field names of proto/. */
+import { z } from 'zod';
+import type { Api } from '../../api/api.js';
+import { LogboomError } from '../../base/errors.js';
+import type { Exchange, Route } from './server/exchange.js';
+import { Query } from './server/query.js';
+
+/** These bodies are parsed on the thread that runs consensus. */
+const bodyBytesMax = 16 * 1024;
+const uint32Max = 0xffff_ffff;
+
+const topicChange = z.strictObject({
+  shards: z.int().min(1).max(uint32Max).optional(),
+  retention_age_ms: z.int().min(0).optional(),
+  retention_bytes: z.int().min(0).optional(),
+});
+const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
+
+export function adminRoutes(api: Api): Route[] {
+  return [
+    route('GET', '/v1/topics', ['prefix', 'limit', 'page_token'], async ({ context }, query) => {
+      const request = {
+        prefix: query.text('prefix'),
+        limit: query.count('limit', uint32Max),
+        pageToken: query.text('page_token'),
+      };
+      return [200, await api.call('ListTopics', request, context)];
+    }),
+    route('POST', '/v1/topics', [], async (exchange) => {
+      const { name, shards, if_not_exists: ifNotExists, ...retention } = await bodyOf(exchange, newTopic);
+      const config = { retentionAgeMs: retention.retention_age_ms, retentionBytes: retention.retention_bytes };
+      const { topic, created } = await api.call('CreateTopic', { name, shards, config, ifNotExists }, exchange.context);
+      return [created ? 201 : 200, topic];
+    }),
+    route('GET', '/v1/topics/:topic', [], async ({ topic: name, context }) => [
+      200,
+      (await api.call('GetTopic', { name }, context)).topic,
+    ]),
+    route('PATCH', '/v1/topics/:topic', [], async (exchange) => {
+      const { shards, ...retention } = await bodyOf(exchange, topicChange);
+      const config = { retentionAgeMs: retention.retention_age_ms, retentionBytes: retention.retention_bytes };
+      const { topic } = await api.call('UpdateTopic', { name: exchange.topic, shards, ...config }, exchange.context);
+      return [200, topic];
+    }),
+    route('DELETE', '/v1/topics/:topic', ['expected_epoch'], async ({ topic: name, context }, query) => {
+      await api.call('DeleteTopic', { name, expectedEpoch: query.count('expected_epoch') }, context);
+      return [204, undefined];
+    }),
+    route('GET', '/v1/cluster', [], async ({ context }) => {
+      const { cluster, partitions, findings } = await api.call('Diagnose', {}, context);
+      return [200, { ...cluster, partitions, findings }];
+    }),
+  ];
+}
+
+function route<Name extends string>(
+  method: Route['method'],
+  path: string,
+  parameters: readonly Name[],
+  answer: (exchange: Exchange, query: Query<Name>) => Promise<readonly [status: number, message: unknown]>,
+): Route {
+  return {
+    method,
+    path,
+    async handle(exchange) {
+      const [status, message] = await answer(exchange, new Query(exchange.query, parameters));
+      if (message === undefined) exchange.send(status);
+      else exchange.json(status, withProtoNames(message));
+    },
+  };
+}
+
+/** Whatever `Content-Type` says, because `curl -d` says that it sends a form. @throws LogboomError INVALID_ARGUMENT */
+async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
+  const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch (cause) {
+    throw new LogboomError('INVALID_ARGUMENT', `the body must be a JSON object: ${(cause as Error).message}`);
+  }
+  const parsed = schema.safeParse(value);
+  if (parsed.success) return parsed.data;
+  const problems = parsed.error.issues.map(({ path, message }) => `${path.join('.') || 'the body'}: ${message}`);
+  throw new LogboomError('INVALID_ARGUMENT', problems.join('; '));
+}
+
+function withProtoNames(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withProtoNames);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, inner]) => [
+      key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+      // The only maps of these messages; their keys are data.
+      key === 'details' ? inner : withProtoNames(inner),
+    ]),
+  );
+}
