@@ -134,7 +134,8 @@ paths:
                 shards: { type: integer, minimum: 1, maximum: 256, default: 1 }
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
-                if_not_exists: { type: boolean, description: Answers an existing topic even if it is configured otherwise. }
+                if_not_exists:
+                  { type: boolean, description: Answers an existing topic even if it is configured otherwise. }
       responses:
         '200': { $ref: '#/components/responses/Topic', description: The topic was there already. }
         '201': { $ref: '#/components/responses/Topic' }
@@ -259,7 +260,8 @@ components:
           type: array
           description: Of the first ten rejected records.
           items: { $ref: '#/components/schemas/Problem' }
-        repeated: { type: integer, description: 'With a producer: how many of the accepted records were stored before.' }
+        repeated:
+          { type: integer, description: 'With a producer: how many of the accepted records were stored before.' }
         next_record_number: { type: integer, description: 'With a producer: the record_number of its next request.' }
     Problem:
       type: object

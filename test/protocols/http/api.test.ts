@@ -4,14 +4,15 @@ import { expect, it, onTestFinished } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { ListenerParts } from '../../../src/protocols/common/listener.js';
 import { apiRoutes } from '../../../src/protocols/http/api-listener.js';
-import { startSecuredNode } from '../../support/secured-node.js';
 import { startTestNode } from '../../support/test-node.js';
 import { checkedFetch, openApi, operations } from './openapi.js';
 
 const refusal = (status: number, reason: string) => ({ status, body: { error: { reason } } });
 
 it('has the routes that the OpenAPI file describes', () => {
-  const served = apiRoutes({} as ListenerParts).map(({ method, path }) => `${method} ${path.replace(/:(\w+)/g, '{$1}')}`);
+  const served = apiRoutes({} as ListenerParts).map(
+    ({ method, path }) => `${method} ${path.replace(/:(\w+)/g, '{$1}')}`,
+  );
   expect(served.sort()).toEqual(operations.map(({ method, path }) => `${method} ${path}`).sort());
 });
 
@@ -22,7 +23,10 @@ it('takes records, and administers topics', async () => {
   const append = (query: string, body: string | Buffer, headers = {}) =>
     call('POST', `/topics/a%2Fb/records${query}`, body, headers);
 
-  expect(await append('?label=host=a=b', 'one\ntwo')).toEqual({ status: 200, body: { accepted: 2, rejected: 0, problems: [] } });
+  expect(await append('?label=host=a=b', 'one\ntwo')).toEqual({
+    status: 200,
+    body: { accepted: 2, rejected: 0, problems: [] },
+  });
   expect(await append('?message_field=m&time_field=t', gzipSync('{"m":"three","t":1,"n":2}\nbad'))).toMatchObject({
     status: 200,
     body: { accepted: 1, rejected: 1, problems: [{ line: 2 }] },
@@ -33,8 +37,18 @@ it('takes records, and administers topics', async () => {
   expect(await once(0, 'other')).toMatchObject(refusal(409, 'PRODUCER_CONFLICT'));
   expect(await once(5, 'gap')).toMatchObject(refusal(409, 'PRODUCER_GAP'));
   expect(await append('', '')).toMatchObject({ status: 200, body: { accepted: 0 } });
-  expect(await append('', 'bad', { 'content-type': 'application/json' })).toMatchObject({ status: 400, body: { rejected: 1 } });
-  for (const query of ['producer_id=p', 'record_number=1', 'label=x', 'format=xml', 'format=lines&time_field=t', 'key=a&key=b'])
+  expect(await append('', 'bad', { 'content-type': 'application/json' })).toMatchObject({
+    status: 400,
+    body: { rejected: 1 },
+  });
+  for (const query of [
+    'producer_id=p',
+    'record_number=1',
+    'label=x',
+    'format=xml',
+    'format=lines&time_field=t',
+    'key=a&key=b',
+  ])
     expect(await append(`?${query}`, 'x')).toMatchObject(refusal(400, 'INVALID_ARGUMENT'));
   expect(await append('', 'x', { 'content-encoding': 'br' })).toMatchObject(refusal(415, 'CODEC_NOT_SUPPORTED'));
   for (const body of [Buffer.alloc(200_000), gzipSync(Buffer.alloc(200_000))])
@@ -43,10 +57,11 @@ it('takes records, and administers topics', async () => {
 
   const client = new LogboomClient({ address: node.addresses.grpc });
   onTestFinished(() => client.close());
-  const { records } = await client.read('a/b');
+  const records = [...(await client.readPage('a/b'))];
   expect(records.map(({ value }) => String(value))).toEqual(['one', 'two', 'three', 'four']);
-  expect(records[0]).toMatchObject({ attributes: [{ key: 'host', value: 'a=b' }] });
-  expect(records[2]).toMatchObject({ timestampUnixNanos: 1_000_000_000n, attributes: [{ key: 'n', value: '2' }] });
+  expect(records[0]?.attributes).toEqual([{ key: 'host', value: 'a=b' }]);
+  expect(records[2]?.attributes).toEqual([{ key: 'n', value: '2' }]);
+  expect(records[2]?.timestampNanos).toBe(1_000_000_000n);
 
   const web = '{"name":"web","shards":2,"retention_age_ms":60000}';
   expect(await call('POST', '/topics', web)).toMatchObject({ status: 201, body: { name: 'web', shard_count: 2 } });
@@ -73,6 +88,13 @@ it('takes records, and administers topics', async () => {
     const { body } = await call(method, `${path.slice('/v1'.length).replace('{topic}', 'web')}?misspelt=1`);
     const { message } = (body as { error: { message: string } }).error;
     const described = parameters.filter((parameter) => parameter.in === 'query').map(({ name }) => name);
-    expect(message.replace(/.* takes (none)?/, '').split(', ').filter(Boolean).sort(), path).toEqual(described.sort());
+    expect(
+      message
+        .replace(/.* takes (none)?/, '')
+        .split(', ')
+        .filter(Boolean)
+        .sort(),
+      path,
+    ).toEqual(described.sort());
   }
 });

@@ -105,7 +105,11 @@ describe('JSON', () => {
     const event = fc.record({ m: text, h: source, app: source, x: text }, { requiredKeys: ['m'] });
     const line = fc.tuple(event, fc.option(fc.nat(), { freq: 2 })).map(([value, cut]) => {
       const whole = JSON.stringify(value);
-      return { value, text: cut === null ? whole : whole.slice(0, 1 + (cut % (whole.length - 1))), isWhole: cut === null };
+      return {
+        value,
+        text: cut === null ? whole : whole.slice(0, 1 + (cut % (whole.length - 1))),
+        isWhole: cut === null,
+      };
     });
     const property = fc.property(fc.array(line, { maxLength: 20 }), (lines) => {
       const options = { messageFields: ['m'], labelFields: ['h', 'app'], labels: [['h', 'fixed']] as const };
