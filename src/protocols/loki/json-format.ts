@@ -6,6 +6,7 @@ import type { RecordWriter } from '../../ingest/record-writer.js';
 import { JsonFields } from '../../parsers/json-fields.js';
 import { JsonError, JsonScanner } from '../../parsers/json-scanner.js';
 import { TimeParser } from '../../parsers/time.js';
+import { countMalformed } from '../common/malformed.js';
 import type { Label } from './selector.js';
 
 export const lokiJson: Format<undefined> = {
@@ -125,6 +126,7 @@ class PushDecoder {
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
       this.#scanner.readValue();
+      countMalformed(this.#out);
       return error;
     }
   }

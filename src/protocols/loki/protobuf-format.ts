@@ -11,6 +11,7 @@ import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
+import { countMalformed } from '../common/malformed.js';
 import { parseSelector } from './selector.js';
 
 const require = createRequire(import.meta.url);
@@ -80,6 +81,7 @@ function decodeEntry(bytes: Buffer, entry: ProtobufReader, labels: LabelSet, out
     if (time !== undefined) decodeTime(time, out);
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
+    countMalformed(out);
     out.reject('INVALID_ARGUMENT', `an entry is malformed: ${error.message}`);
     return;
   }

@@ -5,6 +5,7 @@ import { bigVarintBytes, writeBigVarint } from '../../base/varint.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { copyBytes, JsonError, JsonScanner } from '../../parsers/json-scanner.js';
+import { countMalformed } from '../common/malformed.js';
 import { logRecord, exportRequest, scalarOf, type JsonField, type JsonMessage } from './json-schema.js';
 import { decodeExport } from './protobuf-format.js';
 
@@ -68,6 +69,7 @@ class Transcoder {
       if (!(error instanceof JsonError)) throw error;
       // Throws in its turn if it is the JSON itself that is broken, after which no next record can be found.
       outer.readValue();
+      countMalformed(this.#out);
       this.#length = length;
       this.#out.reject('INVALID_ARGUMENT', `it is malformed: ${error.message} at byte ${error.position}`);
     }

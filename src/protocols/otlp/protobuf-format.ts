@@ -7,6 +7,7 @@ import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
+import { countMalformed } from '../common/malformed.js';
 import { RecordFields } from './record-fields.js';
 import { AnyValue, Values, type Pair } from './values.js';
 
@@ -88,6 +89,7 @@ class ExportDecoder {
       });
       this.#each(start, end, 3, (from, to) => keep(`${names.of}_schema_url`, this.#values.string(from, to)));
     } catch (error) {
+      countMalformed(this.#out);
       return problemOf(error, `its ${names.of}`);
     }
     return [...pairs, ...[...texts].sort(([left], [right]) => (left < right ? -1 : 1))];
@@ -116,6 +118,7 @@ class ExportDecoder {
       }
       this.#body(bodyStart, bodyEnd);
     } catch (error) {
+      countMalformed(out);
       const { reason, message } = problemOf(error, 'it');
       out.reject(reason, message);
       return;

@@ -97,6 +97,10 @@ describe('a push in JSON', () => {
     },
   );
 
+  test('is refused as a whole when it is nothing but bad entries, by the hundred thousand', () => {
+    expect(() => withValues(Array(100_001).fill('1').join())).toThrow('than the limit of 100000');
+  });
+
   test('a bad stream costs no other, and labels may follow their values or be missing', () => {
     const values = [['1', 'x']];
     const streams = [
