@@ -117,12 +117,12 @@ export const methodTable: MethodTable = {
 
   CreateTopic: {
     requires: onStream('admin'),
-    route: routes.streamLeader({ isIdempotent: false }),
+    route: routes.topicLeader({ isIdempotent: false }, (leader, ...call) => leader.create(...call)),
     handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
   },
   GetTopic: {
     requires: onStream('append', 'read', 'admin'),
-    route: routes.streamLeader({ isIdempotent: true }),
+    route: routes.topicLeader({ isIdempotent: true }, (leader, ...call) => leader.get(...call)),
     handle: ({ topicCatalog }, request, context) => topicCatalog.get(request, context),
   },
   ListTopics: {
@@ -132,12 +132,12 @@ export const methodTable: MethodTable = {
   },
   UpdateTopic: {
     requires: onStream('admin'),
-    route: routes.streamLeader({ isIdempotent: false }),
+    route: routes.topicLeader({ isIdempotent: false }, (leader, ...call) => leader.update(...call)),
     handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),
   },
   DeleteTopic: {
     requires: onStream('admin'),
-    route: routes.streamLeader({ isIdempotent: false }),
+    route: routes.topicLeader({ isIdempotent: false }, (leader, ...call) => leader.delete(...call)),
     handle: ({ topicChanges }, request, context) => topicChanges.delete(request, context),
   },
   ReadTopic: {

@@ -1,10 +1,12 @@
 /** Which node carries out a unary method. */
 import { asPartitionId } from '../base/ids.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
-import type { MethodName } from '../proto/methods.js';
-import type { UnaryMethod } from './common/context.js';
+import { methods, type Method, type MethodName } from '../proto/methods.js';
+import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
+import { isUnknownMethod, type ReleasedLeader } from './topics/released-leader.js';
+import { encodeColdResponse } from './wire/cold-responses.js';
 
 type Encoded = UnaryMethod<Buffer, Buffer>;
 
@@ -25,6 +27,25 @@ export const streamLeader =
   (how: Forwarded): Route<unknown> =>
   ({ forwarding }, name, local) =>
     forwarding.bytes({ name, ...how }, local);
+
+/** The same for a topic. `instead` serves when that leader knows no topics. */
+export const topicLeader =
+  <Request>(
+    how: Forwarded,
+    instead: (leader: ReleasedLeader, request: Request, context: CallContext) => Promise<object>,
+  ): Route<Request> =>
+  ({ forwarding, releasedLeader }, name, local, request) =>
+  async (bytes, context) => {
+    try {
+      return await forwarding.bytes({ name, ...how }, local)(bytes, context);
+    } catch (error) {
+      if (!isUnknownMethod(error)) throw error;
+      return encodeColdResponse(
+        methods[name] as Method<unknown, object>,
+        await instead(releasedLeader, request, context),
+      );
+    }
+  };
 
 /** The same for an append, which counts against this node's limits while it is passed on. */
 export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, local) =>

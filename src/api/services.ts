@@ -32,6 +32,7 @@ import { StreamMethods } from './streams/stream-service.js';
 import { Tails } from './streams/tails.js';
 import { streamCalls } from './topic-reads/stream-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
+import { ReleasedLeader } from './topics/released-leader.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
 import { TopicChanges } from './topics/topic-changes.js';
@@ -89,6 +90,7 @@ interface TopicServices {
   readonly topicCatalog: TopicCatalog;
   readonly topicChanges: TopicChanges;
   readonly shards: ShardSync;
+  readonly releasedLeader: ReleasedLeader;
 }
 
 interface AdminServices {
@@ -193,6 +195,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
   return {
     shards,
+    releasedLeader: new ReleasedLeader(streams, forwarding),
     topicCatalog: catalog,
     topicChanges: new TopicChanges({ streams, shards, catalog, forwarding }),
     topicReads: new TopicReads({

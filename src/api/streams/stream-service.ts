@@ -194,7 +194,7 @@ export class StreamMethods {
 
   async #proposeFor(name: string, command: StreamsCommand): Promise<StreamsResult> {
     const { environment, featureLevel, router } = this.#parts;
-    if ('sharding' in command) requireFeatureLevel('a topic of several shards', secondFeatureLevel, featureLevel());
+    if ('sharding' in command) requireShardsLevel(featureLevel());
     const replica = router.replicaOfStream(name);
     const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };
     return (await replica.propose(encodeCommand(command, stamp))).result;
@@ -213,6 +213,11 @@ export class StreamMethods {
       },
     );
   }
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireShardsLevel(level: number): void {
+  requireFeatureLevel('a topic of several shards', secondFeatureLevel, level);
 }
 
 function streamMessage(stream: StreamView, replica: StreamsReplica): messages.Stream {

@@ -1,11 +1,13 @@
 /** Calls about one shard, made on behalf of a caller, and carried out where the shard's partition is led. */
 import { setMaxListeners } from 'node:events';
 import type { Init } from '../../proto/codec.js';
-import { methods, type Method, type RequestOf, type ResponseOf } from '../../proto/methods.js';
+import { methods, type Method, type RequestInit, type ResponseOf } from '../../proto/methods.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 
-type ShardMethodName = 'GetStream' | 'GetShardPlan' | 'SyncShard';
+type ShardMethodName = 'CreateStream' | 'GetStream' | 'UpdateStream' | 'DeleteStream' | 'GetShardPlan' | 'SyncShard';
+
+const idempotent: ReadonlySet<ShardMethodName> = new Set(['GetStream', 'GetShardPlan', 'SyncShard']);
 
 /**
  * The caller's token goes along. Its right on the topic was checked here, and another node checks it again.
@@ -14,13 +16,14 @@ type ShardMethodName = 'GetStream' | 'GetShardPlan' | 'SyncShard';
  */
 export async function callLeaderOf<Name extends ShardMethodName>(
   forwarding: Forwarding,
-  call: { readonly method: Name; readonly stream: string; readonly context: CallContext },
+  call: { readonly method: Name; readonly request: RequestInit<Name>; readonly context: CallContext },
   local: () => Promise<Init<ResponseOf<Name>>>,
 ): Promise<ResponseOf<Name>> {
-  const { request, response } = methods[call.method] as Method<RequestOf<ShardMethodName>, ResponseOf<Name>>;
-  const send = forwarding.bytes({ name: call.method, isIdempotent: true }, async () => response.encode(await local()));
+  const { request, response } = methods[call.method] as Method<unknown, ResponseOf<Name>>;
+  const method = { name: call.method, isIdempotent: idempotent.has(call.method) };
+  const send = forwarding.bytes(method, async () => response.encode(await local()));
   // A call of its own, for another partition: it may be forwarded although the one that it serves was.
-  return response.decode(await send(request.encode({ name: call.stream }), { ...call.context, isForwarded: false }));
+  return response.decode(await send(request.encode(call.request), { ...call.context, isForwarded: false }));
 }
 
 /** Bounds what one topic asks of the cluster at a time. */

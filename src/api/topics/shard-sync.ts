@@ -74,7 +74,7 @@ export class ShardSync {
 
   #planOf(shard: string, context: CallContext): Promise<GetShardPlanResponse> {
     const topic = topicOfStream(shard);
-    const call = { method: 'GetShardPlan', stream: topic, context } as const;
+    const call = { method: 'GetShardPlan', request: { name: topic }, context } as const;
     return callLeaderOf(this.#forwarding, call, () => this.plan(topic, context));
   }
 

@@ -89,7 +89,7 @@ export class TopicCatalog {
 
   async #find(name: string, context: CallContext): Promise<Stream | undefined> {
     const { forwarding, streams } = this.#parts;
-    const call = { method: 'GetStream', stream: name, context } as const;
+    const call = { method: 'GetStream', request: { name }, context } as const;
     try {
       return (await callLeaderOf(forwarding, call, () => streams.getStream({ name, bound: undefined }, context)))
         .stream;

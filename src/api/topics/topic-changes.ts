@@ -161,7 +161,7 @@ export class TopicChanges {
     const { forwarding, shards } = this.#parts;
     await eachFurtherShard(count, context, (index) => {
       const stream = shardName(topic, index);
-      return callLeaderOf(forwarding, { method: 'SyncShard', stream, context }, async () => {
+      return callLeaderOf(forwarding, { method: 'SyncShard', request: { name: stream }, context }, async () => {
         await shards.sync(stream, context);
         return {};
       });
@@ -187,7 +187,7 @@ function shardingOfOne(epoch: number): Sharding {
   return { topicId: epoch, revision: 0, shardCount: 1, plannedShards: 1, isDeleting: false };
 }
 
-function requireShards(name: string, shards: number): void {
+export function requireShards(name: string, shards: number): void {
   if (shards < 1 || shards > topicShardsMax) {
     throw new LogboomError('INVALID_ARGUMENT', `shards is ${shards}; it must be 1 to ${topicShardsMax}.`, {
       facts: { field: 'shards', value: shards, min: 1, max: topicShardsMax },

@@ -1,6 +1,8 @@
-import type { CallOptions, Connection } from '../routing/connection.js';
-import { ClientError } from '../common/errors.js';
-import { methods } from '../../proto/methods.js';
+import { LogboomError } from '../../base/errors.js';
+import type { Init } from '../../proto/codec.js';
+import type { CallOptions, Connection, UnaryOptions } from '../routing/connection.js';
+import { ClientError, isUnknownMethod } from '../common/errors.js';
+import { methods, type Method } from '../../proto/methods.js';
 import type { Topic } from '../../proto/generated/logboom/v1/topics.js';
 import { bounds, infoOf, listPageMax, type StreamInfo } from './streams.js';
 
@@ -44,7 +46,7 @@ export class Topics {
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const { shards, retentionAgeMs = 0, retentionBytes = 0, ifNotExists = false } = options;
     const value = { name, shards, config: { retentionAgeMs, retentionBytes }, ifNotExists };
-    const response = await this.#connection.unary(methods.CreateTopic, value, {
+    const response = await this.#unary(methods.CreateTopic, value, {
       ...bounds(options),
       stream: name,
       idempotent: true,
@@ -54,7 +56,7 @@ export class Topics {
 
   async get(name: string, options: CallOptions = {}): Promise<TopicInfo> {
     const call = { ...bounds(options), stream: name, idempotent: true };
-    return topicInfoOf((await this.#connection.unary(methods.GetTopic, { name }, call)).topic);
+    return topicInfoOf((await this.#unary(methods.GetTopic, { name }, call)).topic);
   }
 
   /** Ascending by name, over all pages. */
@@ -62,7 +64,7 @@ export class Topics {
     let pageToken = '';
     do {
       const value = { prefix: options.prefix, limit: listPageMax, pageToken };
-      const response = await this.#connection.unary(methods.ListTopics, value, {
+      const response = await this.#unary(methods.ListTopics, value, {
         ...bounds(options),
         idempotent: true,
       });
@@ -75,7 +77,7 @@ export class Topics {
     const { shards, retentionAgeMs, retentionBytes } = options;
     const value = { name, shards, retentionAgeMs, retentionBytes };
     const call = { ...bounds(options), stream: name, idempotent: true };
-    return topicInfoOf((await this.#connection.unary(methods.UpdateTopic, value, call)).topic);
+    return topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
   }
 
   /**
@@ -90,7 +92,22 @@ export class Topics {
   ): Promise<void> {
     const { expectedEpoch } = options;
     const call = { ...bounds(options), stream: name, idempotent: expectedEpoch !== undefined };
-    await this.#connection.unary(methods.DeleteTopic, { name, expectedEpoch }, call);
+    await this.#unary(methods.DeleteTopic, { name, expectedEpoch }, call);
+  }
+
+  /** During an upgrade the leader may know no topics. A newer node then serves the call through the stream methods. */
+  async #unary<Request, Response>(
+    method: Method<Request, Response>,
+    request: Init<Request>,
+    options: UnaryOptions,
+  ): Promise<Response> {
+    try {
+      return await this.#connection.unary(method, request, options);
+    } catch (error) {
+      if (!isUnknownMethod(error)) throw error;
+      if (options.stream !== undefined) return this.#unary(method, request, { ...options, stream: undefined });
+      throw new LogboomError('UNIMPLEMENTED', `the server has no method ${method.name}: upgrade it`, { cause: error });
+    }
   }
 }
 

@@ -1,0 +1,53 @@
+/** Topics while a cluster is upgraded from a release that knows none, and that release's client afterwards. */
+import { beforeAll, describe, expect, test } from 'vitest';
+import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { smallSettings } from '../integration/support/small-settings.js';
+import { today } from './support/build.js';
+import type { Build } from './support/build.js';
+import { buildOf, buildTimeoutMs } from './support/history.js';
+import { releases } from './support/releases.js';
+
+describe.each(releases)('release %s', (commit) => {
+  let release: Build;
+  beforeAll(async () => {
+    release = await buildOf(commit);
+  }, buildTimeoutMs);
+
+  test('topics have one shard while a node of the release runs, and grow afterwards', async () => {
+    const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3 });
+    cluster.node(3).program = release.server;
+    await cluster.start();
+    const client = await today.client({ address: cluster.node(1).address });
+    const { topics } = client;
+    const { partition } = await client.streams.create('web');
+    const unsupported = { reason: 'FEATURE_LEVEL_UNSUPPORTED' };
+    for (const node of [2, 3]) {
+      await client.cluster.transferLeadership(partition, { node });
+      await topics.delete('web');
+      await expect(topics.create('web', { shards: 2 })).rejects.toMatchObject(unsupported);
+      expect(await topics.create('web')).toMatchObject({ created: true, shardCount: 1 });
+      await expect(topics.update('web', { shards: 2 })).rejects.toMatchObject(unsupported);
+      await topics.update('web', { retentionBytes: 1 << 20 });
+      expect(await topics.get('web')).toMatchObject({ retentionBytes: 1 << 20 });
+    }
+    await client.append('web', ['before']);
+
+    await cluster.node(3).process.stop();
+    cluster.node(3).program = today.server;
+    await cluster.start();
+    await expect.poll(async () => (await topics.update('web', { shards: 3 })).shardCount).toBe(3);
+
+    const released = await release.client({ addresses: cluster.hosts.map(({ address }) => address) });
+    const listed: [string, number][] = [];
+    for await (const stream of released.streams.list()) listed.push([stream.name, stream.partition]);
+    expect(listed.map(([name]) => name)).toEqual(['web', 'web#1', 'web#2']);
+    expect(new Set(listed.map(([, id]) => id)).size).toBe(3);
+    for (const [name] of listed) {
+      const appender = await released.appender(name);
+      await appender.append(name);
+      await appender.close();
+      const texts = [...(await released.readPage(name))].map(({ text }) => text);
+      expect(texts).toEqual(name === 'web' ? ['before', name] : [name]);
+    }
+  });
+});
