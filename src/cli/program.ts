@@ -13,6 +13,7 @@ import { addStatusCommand } from './commands/status.js';
 import { addStreamCommands } from './commands/stream.js';
 import { addTailCommand } from './commands/tail.js';
 import { addTokenCommands } from './commands/token.js';
+import { addTopicCommands } from './commands/topic.js';
 import { addTrimCommands } from './commands/trim.js';
 import { exitCode, failureJson, failureText, UsageError } from './common/failure.js';
 import { expandHomeInOptions } from './common/home-paths.js';
@@ -48,6 +49,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   const settings = args[0] === 'server' ? (await import('../config/index.js')).settingEntries : undefined;
   addNodeCommands(program, io, settings);
   addStreamCommands(program, io);
+  addTopicCommands(program, io);
   addAppendCommand(program, io);
   addReadCommand(program, io);
   addTailCommand(program, io);

@@ -4,7 +4,7 @@ import type { Command, Option } from 'commander';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
-import { someStreamNames } from '../common/stream-names.js';
+import { someStreamNames, someTopicNames } from '../common/stream-names.js';
 
 const scripts = {
   // COMP_WORDS is split at ":" and "=" too, and bash replaces only the part behind them.
@@ -39,13 +39,18 @@ complete -c logboom -f -a '(__logboom_complete)'
 };
 
 const examples = `
-Completes commands, options, their choices, and the names of streams.
+Completes commands, options, their choices, and names of streams and topics.
 
 Examples:
   logboom completion fish > ~/.config/fish/completions/logboom.fish
   eval "$(logboom completion bash)"      in ~/.bashrc
   eval "$(logboom completion zsh)"       in ~/.zshrc, after compinit
 `;
+
+const namesByDescription: Readonly<Record<string, typeof someStreamNames>> = {
+  'name of the stream': someStreamNames,
+  'name of the topic': someTopicNames,
+};
 
 export function addCompletionCommands(program: Command, io: CommandIo): void {
   const print = (text: string): Promise<void> => makeContext(io, 'text').output.write(text);
@@ -85,8 +90,9 @@ async function candidatesOf(command: Command, before: string[], word: string): P
 
   // Parsing also takes --address and the credentials from the line.
   const argument = command.registeredArguments[command.parseOptions(before).operands.length];
-  if (argument?.description !== 'name of the stream') return argument?.argChoices ?? [];
-  return withClient(command.opts<CommonOptions>(), (client) => someStreamNames(client, word), {
+  const someNames = namesByDescription[argument?.description ?? ''];
+  if (someNames === undefined) return argument?.argChoices ?? [];
+  return withClient(command.opts<CommonOptions>(), (client) => someNames(client, word), {
     retry: { attemptsMax: 1 },
   });
 }

@@ -1,6 +1,39 @@
-/** What a change of retention will delete, worked out before it is made. */
-import type { LogboomClient, StreamInfo } from '../../client/index.js';
-import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+/** Retention in `logboom stream` and `logboom topic`: its options, and what a change will delete, worked out before it is made. */
+import { Option, type Command } from 'commander';
+import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
+import { durationArgument, sizeArgument } from '../common/context.js';
+import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../common/format.js';
+
+export interface RetentionOptions {
+  readonly retentionAge?: number;
+  readonly retentionBytes?: number;
+}
+
+export function withRetention(command: Command): Command {
+  return command
+    .addOption(
+      new Option('--retention-age <duration>', 'delete records older than this; 0 keeps them').argParser(
+        durationArgument,
+      ),
+    )
+    .addOption(
+      new Option(
+        '--retention-bytes <size>',
+        'delete the oldest batches, whole ones, above this size as stored (compressed); 0 keeps them',
+      ).argParser(sizeArgument),
+    );
+}
+
+/** @param scope of a limit of bytes */
+export function retentionRows(
+  { retentionAgeMs, retentionBytes }: StreamInfo | TopicInfo,
+  scope = '',
+): [string, string][] {
+  return [
+    ['retention age', retentionAgeMs === 0 ? 'for ever' : formatDuration(retentionAgeMs)],
+    ['retention bytes', retentionBytes === 0 ? 'no limit' : formatBytes(retentionBytes) + scope],
+  ];
+}
 
 export interface RetentionChange {
   readonly retentionAgeMs: number | undefined;
@@ -8,8 +41,6 @@ export interface RetentionChange {
 }
 
 export interface RetentionForecast {
-  /** The stream as it is before the change. */
-  readonly stream: StreamInfo;
   readonly deletes: {
     readonly records: number;
     /** A limit of size decides, and the API does not tell the stored size of each batch. */
@@ -19,13 +50,68 @@ export interface RetentionForecast {
   readonly text: string;
 }
 
+/** Whoever may change a stream but not read it must still get the change. */
+export function orUnknown(forecast: Promise<RetentionForecast>): Promise<Partial<RetentionForecast>> {
+  return forecast.catch((error: unknown) => ({
+    text: `an unknown number of records; they could not be counted: ${error instanceof Error ? error.message : String(error)}`,
+  }));
+}
+
+/** With the stream as it is before the change. */
 export async function forecastRetention(
   client: LogboomClient,
   name: string,
   change: RetentionChange,
   signal: AbortSignal,
-): Promise<RetentionForecast> {
+): Promise<RetentionForecast & { readonly stream: StreamInfo }> {
   const stream = await client.streams.get(name, { signal });
+  return { stream, ...(await forecastOf(client, stream, change, signal)) };
+}
+
+/** With the topic as it is before the change. */
+export async function forecastTopicRetention(
+  client: LogboomClient,
+  name: string,
+  change: RetentionChange,
+  signal: AbortSignal,
+): Promise<RetentionForecast & { readonly topic: TopicInfo }> {
+  const topic = await client.topics.get(name, { signal });
+  const { retentionAgeMs = topic.retentionAgeMs, retentionBytes = topic.retentionBytes } = change;
+  const forecasts: RetentionForecast[] = [];
+  for (const shard of topic.shards)
+    forecasts.push(await forecastOf(client, shard, { retentionAgeMs, retentionBytes }, signal));
+  const [only] = forecasts;
+  if (only !== undefined && forecasts.length === 1) return { topic, ...only };
+  const deletes = {
+    records: forecasts.reduce((sum, each) => sum + each.deletes.records, 0),
+    isEstimate: forecasts.some((each) => each.deletes.isEstimate),
+  };
+  const total = topic.shards.reduce((sum, { firstSeq, nextSeq }) => sum + nextSeq - firstSeq, 0);
+  const affected = forecasts.filter((each) => each.deletes.records > 0).length;
+  return {
+    topic,
+    deletes,
+    text: forecastText(deletes, total, name, `, in ${affected} of its ${forecasts.length} shards`),
+  };
+}
+
+function forecastText(
+  { records, isEstimate }: RetentionForecast['deletes'],
+  total: number,
+  name: string,
+  detail: string,
+): string {
+  const count = records === 0 ? 'none' : `${isEstimate ? 'about ' : ''}${formatCount(records)}`;
+  return `${count} of ${plural(total, 'record')} of ${name}${records === 0 ? ' now' : detail}`;
+}
+
+async function forecastOf(
+  client: LogboomClient,
+  stream: StreamInfo,
+  change: RetentionChange,
+  signal: AbortSignal,
+): Promise<RetentionForecast> {
+  const { name } = stream;
   const { retentionAgeMs = stream.retentionAgeMs, retentionBytes = stream.retentionBytes } = change;
   const total = stream.nextSeq - stream.firstSeq;
   const sinceMs = Math.max(0, Date.now() - retentionAgeMs);
@@ -44,9 +130,8 @@ export async function forecastRetention(
       ? `the oldest batches, whole, until ${formatBytes(stream.storedBytes)} are down to ${formatBytes(retentionBytes)}`
       : [],
   ].flat();
-  const count = records === 0 ? 'none' : `${isEstimate ? 'about ' : ''}${formatCount(records)}`;
-  const text = `${count} of ${plural(total, 'record')} of ${name}${records === 0 ? ' now' : `: ${causes.join(', and ')}`}`;
-  return { stream, deletes: { records, isEstimate }, text };
+  const deletes = { records, isEstimate };
+  return { deletes, text: forecastText(deletes, total, name, `: ${causes.join(', and ')}`) };
 }
 
 /** By the average size of a record, and on to the end of that batch, because batches go whole. */

@@ -1,46 +1,28 @@
-import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { LogboomClient, StreamInfo } from '../../client/index.js';
-import {
-  durationArgument,
-  makeContext,
-  sizeArgument,
-  toJsonLine,
-  withClient,
-  withCommonOptions,
-} from '../common/context.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { addResetTime } from './stream-reset-time.js';
-import { forecastRetention } from './stream-retention.js';
+import { forecastRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
+import type { RetentionOptions } from './stream-retention.js';
 
-interface RetentionOptions extends CommonOptions {
-  readonly retentionAge?: number;
-  readonly retentionBytes?: number;
+interface StreamOptions extends CommonOptions, RetentionOptions {
   readonly fencingToken?: string;
 }
 
-interface UpdateOptions extends RetentionOptions {
+interface UpdateOptions extends StreamOptions {
   readonly expectedFencingToken?: string;
   readonly dryRun?: boolean;
 }
 
-function withRetention(command: Command): Command {
-  return command
-    .addOption(
-      new Option('--retention-age <duration>', 'delete records older than this; 0 keeps them').argParser(
-        durationArgument,
-      ),
-    )
-    .addOption(
-      new Option(
-        '--retention-bytes <size>',
-        'delete the oldest batches, whole ones, above this size as stored (compressed); 0 keeps them',
-      ).argParser(sizeArgument),
-    )
-    .option('--fencing-token <token>', 'take only appends that carry this token; empty: all');
+function withConfiguration(command: Command): Command {
+  return withRetention(command).option(
+    '--fencing-token <token>',
+    'take only appends that carry this token; empty: all',
+  );
 }
 
 export function addStreamCommands(program: Command, io: CommandIo): void {
@@ -82,7 +64,7 @@ Examples:
   logboom stream create web --retention-age 7d --retention-bytes 10GiB
 `,
     )
-    .action((name: string, options: RetentionOptions & { ifNotExists?: boolean }) =>
+    .action((name: string, options: StreamOptions & { ifNotExists?: boolean }) =>
       withClient(options, async (client) => {
         const context = makeContext(io, options.output);
         const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, ifNotExists } = options;
@@ -96,7 +78,7 @@ Examples:
         );
       }),
     );
-  withCommonOptions(withRetention(command), io, ['text', 'json']);
+  withCommonOptions(withConfiguration(command), io, ['text', 'json']);
 }
 
 function addList(stream: Command, io: CommandIo): void {
@@ -122,7 +104,7 @@ Examples:
           else infos.push(info);
         }
         if (options.output === 'json') return;
-        if (infos.length === 0) context.note(noneText(prefix, options));
+        if (infos.length === 0) context.note(noneText('stream', prefix, options));
         else await context.output.write(streamTable(infos, context.columns));
       }),
     );
@@ -130,19 +112,25 @@ Examples:
 }
 
 /** A token is shown only what it has a right on. */
-function noneText(prefix: string | undefined, { token, tokenFile }: CommonOptions): string {
+export function noneText(
+  noun: 'stream' | 'topic',
+  prefix: string | undefined,
+  { token, tokenFile }: CommonOptions,
+): string {
   const named = prefix === undefined ? '' : ` with names that begin with "${prefix}"`;
-  if (token !== undefined || tokenFile !== undefined) return `no streams${named} that this token has a right on`;
-  return named === '' ? 'no streams yet; make one with `logboom stream create NAME`' : `no streams${named}`;
+  if (token !== undefined || tokenFile !== undefined) return `no ${noun}s${named} that this token has a right on`;
+  return named === '' ? `no ${noun}s yet; make one with \`logboom ${noun} create NAME\`` : `no ${noun}s${named}`;
+}
+
+export function lastAppendText(timeMs: number | undefined, columns: number | undefined): string {
+  if (timeMs === undefined) return '-';
+  // A whole timestamp leaves three of 80 columns for the name.
+  if (columns === undefined || columns >= 110) return formatTime(timeMs);
+  return `${formatDuration(Math.max(0, Date.now() - timeMs))} ago`;
 }
 
 /** Positions and sizes of streams, for `stream list` and `status`. */
 export function streamTable(streams: readonly StreamInfo[], columns: number | undefined): string {
-  // A whole timestamp leaves three of 80 columns for the name.
-  const timeText = (timeMs: number): string =>
-    columns !== undefined && columns < 110
-      ? `${formatDuration(Math.max(0, Date.now() - timeMs))} ago`
-      : formatTime(timeMs);
   const rows = streams.map((info) => [
     info.name,
     info.partition,
@@ -150,7 +138,7 @@ export function streamTable(streams: readonly StreamInfo[], columns: number | un
     formatCount(info.firstSeq),
     formatCount(info.nextSeq),
     formatBytes(info.storedBytes),
-    info.lastAppendMs === undefined ? '-' : timeText(info.lastAppendMs),
+    lastAppendText(info.lastAppendMs, columns),
   ]);
   return formatTable(['NAME', 'PARTITION', 'RECORDS', 'FIRST SEQ', 'NEXT SEQ', 'STORED', 'LAST APPEND'], rows, columns);
 }
@@ -179,7 +167,7 @@ Examples:
 }
 
 function description(info: StreamInfo): string {
-  const rows = [
+  return fieldsText([
     ['name', info.name],
     ['epoch', String(info.epoch)],
     ['partition', String(info.partition)],
@@ -190,11 +178,13 @@ function description(info: StreamInfo): string {
     ['created', formatTime(info.createdMs)],
     ['last append', info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs)],
     ['producers', formatCount(info.producerCount)],
-    ['retention age', info.retentionAgeMs === 0 ? 'for ever' : formatDuration(info.retentionAgeMs)],
-    ['retention bytes', info.retentionBytes === 0 ? 'no limit' : formatBytes(info.retentionBytes)],
+    ...retentionRows(info),
     ['fencing token', info.fencingToken === '' ? 'none' : info.fencingToken],
-  ];
-  return rows.map(([name, value]) => `${name?.padEnd(16)}${value}`).join('\n');
+  ]);
+}
+
+export function fieldsText(fields: readonly (readonly [name: string, value: string])[]): string {
+  return fields.map(([name, value]) => `${name.padEnd(16)}${value}`).join('\n');
 }
 
 function addUpdate(stream: Command, io: CommandIo): void {
@@ -219,7 +209,7 @@ Examples:
     .action((name: string, options: UpdateOptions) =>
       withClient(options, (client) => update(client, makeContext(io, options.output), name, options)),
     );
-  withCommonOptions(withRetention(command), io, ['text', 'json']);
+  withCommonOptions(withConfiguration(command), io, ['text', 'json']);
 }
 
 async function update(
@@ -239,13 +229,7 @@ async function update(
     const value = { ...stream, dryRun: true, retentionDeletes: deletes };
     return print(context, value, `nothing was changed; retention would delete ${text}`);
   }
-  // Whoever may change a stream but not read it must still get the change.
-  const forecast = changesRetention
-    ? await forecastRetention(client, name, change, signal).catch((error: unknown) => ({
-        deletes: undefined,
-        text: `an unknown number of records; they could not be counted: ${error instanceof Error ? error.message : String(error)}`,
-      }))
-    : undefined;
+  const forecast = changesRetention ? await orUnknown(forecastRetention(client, name, change, signal)) : undefined;
   const info = await client.streams.update(name, change);
   await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
   if (forecast) context.note(`retention will delete ${forecast.text}`);
@@ -276,6 +260,6 @@ Examples:
   withCommonOptions(command, io, ['text', 'json']);
 }
 
-async function print(context: CommandContext, value: object, text: string): Promise<void> {
+export async function print(context: CommandContext, value: object, text: string): Promise<void> {
   await context.output.write(context.format === 'json' ? toJsonLine(value) : `${text}\n`);
 }

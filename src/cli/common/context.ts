@@ -3,14 +3,13 @@ import type { Command } from 'commander';
 import { parseBytes, parseDurationMs } from '../../base/units.js';
 import type { Quantity } from '../../base/units.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
-import { nearestName } from '../../config/suggest.js';
 import { completeAddresses, defaultAddress } from './address.js';
 import { makePalette } from './format.js';
 import type { Palette } from './format.js';
-import { setHint, UsageError } from './failure.js';
+import { hasOwnHint, setHint, UsageError } from './failure.js';
 import { Output } from './io.js';
 import type { CommandIo } from './io.js';
-import { someStreamNames } from './stream-names.js';
+import { suggestName } from './stream-names.js';
 import { parseTime } from './time.js';
 
 export type OutputFormat = 'text' | 'json' | 'raw';
@@ -142,9 +141,9 @@ export async function withClient<Result>(
   try {
     return await action(client);
   } catch (error) {
-    if (isLogboomError(error, 'STREAM_NOT_FOUND') && 'stream' in error.facts) {
-      const meant = nearestName(String(error.facts['stream']), await someStreamNames(client));
-      if (meant !== undefined) setHint(error, `Did you mean ${meant}? See \`logboom stream list\`.`);
+    if (isLogboomError(error) && !hasOwnHint(error)) {
+      const hint = await suggestName(client, error, 'stream');
+      if (hint !== undefined) setHint(error, hint);
     }
     throw error;
   } finally {

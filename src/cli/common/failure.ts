@@ -119,6 +119,8 @@ export function setHint(error: LogboomError, hint: string): void {
   ownHints.set(error, hint);
 }
 
+export const hasOwnHint = (error: LogboomError): boolean => ownHints.has(error);
+
 /** What to do next where that depends on more than the reason. */
 function hintOf({ reason, facts }: LogboomError): string | undefined {
   if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')

@@ -1,4 +1,7 @@
+import type { LogboomError } from '../../base/errors.js';
+import { shardIndexOf } from '../../base/shards.js';
 import type { LogboomClient } from '../../client/index.js';
+import { nearestName } from '../../config/suggest.js';
 
 const namesMax = 10_000;
 const waitMs = 2000;
@@ -13,4 +16,20 @@ export async function someStreamNames(client: LogboomClient, prefix?: string): P
     // The command itself reports a server that does not answer.
   }
   return names;
+}
+
+export async function someTopicNames(client: LogboomClient, prefix?: string): Promise<string[]> {
+  return (await someStreamNames(client, prefix)).filter((name) => shardIndexOf(name) === 0);
+}
+
+/** A hint with the name that was probably meant, for an error that says that there is none of this name. */
+export async function suggestName(
+  client: LogboomClient,
+  { reason, facts }: LogboomError,
+  noun: 'stream' | 'topic',
+): Promise<string | undefined> {
+  if (reason !== 'STREAM_NOT_FOUND' || !('stream' in facts) || 'deleting_epoch' in facts) return undefined;
+  const names = await (noun === 'stream' ? someStreamNames : someTopicNames)(client);
+  const meant = nearestName(String(facts['stream']), names);
+  return meant === undefined ? undefined : `Did you mean ${meant}? See \`logboom ${noun} list\`.`;
 }

@@ -1,0 +1,213 @@
+import type { Command } from 'commander';
+import { isLogboomError, type Reason } from '../../base/errors.js';
+import { topicShardsMax } from '../../base/shards.js';
+import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
+import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { setHint, UsageError } from '../common/failure.js';
+import { formatBytes, formatCount, formatTable, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { suggestName } from '../common/stream-names.js';
+import { forecastTopicRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
+import type { RetentionOptions } from './stream-retention.js';
+import { fieldsText, lastAppendText, noneText, print, streamTable } from './stream.js';
+
+interface TopicOptions extends CommonOptions, RetentionOptions {
+  readonly shards?: number;
+  readonly ifNotExists?: boolean;
+  readonly dryRun?: boolean;
+}
+
+type Action<Name> = (
+  client: LogboomClient,
+  context: CommandContext,
+  name: Name,
+  options: TopicOptions,
+) => Promise<void>;
+
+/** Where the usual ones speak of `logboom stream`. */
+const hints: Partial<Record<Reason, string>> = {
+  STREAM_NOT_FOUND: 'See `logboom topic list`, or make it with `logboom topic create NAME`.',
+  STREAM_ALREADY_EXISTS: 'Use --if-not-exists to take the existing one, or `logboom topic update` to change it.',
+};
+
+export function addTopicCommands(program: Command, io: CommandIo): void {
+  const topic = program
+    .command('topic')
+    .description('make, list, describe, change and delete topics')
+    .addHelpText(
+      'after',
+      `
+A topic is a name over one or more shards, which are streams: web, web#1, ...
+Every stream is a topic of one shard. If a change fails halfway, run the same
+command again.
+
+Examples:
+  logboom topic create web --shards 4 --retention-age 7d
+  logboom topic list
+  logboom topic describe web
+  logboom topic update web --shards 8
+  logboom topic delete web
+`,
+    );
+  const finish = <Name>(command: Command, action: Action<Name>, help: string): void => {
+    withCommonOptions(command, io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action((name: Name, options: TopicOptions) => run(io, action, name, options));
+  };
+  const named = (name: string, description: string): Command =>
+    topic.command(name).description(description).argument('<name>', 'name of the topic');
+
+  const creating = topic
+    .command('create')
+    .description('make a topic')
+    .argument('<name>', '1 to 255 letters, digits and . _ - / :')
+    .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
+    .option('--if-not-exists', 'take the existing one, whatever its shards and retention');
+  finish(withRetention(creating), create, createHelp);
+  const listing = topic.command('list').alias('ls').description('list topics');
+  finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
+  finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
+  const updating = named('update', 'add shards to a topic, or change its retention')
+    .option('--shards <count>', `grow to this many, at most ${topicShardsMax}`, positiveArgument)
+    .option('--dry-run', 'change nothing; say how many records retention would delete');
+  finish(withRetention(updating), update, updateHelp);
+  finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
+}
+
+function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
+  return withClient(options, async (client) => {
+    try {
+      await action(client, makeContext(io, options.output), name, options);
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      const hint = hints[error.reason];
+      if (hint !== undefined) setHint(error, (await suggestName(client, error, 'topic')) ?? hint);
+      throw error;
+    }
+  });
+}
+
+const createHelp = `
+--retention-bytes limits each shard. A topic of this name that exists already
+is taken when shards and retention are the same, and refused otherwise.
+
+Examples:
+  logboom topic create web
+  logboom topic create web --shards 4 --retention-bytes 10GiB
+`;
+
+const create: Action<string> = async (client, context, name, options) => {
+  const { shards, retentionAge: retentionAgeMs, retentionBytes, ifNotExists } = options;
+  const { signal } = context;
+  const info = await client.topics.create(name, { shards, retentionAgeMs, retentionBytes, ifNotExists, signal });
+  const shardsText = plural(info.shardCount, 'shard');
+  await print(
+    context,
+    info,
+    info.created ? `made topic ${name} with ${shardsText}` : `topic ${name} exists, with ${shardsText}`,
+  );
+};
+
+const listHelp = `
+Examples:
+  logboom topic list
+  logboom topic list web/ --output json
+`;
+
+const list: Action<string | undefined> = async (client, context, prefix, options) => {
+  const rows: string[][] = [];
+  for await (const info of client.topics.list({ prefix, signal: context.signal })) {
+    if (context.format === 'json') await context.output.write(toJsonLine(info));
+    else rows.push(rowOf(info, context.columns));
+  }
+  if (context.format === 'json') return;
+  if (rows.length === 0) return context.note(noneText('topic', prefix, options));
+  await context.output.write(
+    formatTable(['NAME', 'SHARDS', 'RECORDS', 'STORED', 'LAST APPEND'], rows, context.columns),
+  );
+};
+
+function rowOf(info: TopicInfo, columns: number | undefined): string[] {
+  const { name, shardCount, shards, deleting } = info;
+  const missing = shardCount - shards.length;
+  const state = deleting ? ' (deleting)' : missing > 0 ? ` (${missing} missing)` : '';
+  const times = shards.flatMap(({ lastAppendMs }) => lastAppendMs ?? []);
+  const lastAppend = lastAppendText(times.length === 0 ? undefined : Math.max(...times), columns);
+  return [name, `${shardCount}${state}`, formatCount(recordsOf(info)), formatBytes(storedOf(info)), lastAppend];
+}
+
+const sum = ({ shards }: TopicInfo, of: (shard: StreamInfo) => number): number =>
+  shards.reduce((total, shard) => total + of(shard), 0);
+const recordsOf = (info: TopicInfo): number => sum(info, ({ firstSeq, nextSeq }) => nextSeq - firstSeq);
+const storedOf = (info: TopicInfo): number => sum(info, ({ storedBytes }) => storedBytes);
+
+const describeHelp = `
+Examples:
+  logboom topic describe web
+  logboom topic describe web --output json | jq '.shards[].next_seq'
+`;
+
+const describe: Action<string> = async (client, context, name) => {
+  const info = await client.topics.get(name, { signal: context.signal });
+  await print(context, info, description(info, context.columns));
+};
+
+function description(info: TopicInfo, columns: number | undefined): string {
+  const fields = fieldsText([
+    ['name', info.name],
+    ['shards', String(info.shardCount)],
+    ['records', formatCount(recordsOf(info))],
+    ['stored', formatBytes(storedOf(info))],
+    ...retentionRows(info, ' per shard'),
+  ]);
+  return `${fields}\n\n${streamTable(info.shards, columns).trimEnd()}`;
+}
+
+const updateHelp = `
+The number of shards only grows, and growing changes the shard of most keys.
+--retention-bytes limits each shard. A change of retention says how many records
+it deletes. They are gone for good within seconds, so try --dry-run first.
+
+Examples:
+  logboom topic update web --shards 8
+  logboom topic update web --retention-age 30d --dry-run
+`;
+
+const update: Action<string> = async (client, context, name, options) => {
+  const { shards, retentionAge: retentionAgeMs, retentionBytes } = options;
+  const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
+  if (!changesRetention && shards === undefined)
+    throw new UsageError('nothing to change: give --shards, --retention-age or --retention-bytes');
+  const { signal } = context;
+  const change = { shards, retentionAgeMs, retentionBytes, signal };
+  if (options.dryRun) {
+    const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
+    const value = { ...topic, dryRun: true, retentionDeletes: deletes };
+    return print(context, value, `nothing was changed; retention would delete ${text}`);
+  }
+  const forecast = changesRetention ? await orUnknown(forecastTopicRetention(client, name, change, signal)) : undefined;
+  const info = await client.topics.update(name, change);
+  await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info, context.columns));
+  if (forecast) context.note(`retention will delete ${forecast.text}`);
+};
+
+const deleteHelp = `
+There is no way back. The space is given back in the background.
+
+Examples:
+  logboom topic delete web
+`;
+
+const remove: Action<string> = async (client, context, name) => {
+  const { signal } = context;
+  // A topic that is half deleted, or lacks a shard, cannot be described, but can be deleted.
+  const info = await client.topics.get(name, { signal }).catch((error: unknown) => {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'TOPIC_SHARD_MISSING')) return undefined;
+    throw error;
+  });
+  await client.topics.delete(name, { signal });
+  const records = info && recordsOf(info);
+  const contents = info && ` with ${plural(info.shardCount, 'shard')} and ${plural(recordsOf(info), 'record')}`;
+  await print(context, { name, shardCount: info?.shardCount, records }, `deleted topic ${name}${contents ?? ''}`);
+};

@@ -1,0 +1,51 @@
+import { expect, test } from 'vitest';
+import { ServedCommands } from './served-commands.js';
+
+const served = new ServedCommands(['--partitions=2']);
+const { run } = served;
+
+const json = async (...args: string[]): Promise<unknown> => JSON.parse((await run([...args, '-o', 'json'])).text);
+
+test('a topic is made, listed, described, changed and deleted', async () => {
+  expect((await run(['topic', 'create', 'web', '--shards', '2', '--retention-bytes', '1GiB'])).text).toBe(
+    'made topic web with 2 shards\n',
+  );
+  await served.client.append('web', ['a']);
+  const { appendTimeMs } = await served.client.append('web#1', ['b', 'c']);
+  expect((await run(['topic', 'ls', 'we'])).text).toMatch(/^NAME +SHARDS +RECORDS .*\nweb +2 +3 .*\n$/);
+  const { text } = await run(['topic', 'describe', 'web']);
+  expect(text).toMatch(/^records +3$/m);
+  expect(text).toMatch(/^retention bytes 1(\.0+)? GiB per shard$/m);
+  expect(text).toMatch(/^web#1 +\d +2 /m);
+
+  await expect.poll(() => Date.now()).toBeGreaterThan(appendTimeMs + 1);
+  expect((await run(['topic', 'update', 'web', '--retention-age', '1ms', '--dry-run'])).text).toBe(
+    'nothing was changed; retention would delete 3 of 3 records of web, in 2 of its 2 shards\n',
+  );
+  expect(await json('topic', 'update', 'web', '--shards', '3', '--retention-age', '1h')).toMatchObject({
+    shard_count: 3,
+    retention_age_ms: 3_600_000,
+    retention_deletes: { records: 0 },
+    shards: [{ next_seq: 1 }, { next_seq: 2 }, { name: 'web#2', retention_age_ms: 3_600_000 }],
+  });
+  expect((await run(['topic', 'rm', 'web'])).text).toBe('deleted topic web with 3 shards and 3 records\n');
+  expect((await run(['stream', 'list', 'web'])).text).toBe('');
+});
+
+test('refusals say what to do, and names are suggested and completed without shards', async () => {
+  await run(['topic', 'create', 'orders', '--shards', '2']);
+  const refusals: [string, number, string][] = [
+    ['topic describe order', 1, 'Did you mean orders? See `logboom topic list`.'],
+    ['topic delete nothing-like-it', 1, '`logboom topic create NAME`'],
+    ['topic create orders', 1, '`logboom topic update`'],
+    ['topic update orders --shards 1', 1, 'cannot shrink'],
+    ['topic update orders', 2, 'nothing to change'],
+    ['topic create none --shards 0', 2, 'at least 1'],
+    ['stream delete orders#1', 1, '`logboom topic delete orders`'],
+    ['stream update orders --retention-age 1d', 1, '`logboom topic update orders`'],
+  ];
+  for (const [line, code, advice] of refusals) {
+    expect(await run(line.split(' ')), line).toMatchObject({ code, errors: expect.stringContaining(advice) });
+  }
+  expect((await run(['__complete', '--', 'topic', 'describe', 'or'])).text).toBe('orders\n');
+});
