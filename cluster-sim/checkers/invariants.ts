@@ -71,6 +71,8 @@ export const invariants = {
   'streams-keep-their-own-time':
     "An append has its leader's time, or that of its own stream's last append if that is later; no record is later than a reset that followed it.",
   'term-never-regresses': 'The term of a replica never goes back.',
+  'topics-are-whole':
+    'A topic has every shard that it counts, each with its acknowledged records, and never fewer than before; no shard of a deleted topic comes back in a new one.',
   'trim-within-safe-point':
     'A replica trims its log no further than its own persisted LSN, nor, in a cluster, than the archived LSN.',
   'trims-where-all-voters-see-the-repository':

@@ -49,6 +49,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   'removed-leader-counts-itself': 'churn',
   'replicas-move-at-once': 'cluster',
   'rotten-value-archived': 'bootstrap',
+  'shards-counted-before-they-exist': 'cluster',
   'sight-of-manifest-alone': 'bootstrap',
   'torn-tail-is-data': 'single',
   'trim-beyond-archived': 'bootstrap',
@@ -77,6 +78,7 @@ const provenBy: Readonly<Record<string, string>> = {
   'vote-for-a-shorter-log': 'votes-go-to-complete-logs',
   'time-spreads-over-the-partition': 'streams-keep-their-own-time',
   'time-reset-skips-stored-records': 'streams-keep-their-own-time',
+  'shards-counted-before-they-exist': 'topics-are-whole',
   'fenced-producer-appends': 'fences-hold',
   'fencing-token-is-optional': 'fences-hold',
 };

@@ -1,5 +1,6 @@
 /** All applications of a run, from their first call to the last look at what they have stored. */
 import type { StreamBooks } from '../checkers/stream-books.js';
+import { TopicBook } from '../checkers/topic-book.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { firstMachine } from './client-machine.js';
 import {
@@ -11,15 +12,16 @@ import {
   streamsOf,
   WritingApplication,
 } from './applications.js';
+import { ClosingTopicKeeper, sharedTopic, TopicKeeper } from './topic-applications.js';
 
 export class ApplicationGroup {
   readonly #left = new Set<Application>();
   readonly #cluster: Cluster;
   readonly #isRunning: () => boolean;
   readonly #applications: number;
-  readonly #working: readonly (WritingApplication | ReadingApplication)[];
+  readonly #working: readonly Application[];
   readonly #following: readonly FollowingApplication[];
-  readonly #closing: readonly ClosingApplication[];
+  readonly #closing: readonly Application[];
 
   constructor(cluster: Cluster, books: StreamBooks, isRunning: () => boolean) {
     this.#cluster = cluster;
@@ -38,8 +40,13 @@ export class ApplicationGroup {
       return new WritingApplication({ ...parts, partner });
     }).slice(1);
     this.#following = each((parts) => new FollowingApplication(parts));
-    this.#working = [...writers, ...others, ...each((parts) => new ReadingApplication(parts))];
-    this.#closing = each((parts) => new ClosingApplication(parts));
+    const readers = each((parts) => new ReadingApplication(parts));
+    const closing = each((parts) => new ClosingApplication(parts));
+    const book = new TopicBook(cluster.verdict);
+    const ofTopic = (): ApplicationParts => ({ cluster, books, id: (id += 1), stream: sharedTopic, isRunning });
+    const keepers = [new TopicKeeper(ofTopic(), book), new TopicKeeper(ofTopic(), book)];
+    this.#working = [...writers, ...others, ...readers, ...keepers];
+    this.#closing = [...closing, new ClosingTopicKeeper(ofTopic(), book)];
     this.#applications = id;
   }
 

@@ -219,6 +219,16 @@ export const sourceMutants = {
       replace('src/streams/state/entry-time.ts', 'Math.max(this.#floorMs(stamped), stamped.timeMs)', 'stamped.timeMs'),
     ],
   },
+  'shards-counted-before-they-exist': {
+    description: 'a topic counts its new shards as soon as it plans them',
+    patches: [
+      after(
+        'src/api/topics/topic-changes.ts',
+        '{ plannedShards: Math.max(plannedShards, shards)',
+        ', shardCount: shards',
+      ),
+    ],
+  },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;

@@ -147,6 +147,8 @@ const everyMembership = [
   'zones changed',
   'pages of tails',
   'records of applications stored',
+  'topics deleted',
+  'topics grown',
 ];
 
 const required: Readonly<Record<Profile, readonly string[]>> = {

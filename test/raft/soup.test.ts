@@ -25,6 +25,7 @@ const uncaught = [
   'fencing-token-replaced-blindly',
   'other-content-is-a-repeat',
   'position-before-producer',
+  'shards-counted-before-they-exist',
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;

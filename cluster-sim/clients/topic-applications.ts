@@ -1,0 +1,99 @@
+/** Applications that create, grow, change and delete the same topic at the same time, and append to its shards. */
+import { isLogboomError, type Reason } from '../../src/base/errors.js';
+import { isClientError, type TopicInfo } from '../../src/client/index.js';
+import type { TopicBook } from '../checkers/topic-book.js';
+import { Application, type ApplicationParts, type ApplicationStream } from './applications.js';
+
+/** Its records are in the topic book, and not in the books of streams. */
+export const sharedTopic: ApplicationStream = { name: 'topic', partition: 0, index: 200 };
+
+const { name } = sharedTopic;
+const shardsMax = 5;
+/** Longer than any run and any jump of a clock. */
+const yearMs = 365 * 86_400_000;
+
+/** What one may be told because another one was first. */
+const ofRivals: readonly Reason[] = ['STREAM_NOT_FOUND', 'STREAM_ALREADY_EXISTS', 'STREAM_EPOCH_MISMATCH'];
+
+abstract class TopicApplication extends Application {
+  protected readonly book: TopicBook;
+
+  constructor(parts: ApplicationParts, book: TopicBook) {
+    super(parts, 'topic keeper');
+    this.book = book;
+  }
+
+  protected override isExpected(error: unknown): boolean {
+    if (!isLogboomError(error)) return isClientError(error, 'OUTCOME_UNKNOWN') || super.isExpected(error);
+    this.book.require(error.reason !== 'TOPIC_SHARD_MISSING', () => error.message);
+    const hasGrownFurther = error.reason === 'INVALID_ARGUMENT' && error.facts['field'] === 'shards';
+    return hasGrownFurther || ofRivals.includes(error.reason) || super.isExpected(error);
+  }
+
+  protected async checked<Info extends TopicInfo>(call: () => Promise<Info>): Promise<Info> {
+    const before = this.book.floors;
+    const topic = await call();
+    this.book.saw(topic, before);
+    return topic;
+  }
+
+  protected async delete({ shards: [first] }: TopicInfo, deadlineMs?: number): Promise<void> {
+    await this.client.topics.delete(name, { expectedEpoch: first?.epoch, deadlineMs });
+    this.book.deleted(first?.epoch ?? 0);
+    this.cluster.count('topics deleted');
+  }
+}
+
+export class TopicKeeper extends TopicApplication {
+  protected async work(): Promise<void> {
+    const { random } = this;
+    const { topics } = this.client;
+    await this.sleep(random.exponential(1500));
+    if (!this.isRunning) return;
+    const shards = random.integer(1, shardsMax);
+    const topic = await this.checked(() =>
+      random.chance(0.5) ? topics.get(name) : topics.create(name, { shards, ifNotExists: true }),
+    );
+    // Some give up halfway, as a process does that is killed.
+    const deadlineMs = random.chance(0.3) ? random.integer(5, 200) : undefined;
+    const step = random.pick(['append', 'append', 'grow', 'retention', 'delete'] as const);
+    if (step === 'append') return this.#append(topic);
+    if (step === 'delete') return this.delete(topic, deadlineMs);
+    const change =
+      step === 'grow'
+        ? { shards: Math.min(shardsMax + 1, topic.shardCount + random.integer(1, 2)) }
+        : { retentionAgeMs: random.integer(10, 99) * yearMs };
+    const changed = await this.checked(() => topics.update(name, { ...change, deadlineMs }));
+    if (changed.shardCount > topic.shardCount) this.cluster.count('topics grown');
+  }
+
+  async #append({ shards }: TopicInfo): Promise<void> {
+    const { name: shard, epoch } = this.random.pick(shards);
+    const { lastSeq } = await this.client.append(shard, [this.name], { expectedEpoch: epoch });
+    this.book.acknowledged(epoch, lastSeq + 1);
+  }
+}
+
+/** After the faults and the other applications: the same commands, once more, finish whatever was left. */
+export class ClosingTopicKeeper extends TopicApplication {
+  #isDone = false;
+
+  protected override get isRunning(): boolean {
+    return !this.#isDone;
+  }
+
+  protected async work(): Promise<void> {
+    const { topics, streams } = this.client;
+    await this.checked(() => topics.create(name, { shards: 2, ifNotExists: true }));
+    const retentionAgeMs = 100 * yearMs;
+    const topic = await this.checked(() => topics.update(name, { retentionAgeMs }));
+    for (const shard of topic.shards) {
+      this.book.require(shard.retentionAgeMs === retentionAgeMs, () => `${shard.name} has another retention`);
+    }
+    await this.delete(topic);
+    for await (const left of streams.list({ prefix: name })) {
+      this.book.require(left.nextSeq === 0, () => `${left.name} has records after its topic was deleted`);
+    }
+    this.#isDone = true;
+  }
+}
