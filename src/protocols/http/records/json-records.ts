@@ -41,6 +41,7 @@ export class JsonRecords {
   readonly #knownLabels = new Map<number, KnownLabels>();
   readonly #fixedLabels: LabelSet;
   readonly #fixedKey: Buffer | undefined;
+  #lastLabels: KnownLabels | undefined;
   #start = 0;
   #end = 0;
 
@@ -133,9 +134,14 @@ export class JsonRecords {
   /** Sources repeat, so a set is looked up by the bytes of its values; strings are made only for a new one. */
   #labels(): LabelSet {
     if (this.#firstLabelSlot === this.#found.length) return this.#fixedLabels;
+    if (this.#lastLabels === undefined || !this.#hasLabels(this.#lastLabels.values)) this.#lastLabels = this.#findLabels();
+    return this.#lastLabels.set;
+  }
+
+  #findLabels(): KnownLabels {
     const hash = this.#hashLabels();
     const known = this.#knownLabels.get(hash);
-    if (known !== undefined && this.#hasLabels(known.values)) return known.set;
+    if (known !== undefined && this.#hasLabels(known.values)) return known;
     const { labels, labelFields } = this.#options;
     const values = Array.from(this.#found.subarray(this.#firstLabelSlot), (index) =>
       index < 0 ? undefined : Buffer.from(this.#valueOf(index)),
@@ -143,8 +149,9 @@ export class JsonRecords {
     const own = labelFields.flatMap((name, at): LabelPair[] => (values[at] ? [[name, values[at].toString()]] : []));
     const set = this.#out.labels(new Map([...labels, ...own]));
     if (this.#knownLabels.size === knownLabelsMax) this.#knownLabels.clear();
-    this.#knownLabels.set(hash, { values, set });
-    return set;
+    const made = { values, set };
+    this.#knownLabels.set(hash, made);
+    return made;
   }
 
   #hashLabels(): number {

@@ -72,7 +72,7 @@ export class BodyReader {
         }
         if (needed > body.length) {
           // Pages that nothing was written to take no memory.
-          const larger = Buffer.allocUnsafe(isChunked ? Math.min(expected, 2 * needed) : expected);
+          const larger = Buffer.allocUnsafe(isChunked ? Math.min(expected, 4 * needed) : expected);
           body.copy(larger, 0, 0, length);
           body = larger;
         }
