@@ -7,7 +7,10 @@ import { z } from 'zod';
 interface Operation {
   readonly parameters?: readonly { readonly name: string; readonly in: string }[];
   readonly responses: Readonly<
-    Record<string, { readonly content?: Record<string, { schema: object }>; readonly headers?: object } | undefined>
+    Record<
+      string,
+      { readonly content?: Record<string, { schema: Record<string, unknown> }>; readonly headers?: object } | undefined
+    >
   >;
 }
 

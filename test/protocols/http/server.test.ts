@@ -127,7 +127,7 @@ describe('bodies', () => {
     const sender = open();
     await sender.ask(head('POST /echo', 'Content-Length: 1000', 'Expect: 100-continue') + 'a');
     expect(seen.reservedBytes).toBe(0);
-    clock.advance(60_000);
+    await clock.advance(60_000);
     expect(await sender.ask('b', /}\n/)).toMatch(/HTTP\/1.1 503.*retry-after: 1.*DEADLINE_EXCEEDED.*60000 ms/s);
     expect(seen.reservedBytes).toBe(0);
   });

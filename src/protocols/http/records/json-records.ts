@@ -134,7 +134,8 @@ export class JsonRecords {
   /** Sources repeat, so a set is looked up by the bytes of its values; strings are made only for a new one. */
   #labels(): LabelSet {
     if (this.#firstLabelSlot === this.#found.length) return this.#fixedLabels;
-    if (this.#lastLabels === undefined || !this.#hasLabels(this.#lastLabels.values)) this.#lastLabels = this.#findLabels();
+    if (this.#lastLabels === undefined || !this.#hasLabels(this.#lastLabels.values))
+      this.#lastLabels = this.#findLabels();
     return this.#lastLabels.set;
   }
 
