@@ -98,6 +98,101 @@ paths:
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+    get:
+      operationId: readRecords
+      summary: Read a page of records, or follow the topic
+      description: >-
+        The shards are merged by append time. At most one of since, since_unix_ms, last, from_seq and page_token says where to begin.
+        Without any, a page begins at the oldest record (with reverse, at the newest), and following with what is appended from now on.
+      parameters:
+        - name: since
+          in: query
+          description: A time with a zone (`2026-01-31T12:00:00Z`), or how long ago (`10m`). It is compared with the append time.
+          schema: { type: string }
+        - { name: since_unix_ms, in: query, schema: { type: integer, format: int64, minimum: 0 } }
+        - { name: last, in: query, description: The newest so many records., schema: { type: integer, minimum: 0 } }
+        - name: from_seq
+          in: query
+          description: This record first. A topic of several shards needs `shard` for it.
+          schema: { type: integer, format: int64, minimum: 0 }
+        - { name: page_token, in: query, description: Of HTTP or of gRPC., schema: { type: string } }
+        - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 10000, default: 1000 } }
+        - { name: reverse, in: query, description: Newest first., schema: { type: boolean, default: false } }
+        - name: follow
+          in: query
+          description: 'Goes on with new records, as `Accept: text/event-stream` does. Not with limit or reverse.'
+          schema: { type: boolean, default: false }
+        - name: Last-Event-ID
+          in: header
+          description: When following, the id of the last event. It wins over the parameters that say where to begin.
+          schema: { type: string }
+        - $ref: '#/components/parameters/shard'
+        - $ref: '#/components/parameters/readFormat'
+        - $ref: '#/components/parameters/stale'
+      responses:
+        '200':
+          description: The records.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [records, next_page_token, more]
+                properties:
+                  records: { type: array, items: { $ref: '#/components/schemas/Record' } }
+                  next_page_token: { type: string, description: At the end it goes on with what is appended later. }
+                  more: { type: boolean, description: False when every shard was read to its end. }
+            text/plain:
+              schema:
+                type: string
+                description: Each value and a line feed. A page has the headers X-Logboom-Next-Page-Token and X-Logboom-More.
+            text/event-stream:
+              schema:
+                type: string
+                description: >-
+                  The data of an event is an object with `records`, and its id is a page token. The last event, of the type
+                  `failure`, has a Failure as its data.
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/topics/{topic}/context:
+    parameters:
+      - $ref: '#/components/parameters/topic'
+    get:
+      operationId: getContext
+      summary: Read the records around one record of a shard
+      description: A topic of several shards needs `shard`.
+      parameters:
+        - { name: seq, in: query, required: true, schema: { type: integer, format: int64, minimum: 0 } }
+        - { name: before, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
+        - { name: after, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
+        - name: same_producer
+          in: query
+          description: Only records of the producer of this one.
+          schema: { type: boolean, default: false }
+        - $ref: '#/components/parameters/shard'
+        - $ref: '#/components/parameters/readFormat'
+        - $ref: '#/components/parameters/stale'
+      responses:
+        '200':
+          description: The records, oldest first; the one that was named is among them.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [records, before_count, after_count, more_before, more_after]
+                properties:
+                  records: { type: array, items: { $ref: '#/components/schemas/Record' } }
+                  before_count: { type: integer }
+                  after_count: { type: integer }
+                  more_before: { type: boolean }
+                  more_after: { type: boolean }
+            text/plain:
+              schema:
+                type: string
+                description: Each value and a line feed. The other fields are headers, such as X-Logboom-Before-Count.
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/topics:
     get:
       operationId: listTopics
@@ -216,6 +311,20 @@ components:
       required: true
       description: A `/` in the name is written `%2F`.
       schema: { type: string }
+    shard:
+      name: shard
+      in: query
+      description: Only this shard.
+      schema: { type: integer, minimum: 0, maximum: 255 }
+    readFormat:
+      name: format
+      in: query
+      schema: { type: string, enum: [json, lines], default: json }
+    stale:
+      name: stale
+      in: query
+      description: Any replica answers with what it has, also while there is no leader.
+      schema: { type: boolean, default: false }
   responses:
     Topic:
       description: The topic.
@@ -250,6 +359,32 @@ components:
         message: { type: string }
         retryable: { type: boolean }
         facts: { type: object, additionalProperties: { type: string } }
+    Record:
+      type: object
+      required: [shard, seq, time]
+      properties:
+        shard: { type: integer }
+        seq: { type: integer, format: int64 }
+        time: { type: string, description: 'The append time, in RFC 3339.' }
+        value: { type: string, description: When it is UTF-8. }
+        value_base64: { type: string, description: When it is not. }
+        timestamp_unix_nanos: { type: string, description: "The sender's own time, as a decimal number." }
+        labels: { $ref: '#/components/schemas/Attributes' }
+        attributes: { $ref: '#/components/schemas/Attributes' }
+        producer:
+          type: object
+          required: [id, epoch, record_number]
+          properties:
+            id: { type: string }
+            epoch: { type: integer, format: int64 }
+            record_number: { type: integer, format: int64 }
+    Attributes:
+      type: object
+      description: A key that a record has more than once has the list of its values.
+      additionalProperties:
+        oneOf:
+          - type: string
+          - { type: array, items: { type: string } }
     AppendResult:
       type: object
       required: [accepted, rejected, problems]

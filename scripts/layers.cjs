@@ -13,7 +13,7 @@ const core = [
   'retention',
 ];
 /** Nodes forward requests to one another over the same connections as clients. */
-const nodeChannels = ['client/common/channels.ts', 'client/common/pings.ts'];
+const nodeChannels = ['client/common/channels.ts', 'client/common/never-sent.ts', 'client/common/pings.ts'];
 
 /**
  * The layers of src/, from the bottom up, and what each may import: imports go down only. The rules of
@@ -48,6 +48,7 @@ const layers = {
     'base',
     'proto',
     'client/common/pings.ts',
+    'client/wire/records.ts',
     'config',
     'platform',
     'auth',

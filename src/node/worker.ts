@@ -3,6 +3,7 @@ import { decodeTask } from '../ingest/decode-task.js';
 import { serveTasks } from '../platform/worker-pool.js';
 import { jsonFormat } from '../protocols/http/records/json-format.js';
 import { linesFormat } from '../protocols/http/records/lines-format.js';
+import { renderTask } from '../protocols/http/records/render-task.js';
 import { lokiJson } from '../protocols/loki/json-format.js';
 import { lokiProtobuf } from '../protocols/loki/protobuf-format.js';
 import { otlpJson } from '../protocols/otlp/json-format.js';
@@ -11,4 +12,4 @@ import type { Format } from '../ingest/format.js';
 
 const formats: readonly Format<never>[] = [linesFormat, jsonFormat, otlpProtobuf, otlpJson, lokiProtobuf, lokiJson];
 
-serveTasks([decodeTask(formats)]);
+serveTasks([decodeTask(formats), renderTask]);

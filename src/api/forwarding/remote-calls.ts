@@ -6,7 +6,7 @@ import type { EventEmitter } from 'node:events';
 import { Metadata, status } from '@grpc/grpc-js';
 import { grpcDeadline } from '../../base/deadlines.js';
 import { LogboomError } from '../../base/errors.js';
-import { neverSent } from '../../client/common/channels.js';
+import { neverSent } from '../../client/common/never-sent.js';
 import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateAnswerMs } from '../../cluster/leadership/leaders.js';

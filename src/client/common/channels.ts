@@ -15,25 +15,6 @@ const unconnectedMsMax = 2000;
 const connectingMsMax = 10_000;
 
 /**
- * grpc-js's words for a call that never got a connection, lost its channel or connection before it began, or was refused before the other
- * side looked at it (REFUSED_STREAM; RFC 9113, 8.7), as a node does with calls that cross its farewell.
- */
-export const neverSent = new RegExp(
-  [
-    'no connection established',
-    'name resolution failed',
-    'ECONNREFUSED',
-    'channel closed before call started',
-    'failed to start HTTP/2 stream',
-    'stream refused by server',
-    // The last two under Node 24. Calls that had begun never end with these errors of their session.
-    'internal client error: (the session has been destroyed|new streams cannot be created)',
-    'REFUSED_STREAM',
-  ].join('|'),
-  'i',
-);
-
-/**
  * A server takes so many calls at a time on one connection, by default 4,096, and HTTP/2 has the rest wait without a word. Calls that
  * last, such as sessions and tails, get another connection before that, and the first one keeps room for all others.
  */

@@ -1,6 +1,6 @@
 import { ProtobufError } from '../../base/protobuf.js';
 import { errorRegistry, GrpcStatus, isLogboomError, LogboomError } from '../../base/errors.js';
-import { neverSent } from './channels.js';
+import { neverSent } from './never-sent.js';
 import type { Reason } from '../../base/errors.js';
 
 /**

@@ -3,7 +3,8 @@ import { createServer as createTcpServer, type AddressInfo, type Server as TcpSe
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
 import { credentials, Metadata, Server, ServerCredentials, type Client } from '@grpc/grpc-js';
-import { Channels, neverSent } from '../../../src/client/common/channels.js';
+import { Channels } from '../../../src/client/common/channels.js';
+import { neverSent } from '../../../src/client/common/never-sent.js';
 import { nodePorts } from '../../../src/client/common/ports.js';
 import { patienceMs } from '../../support/patience.js';
 import { rounds } from '../../support/rounds.js';

@@ -3,10 +3,14 @@ import { expect, test } from 'vitest';
 import { shardName } from '../../../src/base/shards.js';
 import type { LogboomClient, LogRecord } from '../../../src/client/index.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
+import { freePorts } from '../support/free-ports.js';
 import { smallSettings } from '../support/small-settings.js';
 
 test('a tail and a paged read of a topic get every record once, through growth and the loss of a node', async () => {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 4 });
+  const firstPort = await freePorts(3);
+  for (const [index, host] of cluster.hosts.entries())
+    host.settings = { ...host.settings, api: { enabled: true, port: firstPort + index } };
   await cluster.start();
   const clients = cluster.hosts.map((host) => host.client());
   const [client] = clients as [LogboomClient];
@@ -45,6 +49,9 @@ test('a tail and a paged read of a topic get every record once, through growth a
 
   // The node that leads the first shard merges the tail.
   const leader = await cluster.leaderOf((await client.streams.get('web')).partition, client);
+  // A follower over HTTP, on another node, keeps its connection.
+  const url = `http://127.0.0.1:${firstPort + (leader % 3)}/v1/topics/web/records?follow&format=lines&since_unix_ms=0`;
+  const { body } = await fetch(url);
   await cluster.node(leader).process.kill();
   const survivor = clients[leader % 3]!;
   await write(survivor, 6);
@@ -52,6 +59,13 @@ test('a tail and a paged read of a topic get every record once, through growth a
   expect(byShard(paged)).toEqual(written);
   await expect.poll(() => tailed.length, { timeout: 30_000 }).toBeGreaterThanOrEqual(paged.length);
   expect(byShard(tailed)).toEqual(written);
+  let text = '';
+  for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
+    text += chunk;
+    if (text.split('\n').length > paged.length) break;
+  }
+  const lines = text.split('\n');
+  expect(written.map((_, shard) => lines.filter((line) => line.startsWith(`${shard}/`)))).toEqual(written);
   stop.abort();
   await expect(tailing).rejects.toThrow();
 });

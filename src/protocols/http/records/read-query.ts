@@ -1,0 +1,62 @@
+/** What a request for records asks for. */
+import { parseCalendarTime } from '../../../base/calendar-time.js';
+import { Codec } from '../../../base/ports/compressor.js';
+import { shardIndexOf, shardName, topicShardsMax } from '../../../base/shards.js';
+import { parseDurationMs } from '../../../base/units.js';
+import type { RequestInit } from '../../../proto/methods.js';
+import { badParameter, type Query } from '../server/query.js';
+import type { Rendering } from './rendered-records.js';
+
+export const sourceParameters = ['shard', 'format', 'stale'] as const;
+export const startParameters = ['since', 'since_unix_ms', 'last', 'from_seq', 'page_token'] as const;
+
+export interface ReadSource extends Omit<Rendering, 'isBackward'> {
+  /** Of the topic, or with `shard` of that stream. */
+  readonly name: string;
+  /** Fields of every request for records. Batches come as they are stored, so that this thread decompresses none. */
+  readonly fields: Pick<RequestInit<'Read'>, 'acceptCodecs' | 'bound'>;
+}
+
+export type ReadStart = Pick<RequestInit<'Read'>, 'sinceUnixMs' | 'last' | 'fromSeq' | 'pageToken'>;
+
+export function sourceOf(topic: string, query: Query<(typeof sourceParameters)[number]>): ReadSource {
+  const format = query.text('format') ?? 'json';
+  if (format !== 'json' && format !== 'lines') throw badParameter('format', 'must be json or lines');
+  const shard = query.count('shard', topicShardsMax - 1);
+  const fields = { acceptCodecs: Object.values(Codec), bound: isSet(query, 'stale') ? { stale: true } : undefined };
+  // The name of a further shard, such as `web#2`, says which one it is.
+  return { name: shardName(topic, shard ?? 0), shard: shard ?? (shardIndexOf(topic) || undefined), format, fields };
+}
+
+export function startOf(query: Query<(typeof startParameters)[number]>, nowMs: number): ReadStart {
+  const [first, second] = startParameters.filter((name) => query.text(name) !== undefined);
+  if (second !== undefined) throw badParameter(second, `cannot go with ${first}: a read begins at one place`);
+  const since = query.text('since');
+  return {
+    sinceUnixMs: since === undefined ? query.count('since_unix_ms') : timeOf(since, nowMs),
+    last: query.count('last'),
+    fromSeq: query.count('from_seq'),
+    pageToken: query.text('page_token'),
+  };
+}
+
+function timeOf(text: string, nowMs: number): number {
+  // A bare number could be either.
+  if (!/^[\d.]*$/.test(text)) {
+    const timeMs = parseCalendarTime(text);
+    if (typeof timeMs === 'number') return Math.floor(timeMs);
+    const agoMs = parseDurationMs(text);
+    if (typeof agoMs === 'number') return Math.floor(nowMs - agoMs);
+  }
+  throw badParameter(
+    'since',
+    'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m',
+  );
+}
+
+/** `?follow`, `?follow=true` and `?follow=1` say the same. */
+export function isSet<Name extends string>(query: Query<Name>, name: Name): boolean {
+  const value = query.text(name) ?? 'false';
+  if (!['', 'true', '1', 'false', '0'].includes(value)) throw badParameter(name, 'must be true or false');
+  return value !== 'false' && value !== '0';
+}

@@ -1,0 +1,132 @@
+/** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
+import { ReadBudget } from '../../../api/common/admission.js';
+import type { Timer } from '../../../base/ports/clock.js';
+import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
+import type { ListenerParts } from '../../common/listener.js';
+import type { Exchange, Route } from '../server/exchange.js';
+import { badParameter, Query } from '../server/query.js';
+import { follow } from './follow.js';
+import { isSet, sourceOf, sourceParameters, startOf, startParameters } from './read-query.js';
+import { chunkBytes, write, writeRecords, type Rendering } from './rendered-records.js';
+
+export const readParameters = [...startParameters, 'limit', 'reverse', 'follow', ...sourceParameters] as const;
+export const contextParameters = ['seq', 'before', 'after', 'same_producer', ...sourceParameters] as const;
+
+/** Of the batches of a page, as they are stored. */
+const maxBytes = 3 * 1024 * 1024;
+const uint32Max = 0xffff_ffff;
+const pageEndStream = 2;
+
+interface Page {
+  readonly batches: readonly BatchSliceMessage[];
+  /** What the answer says beside its records: fields of the JSON, or with plain lines headers. */
+  readonly facts: Readonly<Record<string, string | number | boolean>>;
+}
+
+export function readRoutes(parts: ListenerParts): Route[] {
+  const reads = new HttpReads(parts);
+  return [
+    { method: 'GET', path: '/v1/topics/:topic/records', handle: (exchange) => reads.records(exchange) },
+    { method: 'GET', path: '/v1/topics/:topic/context', handle: (exchange) => reads.context(exchange) },
+  ];
+}
+
+class HttpReads {
+  readonly #parts: ListenerParts;
+  /** Of pages on their way to callers, which the API's own budget does not count any more. */
+  #budget: ReadBudget | undefined;
+
+  constructor(parts: ListenerParts) {
+    this.#parts = parts;
+  }
+
+  records(exchange: Exchange): Promise<void> {
+    const { api, environment } = this.#parts;
+    const { context } = exchange;
+    const query = new Query(exchange.query, readParameters);
+    const source = sourceOf(exchange.topic, query);
+    const start = startOf(query, environment.clock.wallMs());
+    const limit = query.count('limit', uint32Max);
+    const isBackward = isSet(query, 'reverse');
+    if (isSet(query, 'follow') || exchange.header('accept') === 'text/event-stream') {
+      if (isBackward || limit !== undefined)
+        throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot go with follow');
+      // A browser comes back with the same URL, and this header.
+      const pageToken = exchange.header('last-event-id');
+      return follow(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
+    }
+    const request = { ...source.fields, ...start, limit, maxBytes, direction: isBackward ? 1 : 0 };
+    return this.#answer(exchange, { ...source, isBackward }, async () => {
+      const { batches, nextPageToken, end } = await (source.shard === undefined
+        ? api.call('ReadTopic', { topic: source.name, ...request }, context)
+        : api.call('Read', { stream: source.name, ...request }, context));
+      return { batches, facts: { next_page_token: nextPageToken, more: end !== pageEndStream } };
+    });
+  }
+
+  context(exchange: Exchange): Promise<void> {
+    const { api } = this.#parts;
+    const { context } = exchange;
+    const query = new Query(exchange.query, contextParameters);
+    const source = sourceOf(exchange.topic, query);
+    const { name, fields } = source;
+    const seq = query.count('seq');
+    if (seq === undefined) throw badParameter('seq', 'is needed: the position of the record');
+    const around = {
+      before: query.count('before', uint32Max) ?? 10,
+      after: query.count('after', uint32Max) ?? 10,
+      scope: isSet(query, 'same_producer') ? 1 : 0,
+    };
+    return this.#answer(exchange, { ...source, isBackward: false }, async () => {
+      if (source.shard === undefined) {
+        const { shardCount } = await api.call('ReadTopic', { topic: name, last: 0, ...fields }, context);
+        if (shardCount > 1)
+          throw badParameter('shard', `is needed: a seq counts within one of the ${shardCount} shards`);
+      }
+      const found = await api.call('GetContext', { stream: name, seq, maxBytes, ...around, ...fields }, context);
+      const { batches, beforeCount, afterCount, moreBefore, moreAfter } = found;
+      const facts = {
+        before_count: beforeCount,
+        after_count: afterCount,
+        more_before: moreBefore,
+        more_after: moreAfter,
+      };
+      return { batches, facts };
+    });
+  }
+
+  async #answer(exchange: Exchange, rendering: Rendering, read: () => Promise<Page>): Promise<void> {
+    const { configuration, environment, workers } = this.#parts;
+    const { inFlightBytes, waitingItems, sendTimeoutMs } = configuration.read;
+    const { response } = exchange;
+    const budget = (this.#budget ??= new ReadBudget({
+      inFlightBytesMax: inFlightBytes,
+      waitingItemsMax: waitingItems,
+    }));
+    const release = await budget.acquire(maxBytes + chunkBytes, exchange.signal);
+    let timer: Timer | undefined;
+    // As over gRPC, a caller may be slow for as long as nobody waits for its memory.
+    const limitSending = (): void => {
+      timer = environment.clock.setTimer(sendTimeoutMs, () => (budget.isAwaited ? response.destroy() : limitSending()));
+    };
+    try {
+      const { batches, facts } = await read();
+      limitSending();
+      const isJson = rendering.format === 'json';
+      response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
+      if (isJson) await write(exchange, '{"records":[');
+      await writeRecords(exchange, workers, batches, rendering);
+      response.end(isJson ? `],${JSON.stringify(facts).slice(1)}\n` : '');
+    } finally {
+      timer?.cancel();
+      release();
+    }
+  }
+}
+
+function headersOfLines(facts: Page['facts']): Record<string, string> {
+  const headers = Object.entries(facts).map(
+    ([name, value]) => [`x-logboom-${name.replaceAll('_', '-')}`, String(value)] as const,
+  );
+  return { 'content-type': 'text/plain; charset=utf-8', ...Object.fromEntries(headers) };
+}
