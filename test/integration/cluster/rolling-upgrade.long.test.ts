@@ -49,10 +49,10 @@ const nextBuildEdits: readonly Edit[] = [
     to: `'update-stream': 1,\n    'update-stream-2': ${nextLevel},`,
   },
   {
-    file: 'api/streams/stream-service.js',
-    from: 'async #propose(replica, command) {',
-    to: `async #propose(replica, command) {
-        if (command.type === 'update-stream' && this.#parts.featureLevel() >= ${nextLevel})
+    file: 'streams/commands/codec.js',
+    from: 'export function encodeCommand(command, stamp) {',
+    to: `export function encodeCommand(command, stamp) {
+        if (command.type === 'update-stream' && stamp.featureLevel >= ${nextLevel})
             command = { ...command, type: 'update-stream-2' };`,
   },
 ];
