@@ -101,7 +101,7 @@ export interface RequestFeatures {
   readonly checksum?: boolean;
 }
 
-/** For "not implemented": blames what the store names, or else lists what the request had. Undefined for other errors. */
+/** For HTTP 501, "not implemented": blames what the store names, or else lists what the request had. Undefined for other errors. */
 export function adviceOnLack(error: unknown, { condition, checksum }: RequestFeatures): string | undefined {
   const { codes, status, message } = describeS3Error(error);
   if (status !== 501 && !codes.includes('NotImplemented')) return undefined;

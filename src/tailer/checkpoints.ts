@@ -1,5 +1,5 @@
-import { createHash, randomUUID } from 'node:crypto';
-import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { createHash, randomInt, randomUUID } from 'node:crypto';
+import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { Batch } from './batch.js';
 import { TakenOverError } from './events.js';
@@ -22,8 +22,13 @@ export interface Checkpoint {
 export interface Checkpoints {
   /** Undefined when there is none, or none that can be trusted. */
   load(): Promise<Checkpoint | undefined>;
-  /** Durable when it resolves. @throws TakenOverError */
-  save(checkpoint: Checkpoint): Promise<void>;
+  /**
+   * Durable when it resolves.
+   *
+   * @param isDue the former checkpoint stays until this resolves, and for good if it is false
+   * @throws TakenOverError
+   */
+  save(checkpoint: Checkpoint, isDue?: Promise<boolean>): Promise<void>;
 }
 
 /** For a run that nobody will resume. */
@@ -31,6 +36,10 @@ export const noCheckpoints: Checkpoints = { load: () => Promise.resolve(undefine
 
 const formatVersion = 1;
 const checksumLength = 64;
+const suffix = '.checkpoint';
+/** A younger checkpoint is in use, or its stream so new that a replica may not know it. */
+const unusedMs = 24 * 3_600_000;
+const askedMax = 20;
 
 /** One file, replaced atomically: the SHA-256 of the rest, a line of JSON, and the batch. */
 export class CheckpointFile implements Checkpoints {
@@ -39,43 +48,34 @@ export class CheckpointFile implements Checkpoints {
   /** Of the file as this process has last read or written it. */
   #checksum = '';
 
-  /**
-   * @param key says whose checkpoint it is
-   * @throws when the directory cannot be written
-   */
-  static async open(directory: string, key: object): Promise<CheckpointFile> {
+  /** @param key says whose checkpoint it is */
+  constructor(directory: string, key: object) {
+    this.#path = path.join(directory, `${sha256(Buffer.from(JSON.stringify(key))).slice(0, 32)}${suffix}`);
+    this.#key = key;
+  }
+
+  /** Comes first. @throws when the directory cannot be written */
+  async prepare(): Promise<void> {
+    const { dir: directory, base: name } = path.parse(this.#path);
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const name = `${sha256(Buffer.from(JSON.stringify(key))).slice(0, 32)}.checkpoint`;
-    const file = new CheckpointFile(path.join(directory, name), key);
-    await rm(await file.#writeTemporary([]), { force: true });
     // Left by runs that were killed while they wrote.
     for (const other of await readdir(directory))
       if (other.startsWith(`${name}.`)) await rm(path.join(directory, other), { force: true });
-    return file;
-  }
-
-  private constructor(file: string, key: object) {
-    this.#path = file;
-    this.#key = key;
+    await rm(await this.#writeTemporary([]), { force: true });
   }
 
   async load(): Promise<Checkpoint | undefined> {
     const bytes = await readFile(this.#path).catch(absentAs(Buffer.alloc(0)));
     this.#checksum = bytes.toString('latin1', 0, checksumLength);
-    const body = bytes.subarray(checksumLength);
-    if (sha256(body) !== this.#checksum) return undefined;
-    const end = body.indexOf(10, 1);
-    const { version, firstNumber, files } = JSON.parse(body.toString('utf8', 0, end)) as Checkpoint & {
-      version: number;
-    };
-    return version === formatVersion ? { firstNumber, files, batch: new Batch(body.subarray(end + 1)) } : undefined;
+    return decoded(bytes);
   }
 
-  async save({ firstNumber, files, batch }: Checkpoint): Promise<void> {
+  async save({ firstNumber, files, batch }: Checkpoint, isDue = Promise.resolve(true)): Promise<void> {
     const json = Buffer.from(`\n${JSON.stringify({ version: formatVersion, key: this.#key, firstNumber, files })}\n`);
     const checksum = sha256(json, batch.encoded);
     if (checksum === this.#checksum) return;
     const temporary = await this.#writeTemporary([Buffer.from(checksum), json, batch.encoded]);
+    if (!(await isDue)) return rm(temporary, { force: true });
     // A file that was deleted meanwhile is simply written again.
     const found = await this.#checksumOnDisk().catch(absentAs(this.#checksum));
     const isOurs = found === this.#checksum && (await rename(temporary, this.#path).then(() => true, absentAs(false)));
@@ -97,6 +97,9 @@ export class CheckpointFile implements Checkpoints {
     try {
       for (const part of parts) await handle.writeFile(part);
       if (parts.length > 0) await handle.datasync();
+    } catch (error) {
+      await rm(temporary, { force: true });
+      throw error;
     } finally {
       await handle.close();
     }
@@ -108,6 +111,32 @@ export class CheckpointFile implements Checkpoints {
     const { buffer, bytesRead } = await handle.read(Buffer.alloc(checksumLength)).finally(() => handle.close());
     return buffer.toString('latin1', 0, bytesRead);
   }
+}
+
+/** Removes checkpoints that have long been unused and whose key `isObsolete`; a few at a time, so that no run is held up. */
+export async function removeObsolete<Key>(
+  directory: string,
+  isObsolete: (key: Key) => Promise<boolean>,
+): Promise<void> {
+  const unused: string[] = [];
+  for (const name of await readdir(directory).catch(() => [])) {
+    const file = path.join(directory, name);
+    const stats = name.endsWith(suffix) ? await stat(file).catch(() => undefined) : undefined;
+    if (stats && Date.now() - stats.mtimeMs > unusedMs) unused.splice(randomInt(unused.length + 1), 0, file);
+  }
+  const remove = async (file: string): Promise<void> => {
+    const saved = decoded<Key>(await readFile(file));
+    if (saved && (await isObsolete(saved.key))) await rm(file);
+  };
+  await Promise.allSettled(unused.slice(0, askedMax).map(remove));
+}
+
+function decoded<Key>(bytes: Buffer): (Checkpoint & { key: Key }) | undefined {
+  const body = bytes.subarray(checksumLength);
+  if (sha256(body) !== bytes.toString('latin1', 0, checksumLength)) return undefined;
+  const end = body.indexOf(10, 1);
+  const { version, ...saved } = JSON.parse(body.toString('utf8', 0, end)) as Checkpoint & { key: Key; version: number };
+  return version === formatVersion ? { ...saved, batch: new Batch(body.subarray(end + 1)) } : undefined;
 }
 
 function sha256(...parts: Buffer[]): string {

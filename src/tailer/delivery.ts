@@ -1,16 +1,29 @@
 import { Batch } from './batch.js';
-import type { Checkpoint, Checkpoints } from './checkpoints.js';
+import type { Checkpoints } from './checkpoints.js';
 import type { Sink } from './sink.js';
 import type { TrackedFiles } from './tracker.js';
 
-/** Numbers batches and brings them to the sink, one at a time, each after its checkpoint. */
+/** A part is closed by the line that takes it to this size. */
+const partBytes = 1024 * 1024;
+/** So is a batch. Nothing is under way between two batches, and each costs a synced checkpoint. */
+export const batchBytes = 16 * partBytes;
+/** How many times the sink's `batchLinesMax` a batch may have. */
+export const partsMax = 16;
+
+/**
+ * Numbers batches and brings them to the sink, one at a time, each after its checkpoint. A batch goes in parts that are under way
+ * together. It is always cut at the same lines, so that the sink knows a part that an earlier run has sent.
+ */
 export class Delivery {
   /** Lines that were handed over and are not acknowledged. */
   pendingLines = 0;
   nextNumber: number;
+  /** Lines that an earlier run has read and `resume` has sent. */
+  resumedLines = 0;
   readonly #sink: Sink;
   readonly #checkpoints: Checkpoints;
   readonly #signal: AbortSignal;
+  #last: Promise<void> = Promise.resolve();
 
   /** @param signal gives up on the batch that is under way */
   constructor(sink: Sink, checkpoints: Checkpoints, signal: AbortSignal) {
@@ -28,25 +41,29 @@ export class Delivery {
     const checkpoint = await this.#checkpoints.load();
     if (!checkpoint) return undefined;
     const { firstNumber, batch, files } = checkpoint;
-    const { nextNumber } = this.#sink;
-    if (nextNumber === firstNumber || nextNumber === 0) {
-      if (batch.count > 0) await this.deliver(batch, files);
-      return files;
+    const storedCount = this.nextNumber === 0 ? 0 : this.nextNumber - firstNumber;
+    const rest = this.#partsOf(batch);
+    const stored: Batch[] = [];
+    for (let count = 0; count !== storedCount;) {
+      const part = rest.shift();
+      if (!part) return undefined;
+      stored.push(part);
+      count += part.count;
     }
-    return nextNumber === firstNumber + batch.count && (await this.#isStored(checkpoint)) ? files : undefined;
+    if (stored.length > 0 && !(await this.#isStored(Batch.joined(stored)))) return undefined;
+    this.resumedLines = batch.count - storedCount;
+    if (rest.length > 0) await this.deliver(Batch.joined(rest), files);
+    return files;
   }
 
-  /** An empty batch only saves the positions. */
-  async deliver(batch: Batch, files: TrackedFiles): Promise<void> {
-    this.pendingLines = batch.count;
-    for (;;) {
-      await this.#checkpoints.save({ firstNumber: this.nextNumber, batch, files });
-      if (batch.count === 0) return;
-      if ((await this.#sink.send(this.nextNumber, batch.values(), this.#signal)) === 'stored') break;
-      this.nextNumber = 0;
-    }
-    this.nextNumber += batch.count;
-    this.pendingLines = 0;
+  /**
+   * May be called while the batch before is under way: the checkpoint is written meanwhile, and takes effect when that one is
+   * stored. An empty batch only saves the positions.
+   */
+  deliver(batch: Batch, files: TrackedFiles): Promise<void> {
+    const firstNumber = this.nextNumber + this.pendingLines;
+    this.pendingLines += batch.count;
+    return (this.#last = this.#deliverAfter(this.#last, firstNumber, batch, files));
   }
 
   /** Notes that everything is acknowledged. The sink could not say so any more once it has forgotten the producer. */
@@ -54,8 +71,39 @@ export class Delivery {
     return this.deliver(new Batch(), files);
   }
 
+  async #deliverAfter(before: Promise<void>, firstNumber: number, batch: Batch, files: TrackedFiles): Promise<void> {
+    const isDue = before.then(
+      () => this.nextNumber === firstNumber,
+      () => false,
+    );
+    await this.#checkpoints.save({ firstNumber, batch, files }, isDue).finally(() => before);
+    let parts = this.#partsOf(batch);
+    for (let isSaved = await isDue; ; isSaved = false) {
+      if (!isSaved) await this.#checkpoints.save({ firstNumber: this.nextNumber, batch: Batch.joined(parts), files });
+      parts = await this.#send(parts);
+      if (parts.length === 0) return;
+      this.nextNumber = 0;
+    }
+  }
+
+  /** Answers the parts that are left when the sink has forgotten the producer. */
+  async #send(parts: readonly Batch[]): Promise<Batch[]> {
+    const acknowledged = parts.length > 1 ? await this.#sink.sendTogether(this.nextNumber, parts, this.#signal) : 0;
+    for (const [index, part] of parts.entries()) {
+      const outcome = index < acknowledged || (await this.#sink.send(this.nextNumber, part.values(), this.#signal));
+      if (outcome === 'forgotten') return parts.slice(index);
+      this.nextNumber += part.count;
+      this.pendingLines -= part.count;
+    }
+    return [];
+  }
+
+  #partsOf(batch: Batch): Batch[] {
+    return batch.parts(this.#sink.batchLinesMax, Math.min(partBytes, this.#sink.batchBytes));
+  }
+
   /** The numbers fit; but another process may have used them for other lines. */
-  async #isStored({ batch }: Checkpoint): Promise<boolean> {
+  async #isStored(batch: Batch): Promise<boolean> {
     const stored = (await this.#sink.lastValues()).reverse();
     const sent = batch.values().reverse();
     return sent.every((value, index) => stored[index]?.equals(value) ?? true);

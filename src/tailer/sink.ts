@@ -1,10 +1,13 @@
+import type { Batch } from './batch.js';
+
 /** Where lines go: one producer of one stream. It numbers its records from 0, and stores each number once. */
 export interface Sink {
   /** The number that the sink expected next when it was opened; 0 also when it has forgotten the producer. */
   readonly nextNumber: number;
   readonly lineBytesMax: number;
+  /** Of one call of `send`. */
   readonly batchLinesMax: number;
-  /** A batch is closed by the line that takes it to this size. */
+  /** The values of one call end with the line that takes them to this size, each counted with four bytes more. */
   readonly batchBytes: number;
 
   /**
@@ -14,6 +17,13 @@ export interface Sink {
    * @throws why they cannot be stored, or the reason of the signal; then they may be stored or not
    */
   send(firstNumber: number, values: readonly Buffer[], signal: AbortSignal): Promise<'stored' | 'forgotten'>;
+
+  /**
+   * The quick way for several parts: all are under way at once, each as `send` would send it. It does not wait long for a server.
+   *
+   * @returns how many parts were acknowledged. The others may be stored or not, and `send` tells why.
+   */
+  sendTogether(firstNumber: number, parts: readonly Batch[], signal: AbortSignal): Promise<number>;
 
   /** The producer's newest records, oldest first; none when retention has deleted them. */
   lastValues(): Promise<Buffer[]>;

@@ -1,9 +1,10 @@
 import { randomInt } from 'node:crypto';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError } from '../base/errors.js';
 import { encodeLabels } from '../client/append/labels.js';
 import { isRetryable } from '../client/common/errors.js';
-import type { Labels, Limits, LogboomClient, ProducerState } from '../client/index.js';
+import type { Appender, Labels, Limits, LogboomClient, ProducerState } from '../client/index.js';
+import type { Batch } from './batch.js';
 import type { Sink } from './sink.js';
 
 export interface Patience {
@@ -23,11 +24,27 @@ export interface StreamSinkOptions extends Patience {
   readonly signal: AbortSignal;
 }
 
+export interface SinkKey {
+  readonly clusterId: string;
+  readonly stream: string;
+  readonly streamEpoch: number;
+  readonly producer: string;
+}
+
 /** Encoding adds this much to a value at most: the field's tag and its length. */
 const encodingBytesMax = 6;
 const comparedRecordsMax = 5000;
 /** Shorter interruptions, such as an election, are not worth a notice. */
 const quietMs = 1000;
+/** The caller cuts and bounds the batches, and waits for an absent server. */
+const appenderLimits = {
+  batchBytesMax: Infinity,
+  batchRecordsMax: Infinity,
+  pendingBytesMax: Infinity,
+  pendingRecordsMax: Infinity,
+  inFlightBatchesMax: 8,
+  giveUpAfterMs: 3000,
+};
 
 /** What labels add to each record where the cluster takes them only as attributes. */
 const labelBytesOf = (labels: Labels | undefined): number => encodeLabels(labels)?.bytes.length ?? 0;
@@ -69,7 +86,7 @@ export class StreamSink implements Sink {
   readonly batchLinesMax: number;
   readonly batchBytes: number;
   /** Whose numbers these are: a checkpoint holds for no other cluster, and for no later stream of the same name. */
-  readonly key: object;
+  readonly key: SinkKey;
   /** What this sink has stored. */
   appendedRecords = 0;
   appendedBytes = 0;
@@ -80,6 +97,8 @@ export class StreamSink implements Sink {
   readonly #streamEpoch: number;
   readonly #epoch: number;
   readonly #lastSeqAtOpen: number | undefined;
+  /** Aborted by the signal that it was opened with. */
+  #appender: Appender | undefined;
 
   static async open(client: LogboomClient, options: StreamSinkOptions): Promise<StreamSink> {
     const { stream, producerId, signal } = options;
@@ -106,9 +125,10 @@ export class StreamSink implements Sink {
     this.#lastSeqAtOpen = producer.lastSeq;
     this.nextNumber = producer.nextRecordNumber;
     this.lineBytesMax = lineBytesMaxOf(limits, options.labels);
+    // Halved, because a record's framing may take more than the four bytes that are counted for it.
     const batchBytes = Math.max(
       1,
-      Math.min(4 * 1024 * 1024, limits.batchBytes - limits.recordBytes - encodingBytesMax),
+      Math.min(4 * 1024 * 1024, (limits.batchBytes - limits.recordBytes - encodingBytesMax) / 2),
     );
     // Half of a batch is left for the labels of its lines.
     const labelBytes = labelBytesOf(options.labels);
@@ -122,17 +142,12 @@ export class StreamSink implements Sink {
     values: readonly Buffer[],
     signal: AbortSignal,
   ): Promise<'stored' | 'forgotten'> {
-    const { stream, producerId: id, labels, fencingToken, codec } = this.#options;
-    const producer = { id, epoch: this.#epoch, firstRecordNumber };
-    const options = { producer, labels, fencingToken, codec, expectedEpoch: this.#streamEpoch, signal };
     try {
-      const stored = await patiently(() => this.#client.append(stream, values, options), this.#options, signal);
-      this.firstSeq ??= stored.firstSeq;
-      this.lastSeq = stored.lastSeq;
+      await patiently(() => this.#append(firstRecordNumber, values, signal), this.#options, signal);
     } catch (error) {
-      const next = isLogboomError(error) ? Number(error.facts['next_record_number']) : undefined;
+      const next = isLogboomError(error) ? Number(error.facts['next_record_number']) : NaN;
       if (isLogboomError(error, 'PRODUCER_GAP') && next === 0) return 'forgotten';
-      if (!isLogboomError(error, 'PRODUCER_OVERLAP') || next !== firstRecordNumber + values.length) throw error;
+      if (!isLogboomError(error, 'PRODUCER_OVERLAP') || !(next >= firstRecordNumber + values.length)) throw error;
       // An attempt whose answer was lost has stored them, and retention has deleted them since. Records that are still there
       // would have been answered as a repeat: they are another process's.
       if (await patiently(() => this.#hasRecords(signal), this.#options, signal)) throw error;
@@ -142,16 +157,87 @@ export class StreamSink implements Sink {
     return 'stored';
   }
 
+  async sendTogether(firstNumber: number, parts: readonly Batch[], signal: AbortSignal): Promise<number> {
+    if (this.#appender?.nextRecordNumber !== firstNumber) {
+      this.#appender?.abort();
+      this.#appender = await this.#openAppender(signal).catch(() => undefined);
+    }
+    const appender = this.#appender;
+    if (appender?.nextRecordNumber !== firstNumber) return 0;
+    const { appendedRecords, appendedBytes } = appender;
+    try {
+      let flushed: Promise<void> | undefined;
+      for (const part of parts) {
+        // Filled and flushed in one turn, so that the appender makes one batch of it.
+        part.forEach((buffer, start, end) => appender.enqueueBytes(buffer, start, end));
+        flushed = appender.flush();
+        // The last flush fails too.
+        flushed.catch(() => {});
+        // Lets this part leave while the next is encoded.
+        await turn();
+      }
+      await flushed;
+    } catch {
+      appender.abort();
+      this.#appender = undefined;
+    }
+    this.#notePositions(appender);
+    let records = appender.appendedRecords - appendedRecords;
+    this.appendedRecords += records;
+    this.appendedBytes += appender.appendedBytes - appendedBytes;
+    return parts.filter(({ count }) => (records -= count) >= 0).length;
+  }
+
   lastValues(): Promise<Buffer[]> {
     const { stream, signal } = this.#options;
     const lastSeq = this.lastSeq ?? this.#lastSeqAtOpen;
     return patiently(() => lastValuesOf(this.#client, stream, lastSeq, signal), this.#options, signal);
   }
 
+  async #append(firstRecordNumber: number, values: readonly Buffer[], signal: AbortSignal): Promise<void> {
+    const { stream, producerId: id, labels, fencingToken, codec } = this.#options;
+    const producer = { id, epoch: this.#epoch, firstRecordNumber };
+    const options = { producer, labels, fencingToken, codec, expectedEpoch: this.#streamEpoch, signal };
+    this.#notePositions(await this.#client.append(stream, values, options));
+  }
+
+  #notePositions({ firstSeq, lastSeq }: Pick<Appender, 'firstSeq' | 'lastSeq'>): void {
+    this.firstSeq ??= firstSeq;
+    if (lastSeq !== undefined) this.lastSeq = Math.max(lastSeq, this.lastSeq ?? lastSeq);
+  }
+
+  async #openAppender(signal: AbortSignal): Promise<Appender | undefined> {
+    const { stream, producerId: id, labels, fencingToken, codec } = this.#options;
+    const producer = { id, epoch: this.#epoch };
+    const appender = await this.#client.appender(stream, {
+      producer,
+      labels,
+      fencingToken,
+      codec,
+      signal,
+      ...appenderLimits,
+    });
+    // It is bound to the stream of that name as it is now, which may be a later one.
+    const state = await this.#client.producer(stream, id, { signal }).catch(() => undefined);
+    if (state?.streamEpoch === this.#streamEpoch) return appender;
+    appender.abort();
+    return undefined;
+  }
+
   async #hasRecords(signal: AbortSignal): Promise<boolean> {
     const { stream, producerId } = this.#options;
     const { lastSeq } = await this.#client.producer(stream, producerId, { signal });
     return (await lastValuesOf(this.#client, stream, lastSeq, signal)).length > 0;
+  }
+}
+
+/** Whether the server says that the stream of another sink was deleted. */
+export async function isStreamGone(client: LogboomClient, key: SinkKey, signal: AbortSignal): Promise<boolean> {
+  try {
+    const { streamEpoch } = await client.producer(key.stream, key.producer, { signal, deadlineMs: 1000 });
+    return streamEpoch !== key.streamEpoch;
+  } catch (error) {
+    return isLogboomError(error, 'STREAM_NOT_FOUND');
   }
 }
 

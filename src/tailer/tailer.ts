@@ -5,7 +5,7 @@ import { Batch } from './batch.js';
 import type { Checkpoints } from './checkpoints.js';
 import { ContentError } from './content/content-error.js';
 import type { LineReader, LineReaderOptions } from './content/line-reader.js';
-import { Delivery } from './delivery.js';
+import { batchBytes, Delivery, partsMax } from './delivery.js';
 import type { TailerEvent } from './events.js';
 import type { Generation, GenerationRecord } from './generation.js';
 import { sourcesOf } from './paths.js';
@@ -109,14 +109,13 @@ class Run implements LineConsumer {
 
   get isFull(): boolean {
     const { sink, signal } = this.#options;
-    return this.batch.count >= sink.batchLinesMax || this.#batchBytes >= sink.batchBytes || signal.aborted;
+    return this.batch.count >= partsMax * sink.batchLinesMax || this.#batchBytes >= batchBytes || signal.aborted;
   }
 
   take(line: LineReader, record: GenerationRecord): void {
     if (!this.#accepts(line, record)) return;
     this.batch.add(line.buffer, line.start, line.end);
-    // More than a record's framing takes.
-    this.#batchBytes += line.end - line.start + 12;
+    this.#batchBytes += line.end - line.start + 4;
   }
 
   /** Finds the positions to go on from: by the checkpoint if that is about these files, otherwise by the stored records. */
@@ -130,6 +129,7 @@ class Run implements LineConsumer {
         this.#totals.skipped += record.lines;
         this.#totals.readBytes += record.position.offset;
       }
+      this.#totals.skipped = Math.max(0, this.#totals.skipped - this.#delivery.resumedLines);
       if (known.length > 0 || this.#paths.some((given) => saved.sources.includes(given))) return;
       await this.#tracker.close();
       this.#tracker = this.#newTracker(undefined);
@@ -267,17 +267,20 @@ class Run implements LineConsumer {
     }
   }
 
-  /** Hands the batch over once the one before it is stored. The next one is read while this one is under way. */
+  /** Hands the batch over, and waits until the one before it is stored. The next one is read while this one is under way. */
   async #send(): Promise<void> {
     const { pollMs = 200, signal } = this.#options;
+    const { batch } = this;
     const sent = this.#sending.then(() => true);
-    // Files that come and go during an outage are opened, so that they can be read afterwards.
-    while (!(await Promise.race([sent, sleep(pollMs, false)]))) if (!signal.aborted) await this.#scan();
-    this.#sending = this.#delivery.deliver(this.batch, this.#tracker.snapshot());
+    this.#sending = this.#delivery.deliver(batch, this.#tracker.snapshot());
     // Its failure is thrown by the next wait for it.
     this.#sending.catch(() => {});
     this.batch = new Batch();
+    // Growing step by step would copy the lines again.
+    this.batch.reserve(Math.ceil(1.1 * this.#batchBytes));
     this.#batchBytes = 0;
+    // Files that come and go during an outage are opened, so that they can be read afterwards.
+    while (!(await Promise.race([sent, sleep(pollMs, false)]))) if (!signal.aborted) await this.#scan();
   }
 
   async #settle(): Promise<void> {

@@ -1,6 +1,6 @@
 /** Records in and out by the command line, in this process, against a node: `append`, `read`, `tail`. */
 import { once } from 'node:events';
-import { appendFile, readFile, rename, rm, truncate, writeFile } from 'node:fs/promises';
+import { appendFile, readFile, readdir, rename, rm, truncate, utimes, writeFile } from 'node:fs/promises';
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
@@ -401,6 +401,37 @@ describe('append with checkpoints', () => {
     const result = await run(append, { env: { XDG_STATE_HOME: log } });
     expect([result.code, result.errors]).toEqual([0, expect.stringMatching(/^checkpoints cannot be written/)]);
     expect(await stored('stateless')).toBe('one\n');
+  });
+
+  test('a default state directory that fails during a run is told once, and the run goes on', async () => {
+    const [log, home] = [await file('failing.log', 'one\n'), await temporaryDirectory()];
+    const controller = new AbortController();
+    const options = { env: { XDG_STATE_HOME: home }, signal: controller.signal };
+    const following = run(['append', 'failing', log, '--follow', '--producer', 'p'], options);
+    await eventually(async () => expect(await stored('failing')).toBe('one\n'));
+    await rm(path.join(home, 'logboom'), { recursive: true, maxRetries: 5 });
+    await appendFile(log, 'two\n');
+    await eventually(async () => expect(await stored('failing')).toBe('one\ntwo\n'));
+    controller.abort(new Error('SIGTERM'));
+    const { code, errors } = await following;
+    expect([code, errors]).toEqual([0, expect.stringMatching(/^checkpoints cannot be written.*\n$/)]);
+  });
+
+  test('old checkpoints of deleted streams are removed from --state-dir=~/x, and those of others stay', async () => {
+    const [log, home] = [await file('swept.log', 'one\n'), await temporaryDirectory()];
+    const directory = path.join(home, 'x');
+    const append = async (stream: string): Promise<string[]> => {
+      await run(['append', stream, log, '--producer', 'p', '--state-dir=~/x'], { env: { HOME: home } });
+      return (await readdir(directory)).sort();
+    };
+    const kept = await append('swept-kept');
+    await append('swept-deleted');
+    for (const name of await append('swept-again')) await utimes(path.join(directory, name), 1000, 1000);
+    await server.client.streams.delete('swept-deleted');
+    await server.client.streams.delete('swept-again');
+    const left = await append('swept-again');
+    expect(left).toHaveLength(2);
+    expect(left).toEqual(expect.arrayContaining(kept));
   });
 
   test('a follower waits for a late file, follows all files, and ends when its stream is deleted', async () => {

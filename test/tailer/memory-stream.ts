@@ -1,5 +1,5 @@
 /** A stream with one producer in memory, with the server's rules for numbers, and the faults of a network and of time. */
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { CheckpointFile } from '../../src/tailer/checkpoints.js';
 import type { TailerEvent } from '../../src/tailer/events.js';
 import type { Sink } from '../../src/tailer/sink.js';
@@ -13,8 +13,12 @@ export class MemoryStream {
   /** Appends are stored, and not answered. */
   losesAnswers = false;
   batchLinesMax = 1000;
+  /** How many of the appends that are sent together arrive, and then how many of their answers. */
+  passing = (count: number): number => count;
   /** By record number; undefined once deleted. */
   #numbered: (string | undefined)[] = [];
+  /** The appends by their first numbers: only the very same one is a repeat. */
+  readonly #cuts = new Map<number, string>();
 
   trim(): void {
     this.#numbered.fill(undefined);
@@ -22,6 +26,7 @@ export class MemoryStream {
 
   expireProducer(): void {
     this.#numbered = [];
+    this.#cuts.clear();
   }
 
   sink(): Sink {
@@ -34,16 +39,28 @@ export class MemoryStream {
         while (this.isAway) await sleep(1, undefined, { signal });
         signal.throwIfAborted();
         if (firstNumber > 0 && this.#numbered.length === 0) return 'forgotten';
-        if (firstNumber !== this.#numbered.length)
+        if (firstNumber === this.#numbered.length) this.#store(values);
+        else if (this.#cuts.get(firstNumber) !== values.join('\n'))
           throw new Error(`got ${firstNumber}, expected ${this.#numbered.length}`);
-        this.#numbered.push(...values.map(String));
-        this.lines.push(...values.map(String));
         while (this.losesAnswers) await sleep(1, undefined, { signal });
         return 'stored';
+      },
+      sendTogether: async (firstNumber, parts, signal) => {
+        if (this.isAway || signal.aborted || firstNumber !== this.#numbered.length) return 0;
+        const stored = parts.slice(0, this.passing(parts.length));
+        for (const part of stored) this.#store(part.values());
+        await turn();
+        return this.losesAnswers ? 0 : this.passing(stored.length);
       },
       lastValues: () =>
         Promise.resolve(this.#numbered.flatMap((line) => (line === undefined ? [] : [Buffer.from(line)]))),
     };
+  }
+
+  #store(values: readonly Buffer[]): void {
+    this.#cuts.set(this.#numbered.length, values.join('\n'));
+    this.#numbered.push(...values.map(String));
+    this.lines.push(...values.map(String));
   }
 }
 
@@ -64,12 +81,17 @@ export class TailerRun {
     const alive = <Result>(action: () => Promise<Result>): Promise<Result> =>
       this.#isKilled ? Promise.reject(new Error('killed')) : action();
     const run = async (): Promise<void> => {
-      const file = await CheckpointFile.open(stateDirectory, {});
+      const file = new CheckpointFile(stateDirectory, {});
+      await file.prepare();
       const sink = stream.sink();
       await tailFiles(
         {
-          sink: { ...sink, send: (...args) => alive(() => sink.send(...args)) },
-          checkpoints: { load: () => file.load(), save: (checkpoint) => alive(() => file.save(checkpoint)) },
+          sink: {
+            ...sink,
+            send: (...args) => alive(() => sink.send(...args)),
+            sendTogether: (...args) => alive(() => sink.sendTogether(...args)),
+          },
+          checkpoints: { load: () => file.load(), save: (...args) => alive(() => file.save(...args)) },
           follow: true,
           signal: this.#stop.signal,
           onEvent: (event) => this.events.push(event),

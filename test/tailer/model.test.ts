@@ -19,7 +19,9 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
   const directory = await temporaryDirectory();
   const logs = ['a.log', 'b.log'].slice(random.below(2)).map((name) => new ModelLog(directory, name, random));
   const stream = new MemoryStream();
-  stream.batchLinesMax = random.pick([3, 20, 1000]);
+  stream.batchLinesMax = random.pick([1, 3, 1000]);
+  const network = new SeededRandom(seed);
+  stream.passing = (count) => Math.min(count, network.below(2 * count + 1));
   const options = { paths: logs.map((log) => log.path), lingerMs: random.pick([0, 60_000]), halfLineMs: 60_000 };
   const runs: TailerRun[] = [];
   const start = (follow = true): TailerRun => {

@@ -306,3 +306,46 @@ test('a follower that has read a file reports no loss when that is compressed wi
   await run.looked();
   expect(run.events.filter(({ type }) => type === 'loss')).toEqual([]);
 });
+
+test('several appends are under way at once, and a run that is killed between them is completed', async () => {
+  const { log, stream, follow, once, stored } = await scene('0\n1\n2\n3\n4\n5\n6\n');
+  stream.batchLinesMax = 2;
+  stream.losesAnswers = true;
+  stream.passing = () => 2;
+  const run = follow();
+  await stored('0', '1', '2', '3');
+  await run.kill();
+  fs.rmSync(log);
+  stream.losesAnswers = false;
+  await once();
+  expect(stream.lines).toEqual(['0', '1', '2', '3', '4', '5', '6']);
+});
+
+test('a run that was stopped in the middle of an archive is continued there', async () => {
+  const { log, stream, follow, once } = await scene(gzipSync(numbersText));
+  stream.batchLinesMax = 50;
+  stream.losesAnswers = true;
+  const run = follow({ follow: false });
+  await expect.poll(() => stream.lines.length, { interval: 2 }).toBeGreaterThan(0);
+  await run.kill();
+  expect(stream.lines.length).toBeLessThan(numbers.length);
+  stream.losesAnswers = false;
+  stream.trim();
+  fs.renameSync(log, `${log}.1.gz`);
+  await once();
+  expect(stream.lines).toEqual(numbers);
+});
+
+test('lines that a run sends for an earlier one are not counted as appended before', async () => {
+  const { log, stream, follow, once } = await scene('one\n');
+  await once();
+  fs.appendFileSync(log, 'two\n');
+  stream.isAway = true;
+  const run = follow();
+  await run.looked();
+  await run.looked();
+  await run.stop();
+  stream.isAway = false;
+  expect((await once()).totals.skipped).toBe(1);
+  expect(stream.lines).toEqual(['one', 'two']);
+});

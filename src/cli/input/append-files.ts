@@ -1,10 +1,8 @@
 /** `append --follow` and `append --producer` for regular files, on the tailer. */
 import { randomUUID } from 'node:crypto';
-import { homedir } from 'node:os';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
-import { CheckpointFile, noCheckpoints } from '../../tailer/checkpoints.js';
-import type { Checkpoints } from '../../tailer/checkpoints.js';
+import { noCheckpoints } from '../../tailer/checkpoints.js';
 import { MismatchError, TakenOverError } from '../../tailer/events.js';
 import type { Loss, TailerEvent } from '../../tailer/events.js';
 import type { History } from '../../tailer/paths.js';
@@ -12,18 +10,17 @@ import { patiently, StreamSink } from '../../tailer/stream-sink.js';
 import { tailFiles } from '../../tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
 import { mismatchFailure } from './append-lines.js';
 import type { AppendLinesOptions } from './append-lines.js';
 import { admitLine, contentFailure } from './content.js';
+import { openCheckpoints } from './state-directory.js';
+import type { StateOptions } from './state-directory.js';
 import { listedMax } from './totals.js';
 import type { AppendTotals } from './totals.js';
 
-export interface AppendFilesOptions extends AppendLinesOptions {
+export interface AppendFilesOptions extends AppendLinesOptions, StateOptions {
   readonly follow: boolean;
   readonly history: History;
-  readonly stateDir: string | undefined;
-  readonly env: CommandIo['env'];
 }
 
 /** @throws CommandError PRODUCER_MISMATCH, PRODUCER_FENCED, LINE_TOO_LONG */
@@ -46,7 +43,7 @@ export async function appendFiles(
   totals.stored = sink;
   // The topic's: a producer that the server has forgotten may get another shard, and must not read its files anew.
   const key = shard === 0 ? sink.key : { ...sink.key, stream: topic, streamEpoch: topicEpoch };
-  const checkpoints = options.producerId === undefined ? noCheckpoints : await openCheckpoints(key, options);
+  const checkpoints = options.producerId === undefined ? noCheckpoints : await openCheckpoints(client, key, options);
   // Messages name a file as the user did.
   const nameOf = (file: string): string => paths.find((given) => path.resolve(given) === file) ?? file;
   try {
@@ -82,20 +79,6 @@ export async function appendFiles(
     throw new CommandError(reason, `another process is appending as producer ${producerId}`, hint);
   } finally {
     if (shardCount > 1) totals.shards = sink.appendedRecords > 0 ? [shard] : [];
-  }
-}
-
-async function openCheckpoints(key: object, { stateDir, env, onNotice }: AppendFilesOptions): Promise<Checkpoints> {
-  try {
-    const stateHome = (): string => env['XDG_STATE_HOME'] || path.join(env['HOME'] || homedir(), '.local', 'state');
-    return await CheckpointFile.open(stateDir ?? path.join(stateHome(), 'logboom'), key);
-  } catch (error) {
-    const problem = `checkpoints cannot be written: ${(error as Error).message}`;
-    if (stateDir !== undefined)
-      throw new CommandError('STATE_DIRECTORY_UNUSABLE', problem, 'Give a --state-dir that this user can write.');
-    // A job in a read-only container still runs.
-    onNotice(`${problem}; without a --state-dir the next run cannot go on after a rotation`);
-    return noCheckpoints;
   }
 }
 

@@ -1,0 +1,56 @@
+/** Where `append --producer` keeps its checkpoints, and what it does when it cannot. */
+import { homedir } from 'node:os';
+import path from 'node:path';
+import type { LogboomClient } from '../../client/index.js';
+import { CheckpointFile, noCheckpoints, removeObsolete } from '../../tailer/checkpoints.js';
+import type { Checkpoints } from '../../tailer/checkpoints.js';
+import { TakenOverError } from '../../tailer/events.js';
+import { isStreamGone } from '../../tailer/stream-sink.js';
+import type { SinkKey } from '../../tailer/stream-sink.js';
+import { CommandError } from '../common/failure.js';
+import type { CommandIo } from '../common/io.js';
+
+export interface StateOptions {
+  readonly stateDir: string | undefined;
+  readonly env: CommandIo['env'];
+  readonly onNotice: (message: string) => void;
+  readonly signal: AbortSignal;
+}
+
+/** @throws CommandError STATE_DIRECTORY_UNUSABLE if a directory was given, as do the methods of the result */
+export async function openCheckpoints(
+  client: LogboomClient,
+  key: SinkKey,
+  options: StateOptions,
+): Promise<Checkpoints> {
+  const { stateDir, env, onNotice, signal } = options;
+  let isTold = false;
+  const onFailure = (error: unknown): undefined => {
+    if (error instanceof TakenOverError) throw error;
+    const problem = `checkpoints cannot be written: ${(error as Error).message}`;
+    if (stateDir !== undefined)
+      throw new CommandError('STATE_DIRECTORY_UNUSABLE', problem, 'Give a --state-dir that this user can write.');
+    // A job in a read-only container, or on a full disk, still runs. Each batch tries again.
+    if (!isTold) onNotice(`${problem}; without a --state-dir the next run cannot go on after a rotation`);
+    isTold = true;
+  };
+  let directory: string;
+  try {
+    directory =
+      stateDir ?? path.join(env['XDG_STATE_HOME'] || path.join(env['HOME'] || homedir(), '.local', 'state'), 'logboom');
+  } catch (error) {
+    // A user without a home directory.
+    onFailure(error);
+    return noCheckpoints;
+  }
+  const file = new CheckpointFile(directory, key);
+  await file.prepare().catch(onFailure);
+  await removeObsolete<SinkKey>(
+    directory,
+    async (other) => other.clusterId === key.clusterId && isStreamGone(client, other, signal),
+  );
+  return {
+    load: () => file.load().catch(onFailure),
+    save: (checkpoint, isDue) => file.save(checkpoint, isDue).catch(onFailure),
+  };
+}
