@@ -201,7 +201,7 @@ export const sourceMutants = {
   },
   'time-spreads-over-the-partition': {
     description: 'an append takes the latest time of any stream of its partition',
-    patches: [replace('src/streams/state/entry-time.ts', 'timeMs < setClockMsMin', 'true')],
+    patches: [replace('src/streams/commands/entry-time.ts', 'timeMs < setClockMsMin', 'true')],
   },
   'time-reset-skips-stored-records': {
     description: 'a search by time goes by the times that batches were stored with, although they were set back',
@@ -216,7 +216,7 @@ export const sourceMutants = {
   'append-time-goes-back': {
     description: "entries take their leader's time, also when it is behind that of the entry before",
     patches: [
-      replace('src/streams/state/entry-time.ts', 'Math.max(this.#floorMs(stamped), stamped.timeMs)', 'stamped.timeMs'),
+      replace('src/streams/commands/entry-time.ts', 'Math.max(this.#floorMs(stamped), stamped.timeMs)', 'stamped.timeMs'),
     ],
   },
   'shards-counted-before-they-exist': {

@@ -2,7 +2,8 @@
 import { decompressBody } from './content-encoding.js';
 import { RecordWriter } from './record-writer.js';
 import type { Task } from '../platform/worker-pool.js';
-import type { Format, IngestLimits } from './format.js';
+import type { Format } from './format.js';
+import type { IngestLimits } from './limits.js';
 import type { Routing, WrittenRecords } from './record-writer.js';
 
 export interface DecodeJob {

@@ -1,5 +1,4 @@
 /** What a protocol gives the sink: a way to turn a body into records. */
-import type { StreamsLimits } from '../streams/index.js';
 import type { RecordWriter } from './record-writer.js';
 
 /** To be listed in src/node/worker.ts. */
@@ -12,12 +11,4 @@ export interface Format<Options = undefined> {
    * @throws LogboomError INVALID_ARGUMENT or REQUEST_TOO_LARGE when the whole body is unusable; nothing of it is stored then
    */
   decode(body: Buffer, out: RecordWriter, options: Options): void;
-}
-
-export interface IngestLimits {
-  /** Of a body, before and after decompression. */
-  readonly bodyBytes: number;
-  /** Levels of objects and arrays in a record. */
-  readonly nesting: number;
-  readonly records: StreamsLimits;
 }

@@ -7,7 +7,7 @@ import { LabelSets } from './label-sets.js';
 import { beginAttribute, tags, writeAttribute } from './record-fields.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../base/errors.js';
-import type { IngestLimits } from './format.js';
+import type { IngestLimits } from './limits.js';
 import type { LabelPair, LabelSet } from './label-sets.js';
 import type { EncodedBatch } from './shard-batches.js';
 

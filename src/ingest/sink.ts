@@ -17,7 +17,8 @@ import type { Authenticator } from '../auth/authenticator.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Workers } from '../platform/worker-pool.js';
 import type { DecodeJob } from './decode-task.js';
-import type { Format, IngestLimits } from './format.js';
+import type { Format } from './format.js';
+import type { IngestLimits } from './limits.js';
 import type { Problem, Routing, WrittenRecords } from './record-writer.js';
 import type { NewTopic } from './topic-directory.js';
 

@@ -16,7 +16,7 @@ import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
-import { EntryTime } from './state/entry-time.js';
+import { EntryTime } from './commands/entry-time.js';
 import { loadStreams } from './state/load.js';
 import { logicalViewOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';

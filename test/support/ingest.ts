@@ -1,7 +1,8 @@
 // Runs a format as the workers do, without a thread, and gives what it wrote as plain records.
 import { ProtobufReader } from '../../src/base/protobuf.js';
 import { decodeTask } from '../../src/ingest/decode-task.js';
-import type { Format, IngestLimits } from '../../src/ingest/format.js';
+import type { Format } from '../../src/ingest/format.js';
+import type { IngestLimits } from '../../src/ingest/limits.js';
 import type { Routing, WrittenRecords } from '../../src/ingest/record-writer.js';
 import type { EncodedBatch } from '../../src/ingest/shard-batches.js';
 import { decompressZstd } from '../../src/platform/worker-zstd.js';

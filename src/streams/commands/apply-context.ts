@@ -11,7 +11,7 @@ import type { RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;
-  /** Entry time: the leader's stamp, or later; see state/entry-time.ts. */
+  /** Entry time: the leader's stamp, or later; see commands/entry-time.ts. */
   readonly timeMs: number;
   readonly transaction: StateTransaction;
   readonly streams: StreamTable;

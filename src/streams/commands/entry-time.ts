@@ -1,9 +1,9 @@
 /** Which time an entry gets; docs/decisions/0028-time-per-stream.md has the reasons. */
 import type { StateReader, StateTransaction } from '../../base/state-machine.js';
-import type { StampedCommand } from '../commands/codec.js';
 import { entryTimeKey } from '../format/keys.js';
 import { decodeEntryTimeValue, encodeEntryTimeValue } from '../format/time-values.js';
-import type { StreamTable } from './stream-table.js';
+import type { StreamTable } from '../state/stream-table.js';
+import type { StampedCommand } from './codec.js';
 
 /** 2020-01-01. An earlier stamp is from a clock that was never set, and retention would soon delete what carries it. */
 const setClockMsMin = 1_577_836_800_000;
