@@ -10,6 +10,7 @@ import type { Client } from './clients/client.js';
 import { ContractProbe } from './clients/contract-probe.js';
 import { History, type StreamOperation } from './clients/history.js';
 import { ElectionProbe } from './clients/election-probe.js';
+import { LabelWriter } from './clients/label-writer.js';
 import { ownStreams } from './clients/own-stream-client.js';
 import { Reader, Walker } from './clients/readers.js';
 import { ProducerInstance, TokenHolder } from './clients/rivals.js';
@@ -212,7 +213,7 @@ class Simulation {
     if (plan.profile !== 'calm') made.push(new ElectionProbe(part('probe')));
     // Behind the others, whose ids are part of what they draw.
     for (let index = 0; index < clients.readers; index += 1) made.push(new BoundedReader(part('bounded reader')));
-    const { probed, tokens, epochs, timed } = ownStreams(plan);
+    const { probed, tokens, epochs, labelled, timed } = ownStreams(plan);
     if (plan.actions.some(({ kind }) => kind === 'clock-leap')) {
       made.push(new TimeKeeper({ ...part('time keeper'), ...timed }));
     }
@@ -226,6 +227,7 @@ class Simulation {
       const book = new FenceBook(this.#cluster.verdict, `${own.stream.name} (p${own.stream.partition})`);
       for (let index = 0; index < 2; index += 1) made.push(new Rival({ ...part(kind), ...own, book }));
     }
+    made.push(new LabelWriter({ ...part('label writer'), ...labelled }));
     return made;
   }
 }

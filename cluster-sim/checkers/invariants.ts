@@ -32,6 +32,8 @@ export const invariants = {
   'equal-lsn-equal-state': 'Replicas that have applied the same LSN have the same state and the same configuration.',
   'fences-hold':
     'Once a fencing token or a producer epoch is in force, no earlier one stores a record; and nobody is locked out who has no successor.',
+  'labels-are-kept':
+    'A record is read with the labels that it was appended with, whether its reader accepts their codec or gets them as attributes.',
   'leader-commits-its-own-term':
     'A leader commits by counting only entries of its own term (Raft 5.4.2): one of an older term may still be replaced, although a majority has it.',
   'leader-completeness': 'A new leader has every entry that was committed in an earlier term.',

@@ -79,6 +79,8 @@ const provenBy: Readonly<Record<string, string>> = {
   'time-spreads-over-the-partition': 'streams-keep-their-own-time',
   'time-reset-skips-stored-records': 'streams-keep-their-own-time',
   'shards-counted-before-they-exist': 'topics-are-whole',
+  'labels-left-out-for-old-readers': 'labels-are-kept',
+  'labels-of-the-first-record': 'labels-are-kept',
   'fenced-producer-appends': 'fences-hold',
   'fencing-token-is-optional': 'fences-hold',
 };

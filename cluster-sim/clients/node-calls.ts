@@ -7,14 +7,17 @@ import { encodeBatch, type ReadRecord } from './records.js';
 export interface Batch {
   readonly values: readonly string[];
   readonly isCompressed: boolean;
+  /** Each record has the `labelsOf` its value. */
+  readonly isLabelled: boolean;
   /** An encoded RecordBatch message. */
   readonly bytes: Uint8Array;
 }
 
-export const batchOf = (values: readonly string[], isCompressed: boolean): Batch => ({
+export const batchOf = (values: readonly string[], isCompressed: boolean, isLabelled = false): Batch => ({
   values,
   isCompressed,
-  bytes: encodeBatch(values, isCompressed),
+  isLabelled,
+  bytes: encodeBatch(values, isCompressed, isLabelled),
 });
 
 export interface Appended {
@@ -44,6 +47,7 @@ export interface PageRequest {
   readonly start: ReadStart;
   readonly direction: Direction;
   readonly limit?: number;
+  readonly maxBytes?: number;
   readonly acceptCodecs: readonly number[];
 }
 

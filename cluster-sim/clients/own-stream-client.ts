@@ -4,7 +4,7 @@ import { streamPlan } from '../faults/draw-weather.js';
 import type { Plan, StreamPlan } from '../plan.js';
 import { placedByName } from '../stream-places.js';
 import { Client, type ClientParts } from './client.js';
-import { batchOf, type Appended, type Batch } from './node-calls.js';
+import { batchOf, type Appended, type Batch, type SeenPage } from './node-calls.js';
 
 export interface OwnStream {
   /** In the books, far behind the streams of the plan and of applications. */
@@ -17,7 +17,10 @@ export interface OwnStreamParts extends ClientParts, OwnStream {}
 /** Mean time between two steps: seldom, so that these clients add little to a run's time. */
 const intervalMs = 600;
 
-export function ownStreams({ seed, partitions }: Plan): Record<'probed' | 'tokens' | 'epochs' | 'timed', OwnStream> {
+export function ownStreams({
+  seed,
+  partitions,
+}: Plan): Record<'probed' | 'tokens' | 'epochs' | 'timed' | 'labelled', OwnStream> {
   const own = (name: string, index: number): OwnStream => ({
     index,
     stream: placedByName(streamPlan(name, 1 + ((seed + index) % partitions)), partitions),
@@ -25,6 +28,7 @@ export function ownStreams({ seed, partitions }: Plan): Record<'probed' | 'token
   return {
     probed: own('probed', 100),
     tokens: own('tokens', 101),
+    labelled: own('labelled', 110),
     epochs: own('epochs', 102),
     timed: own('timed', 103),
   };
@@ -61,6 +65,10 @@ export abstract class OwnStreamClient extends Client {
     const result = await this.callLeader(this.stream, (node) => node.append(this.stream, batch, conditions));
     this.books.acknowledged(this.#index, result.streamEpoch, result.firstSeq, batch.values);
     return result;
+  }
+
+  protected read({ stream, records }: SeenPage): void {
+    this.books.read(this.#index, stream.epoch, records);
   }
 
   protected require(holds: boolean, what: () => string): void {

@@ -10,6 +10,7 @@ import { isCertainlyNotDone, isClientError } from '../../src/client/common/error
 import { readPage, type Page } from '../../src/client/read/reader.js';
 import { errorOfCall } from '../../src/client/wire/status.js';
 import { Streams, type StreamInfo } from '../../src/client/admin/streams.js';
+import type { LogRecord } from '../../src/client/wire/records.js';
 import { Codec } from '../../src/base/ports/compressor.js';
 import type { AppendConditions } from '../../src/streams/index.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
@@ -20,6 +21,7 @@ import type { StreamPlan } from '../plan.js';
 import { callTimeoutMs, OutcomeUnknown, type Caller } from './calls.js';
 import type { StreamOperation } from './history.js';
 import type { Appended, Batch, NodeCalls, PageRequest, SeenPage, SeenProducer, StreamBounds } from './node-calls.js';
+import { labelsOf, pairsText, type ReadRecord } from './records.js';
 import type { Init } from '../../src/proto/codec.js';
 import { methods, type Method } from '../../src/proto/methods.js';
 
@@ -113,7 +115,7 @@ class ServedNode implements NodeCalls {
     if (this.#operation !== undefined) this.#operation.content = batch.values[0];
     const codec = batch.isCompressed ? Codec.zstd : Codec.none;
     const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels: async () => true };
-    const records = batch.values.map((value) => ({ value }));
+    const records = batch.values.map((value) => (batch.isLabelled ? { value, labels: labelsOf(value) } : { value }));
     return appendBatch(setup, stream.name, records, conditions);
   }
 
@@ -160,7 +162,7 @@ class ServedNode implements NodeCalls {
 
   async #read(
     { name }: StreamPlan,
-    { start, direction, limit, acceptCodecs }: PageRequest,
+    { start, direction, limit, maxBytes, acceptCodecs }: PageRequest,
     bound: { readonly stale?: boolean; readonly minLsn?: number },
   ): Promise<SeenPage> {
     const setup = { connection: this.#connection, compressor: this.#compressor, acceptCodecs };
@@ -170,6 +172,7 @@ class ServedNode implements NodeCalls {
       {
         ...bound,
         limit,
+        maxBytes,
         reverse: direction === 'backward',
         ...(start.type === 'seq' ? { fromSeq: start.seq } : {}),
         ...(start.type === 'since' ? { sinceMs: start.timeMs } : {}),
@@ -181,11 +184,16 @@ class ServedNode implements NodeCalls {
   }
 }
 
+function seenRecord({ seq, value, attributes, labels }: LogRecord): ReadRecord {
+  const record = { seq, value: text.decode(value) };
+  if (attributes.length === 0) return record;
+  const pairs = attributes.map(({ key, value }) => [key, value] as const);
+  return { ...record, attributes: pairsText(pairs), hasLabels: labels.length > 0 };
+}
+
 function seen(page: Page): SeenPage {
   const { streamEpoch: epoch, firstSeq, nextSeq, end, nextPageToken, appliedLsn } = page;
-  const records = page.batches.flatMap((batch) =>
-    [...batch.records()].map(({ seq, value }) => ({ seq, value: text.decode(value) })),
-  );
+  const records = page.batches.flatMap((batch) => [...batch.records()].map(seenRecord));
   const lastBatch = page.batches.at(-1);
   const last = lastBatch && {
     lsn: lastBatch.lsn,

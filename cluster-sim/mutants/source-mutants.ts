@@ -193,6 +193,14 @@ export const sourceMutants = {
       ),
     ],
   },
+  'labels-of-the-first-record': {
+    description: 'a batch that is cut for a reader of labels gives every record with labels the first label set',
+    patches: [replace('src/streams/format/labelled-records.ts', 'labelSetNumberTag, number)', 'labelSetNumberTag, 1)')],
+  },
+  'labels-left-out-for-old-readers': {
+    description: 'a whole batch with labels is only decompressed for a reader that does not accept its codec',
+    patches: [remove('src/streams/read/slice-cutter.ts', 'records.codec !== Codec.zstdLabels && ')],
+  },
   'position-before-producer': {
     description: 'the expected position is judged before the producer, so a conditional append is no repeat',
     patches: [

@@ -23,6 +23,8 @@ const uncaught = [
   'fenced-producer-appends',
   'fencing-token-is-optional',
   'fencing-token-replaced-blindly',
+  'labels-left-out-for-old-readers',
+  'labels-of-the-first-record',
   'other-content-is-a-repeat',
   'position-before-producer',
   'shards-counted-before-they-exist',
