@@ -45,7 +45,9 @@ test('refusals say what to do, and names are suggested and completed without sha
     ['stream update orders --retention-age 1d', 1, '`logboom topic update orders`'],
   ];
   for (const [line, code, advice] of refusals) {
-    expect(await run(line.split(' ')), line).toMatchObject({ code, errors: expect.stringContaining(advice) });
+    const result = await run(line.split(' '));
+    expect(result.code, line).toBe(code);
+    expect(result.errors, line).toContain(advice);
   }
   expect((await run(['__complete', '--', 'topic', 'describe', 'or'])).text).toBe('orders\n');
 });
