@@ -1,5 +1,6 @@
 /** Applications that create, grow, change and delete the same topic at the same time, and append to its shards. */
 import { isLogboomError, type Reason } from '../../src/base/errors.js';
+import { shardName } from '../../src/base/shards.js';
 import { isClientError, type TopicInfo } from '../../src/client/index.js';
 import type { TopicBook } from '../checkers/topic-book.js';
 import { Application, type ApplicationParts, type ApplicationStream } from './applications.js';
@@ -91,8 +92,13 @@ export class ClosingTopicKeeper extends TopicApplication {
       this.book.require(shard.retentionAgeMs === retentionAgeMs, () => `${shard.name} has another retention`);
     }
     await this.delete(topic);
-    for await (const left of streams.list({ prefix: name })) {
-      this.book.require(left.nextSeq === 0, () => `${left.name} has records after its topic was deleted`);
+    // One by one: a list waits for every replica of the node that is asked, and only a quorum may have been healed.
+    for (let index = 1; index <= shardsMax; index++) {
+      const left = await streams.get(shardName(name, index)).catch((error: unknown) => {
+        if (isLogboomError(error, 'STREAM_NOT_FOUND')) return undefined;
+        throw error;
+      });
+      this.book.require((left?.nextSeq ?? 0) === 0, () => `${left?.name} has records after its topic was deleted`);
     }
     this.#isDone = true;
   }
