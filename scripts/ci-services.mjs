@@ -6,10 +6,12 @@
 //   node scripts/ci-services.mjs --required [SERVICE...]   exit code 1 when one was left out
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
-//   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, containers or faults
+//   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
+//                   containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
+import * as goLumber from './services/go-lumber.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
 import * as promtool from './services/promtool.mjs';
 import * as logrotate from './services/logrotate.mjs';
@@ -18,6 +20,7 @@ import * as otelCollector from './services/otel-collector.mjs';
 import * as pythonSenders from './services/python-senders.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as s3Server from './services/s3-server.mjs';
+import { rsyslog, syslogNg } from './services/syslog-daemons.mjs';
 import * as victoriaLogs from './services/victoria-logs.mjs';
 
 const services = new Map([
@@ -30,6 +33,9 @@ const services = new Map([
   ['grpcurl', grpcurl],
   ['promtool', promtool],
   ['logrotate', logrotate],
+  ['rsyslog', rsyslog],
+  ['syslogng', syslogNg],
+  ['lumber', goLumber],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

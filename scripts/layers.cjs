@@ -38,7 +38,7 @@ const layers = {
   proto: ['base'],
   client: ['base', 'proto'],
   tailer: ['base', 'client'],
-  config: ['base', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'partition'],
+  config: ['base', 'streams', 'metadata', 'wal', 'state-store', 'object-store', 'partition', 'parsers/time-zone.ts'],
   platform: ['base'],
   auth: ['base', 'transport', 'config'],
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
@@ -92,7 +92,7 @@ const rooms = {
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
-  protocols: ['common', 'grpc', 'http', 'otlp', 'loki'],
+  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack'],
   cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };
 

@@ -67,7 +67,18 @@ const parts = {
   processes: {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',
-    services: ['s3', 'python', 'jssenders', 'pysenders', 'logrotate', 'grpcurl', 'promtool'],
+    services: [
+      's3',
+      'python',
+      'jssenders',
+      'pysenders',
+      'logrotate',
+      'grpcurl',
+      'promtool',
+      'rsyslog',
+      'syslogng',
+      'lumber',
+    ],
     commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
   },
   collector: {

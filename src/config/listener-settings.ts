@@ -43,6 +43,10 @@ function identitySetting(what: string): Setting<string> {
   });
 }
 
+function tlsSetting(what: string): Setting<boolean> {
+  return flag({ default: true, description: `Whether ${what} uses TLS when tls.certificateFile is set.` });
+}
+
 export const listenerSettings = {
   api: {
     ...addressSettings('api', 'the HTTP API, OTLP over HTTP and Loki push'),
@@ -60,11 +64,36 @@ export const listenerSettings = {
     ...addressSettings('syslog', 'syslog'),
     topic: text({ default: 'syslog', min: 1, description: 'Topic that syslog messages go to.' }),
     tokenFile: identitySetting('syslog'),
+    tls: tlsSetting('syslog over TCP'),
+    udp: flagOrAuto({
+      default: 'auto',
+      description: 'Whether syslog is also taken over UDP, on the same port. With auto it is, unless TCP uses TLS.',
+    }),
+    timeZone: text({
+      default: 'local',
+      min: 1,
+      description:
+        'Zone of syslog times that name none (RFC 3164): local, an offset such as +05:30, or a name such as Europe/Berlin.',
+    }),
+    messageBytes: bytes({
+      default: 128 * kib,
+      min: 480,
+      max: 16 * mib,
+      description: 'Bytes of one syslog message. A longer one is cut, and marked with truncated_bytes.',
+    }),
+    queueBytes: bytes({
+      default: 32 * mib,
+      min: kib,
+      max: 16 * gib,
+      description:
+        'Bytes of syslog messages that wait to be stored. Beyond it UDP messages are dropped; TCP senders wait earlier.',
+    }),
   },
   lumberjack: {
     ...addressSettings('lumberjack', 'Lumberjack (Beats)'),
     topic: text({ default: '', defaultText: 'ingest.topic', description: 'Topic that Lumberjack events go to.' }),
     tokenFile: identitySetting('Lumberjack'),
+    tls: tlsSetting('Lumberjack'),
   },
   ingest: {
     topic: text({ default: 'logs', min: 1, description: 'Topic of senders that name none.' }),

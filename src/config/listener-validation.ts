@@ -1,5 +1,6 @@
 /** Where the listeners for senders listen, and what is wrong with their settings taken together. */
 import { isLoopback } from '../base/loopback.js';
+import { findTimeZone } from '../parsers/time-zone.js';
 import { validateStreamName } from '../streams/index.js';
 import { listenerPortOffsets } from './listener-settings.js';
 import type { ListenerName } from './listener-settings.js';
@@ -24,7 +25,7 @@ export function listenerAddress(
 
 /** @param taken the ports of the node's other listeners, by setting */
 export function listenerViolations(configuration: Configuration, taken: ReadonlyMap<number, string>): Violation[] {
-  const found = topicViolations(configuration);
+  const found = [...topicViolations(configuration), ...zoneViolations(configuration)];
   const ports = new Map(taken);
   for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
     if (configuration[name].enabled !== true) continue;
@@ -50,8 +51,48 @@ function topicViolations({ ingest, syslog, lumberjack }: Configuration): Violati
   });
 }
 
-/** Beyond loopback a listener is encrypted and knows its senders. Those of syslog and Lumberjack can show a certificate only. */
+function zoneViolations({ syslog: { timeZone } }: Configuration): Violation[] {
+  if (timeZone === 'local' || findTimeZone(timeZone) !== undefined) return [];
+  const message = `syslog.timeZone: there is no zone ${timeZone}; write local, UTC, +05:30 or a name such as Europe/Berlin`;
+  return [{ keys: ['syslog.timeZone'], message }];
+}
+
+/** Why the listener would not be secured. */
 export function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
+  return [
+    ...certificateViolations(configuration, name),
+    ...(name === 'api' ? [] : tokenlessViolations(configuration, name)),
+  ];
+}
+
+/** Of the listeners whose senders show no token. */
+function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lumberjack'): Violation[] {
+  const { security, syslog } = configuration;
+  const found: Violation[] = [];
+  if (security.tokensFile !== '' && configuration[name].tokenFile === '') {
+    found.push({
+      keys: ['security.tokensFile', `${name}.tokenFile`],
+      message:
+        `security.tokensFile is set, and senders of ${name} cannot show a token: put a token that may append to their ` +
+        `topic into a file and set ${name}.tokenFile, or set ${name}.enabled to false`,
+    });
+  }
+  const { host } = listenerAddress(configuration, name);
+  const isUdp = name === 'syslog' && syslog.udp === true;
+  if ((isUdp || !configuration[name].tls) && !isLoopback(host) && !security.allowInsecureListen.includes(name)) {
+    const [key, value] = isUdp ? ['syslog.udp', 'true'] : [`${name}.tls`, 'false'];
+    found.push({
+      keys: [key, 'security.allowInsecureListen'],
+      message:
+        `${key} is ${value}, and other machines reach ${host}: whoever reaches the port can write records, and nothing is ` +
+        `encrypted. Leave ${key} out, or add ${name} to security.allowInsecureListen when the network keeps others out`,
+    });
+  }
+  return found;
+}
+
+/** Beyond loopback a listener is encrypted and knows its senders. Those of syslog and Lumberjack can show a certificate only. */
+function certificateViolations(configuration: Configuration, name: ListenerName): Violation[] {
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);
   if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];

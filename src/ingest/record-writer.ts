@@ -66,6 +66,11 @@ export class RecordWriter {
     this.#labelSets = new LabelSets(routing.shardCount);
   }
 
+  /** False while labels are written as attributes, under the lower limits of plain batches. */
+  get hasLabelCodec(): boolean {
+    return this.#routing.hasLabelCodec;
+  }
+
   /** Equal sets are stored once a batch. This sorts and encodes: keep the result for as long as the source stays the same. */
   labels(pairs: Iterable<LabelPair>): LabelSet {
     return this.#labelSets.of(pairs);

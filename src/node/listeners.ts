@@ -10,13 +10,16 @@ import type { Listener, ListenerParts } from '../protocols/common/listener.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
 
 /** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
-const makers: Partial<Record<ListenerName, (parts: ListenerParts) => Promise<Listener>>> = {
+const makers: Record<ListenerName, (parts: ListenerParts) => Promise<Listener>> = {
   api: async (parts) => {
     const { apiListener } = await import('../protocols/http/api-listener.js');
     const { otlpRoutes } = await import('../protocols/otlp/routes.js');
     const { lokiRoutes } = await import('../protocols/loki/routes.js');
     return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts)]);
   },
+  syslog: async (parts) => new (await import('../protocols/syslog/syslog-listener.js')).SyslogListener(parts),
+  lumberjack: async (parts) =>
+    new (await import('../protocols/lumberjack/lumberjack-listener.js')).LumberjackListener(parts),
 };
 
 /** The same from src/ and dist/: a worker thread cannot load TypeScript. */
@@ -89,8 +92,7 @@ export class Listeners {
   async #start(name: ListenerName): Promise<void> {
     const [exposure] = exposureViolations(this.parts.configuration, name);
     if (exposure !== undefined) throw new LogboomError('CONFIGURATION_INVALID', exposure.message);
-    const listener = await makers[name]?.(this.parts);
-    if (listener === undefined) return;
+    const listener = await makers[name](this.parts);
     try {
       this.addresses[name] = await listener.run();
     } catch (error) {

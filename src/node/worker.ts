@@ -8,8 +8,20 @@ import { lokiJson } from '../protocols/loki/json-format.js';
 import { lokiProtobuf } from '../protocols/loki/protobuf-format.js';
 import { otlpJson } from '../protocols/otlp/json-format.js';
 import { otlpProtobuf } from '../protocols/otlp/protobuf-format.js';
+import { lumberjackFormat } from '../protocols/lumberjack/format.js';
+import { countEvents } from '../protocols/lumberjack/frames.js';
+import { syslogFormat } from '../protocols/syslog/format.js';
 import type { Format } from '../ingest/format.js';
 
-const formats: readonly Format<never>[] = [linesFormat, jsonFormat, otlpProtobuf, otlpJson, lokiProtobuf, lokiJson];
+const formats: readonly Format<never>[] = [
+  linesFormat,
+  jsonFormat,
+  otlpProtobuf,
+  otlpJson,
+  lokiProtobuf,
+  lokiJson,
+  syslogFormat,
+  lumberjackFormat,
+];
 
-serveTasks([decodeTask(formats), renderTask]);
+serveTasks([decodeTask(formats), renderTask, countEvents]);

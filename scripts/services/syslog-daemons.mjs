@@ -1,0 +1,47 @@
+// rsyslog and syslog-ng from Debian's packages. They are unpacked into the cache, not installed: the two packages exclude each
+// other, and either would become the system's log service.
+import { spawnSync } from 'node:child_process';
+import { readdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { cache } from './cache.mjs';
+import { cachedProgram } from './cached-program.mjs';
+
+/** The program is a script that runs `command` with the unpacked libraries; `$root` is their directory. */
+function unpackedDaemon(name, packages, command) {
+  const program = cachedProgram(name, 'debian', (run, directory) => {
+    // A fresh machine has no package lists yet. One that may not update them can have good ones.
+    spawnSync('apt-get', ['update', '-qq'], { stdio: 'ignore', timeout: 120_000 });
+    const plan = spawnSync('apt-get', ['install', '--simulate', '--no-install-recommends', ...packages], {
+      encoding: 'utf8',
+    });
+    const missing = [...(plan.stdout ?? '').matchAll(/^Inst (\S+)/gm)].map((match) => match[1]);
+    run('apt-get', 'download', ...new Set([...packages, ...missing]));
+    for (const file of readdirSync(directory)) run('dpkg-deb', '--extract', file, 'root');
+    const root = path.join(cache, `${name}-debian-${process.arch}-files`);
+    run('mkdir', '-p', root);
+    run('cp', '-a', 'root/.', root);
+    const script = path.join(directory, 'start');
+    const lines = [
+      '#!/bin/sh',
+      `root='${root}'`,
+      'lib=$(uname -m)-linux-gnu',
+      'export LD_LIBRARY_PATH="$root/usr/lib/$lib:$root/lib/$lib:$root/usr/lib/syslog-ng"',
+      `exec ${command} "$@"`,
+    ];
+    writeFileSync(script, `${lines.join('\n')}\n`, { mode: 0o755 });
+    return script;
+  });
+  return { name, consequence: `syslog is not tested with ${name}`, ...program };
+}
+
+export const rsyslog = unpackedDaemon(
+  'rsyslog',
+  ['rsyslog', 'rsyslog-openssl'],
+  '"$root/usr/sbin/rsyslogd" -M "$root/usr/lib/$lib/rsyslog"',
+);
+
+export const syslogNg = unpackedDaemon(
+  'syslog-ng',
+  ['syslog-ng-core'],
+  '"$root/usr/sbin/syslog-ng" --module-path="$(echo "$root"/usr/lib/syslog-ng/[0-9]*)"',
+);

@@ -1,0 +1,30 @@
+/** For protocols that cannot tell a sender that one record was rejected: what exceeds a limit is cut or stored whole, and marked. */
+import type { RecordWriter } from '../../ingest/record-writer.js';
+
+/** The tags and lengths around an attribute. */
+export const fieldOverheadBytes = 12;
+/** Room for the marks, the time and the reference to the labels. */
+const marks = { count: 2, bytes: 128 };
+
+/** Whether a record can hold so many labels and attributes, of so many bytes in all, and still has room for a value. */
+export function fieldsFit(out: RecordWriter, count: number, bytes: number): boolean {
+  const limits = out.limits.records;
+  if (bytes > limits.recordBytesMax / 2) return false;
+  if (out.hasLabelCodec) return count + marks.count <= limits.labelledAttributesPerRecordMax;
+  return (
+    count + marks.count <= limits.attributesPerRecordMax && bytes + marks.bytes <= limits.attributeBytesPerRecordMax
+  );
+}
+
+/**
+ * Writes as much of the value as the record has room for.
+ *
+ * @param fieldBytes of the record's labels and attributes
+ * @param missingBytes what was cut off before
+ */
+export function writeFittingValue(out: RecordWriter, value: Buffer, fieldBytes: number, missingBytes = 0): void {
+  const length = Math.max(0, Math.min(value.length, out.limits.records.recordBytesMax - fieldBytes - marks.bytes));
+  out.value(value, 0, length);
+  const truncatedBytes = missingBytes + value.length - length;
+  if (truncatedBytes > 0) out.attribute('truncated_bytes', String(truncatedBytes));
+}
