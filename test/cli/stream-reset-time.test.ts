@@ -35,4 +35,13 @@ test('status names streams with a time in the future, and reset-time repairs the
   await append('wrong', ['c']);
   const untilSoon = new Date(Date.now() + 3_600_000).toISOString();
   expect((await run('read', 'wrong', '--until', untilSoon, '--output', 'raw')).text).toBe('a\nc\n');
+
+  // The name of a topic means all its shards, also when the first one is right.
+  await client.topics.create('web', { shards: 3 });
+  aheadMs = yearMs;
+  for (const shard of ['web#1', 'web#2']) await append(shard, ['d']);
+  aheadMs = 0;
+  expect((await run('stream', 'reset-time', 'web#2', '--dry-run')).text).toMatch(/^web#2: would be .*\n$/);
+  expect((await run('stream', 'reset-time', 'web', 'web#1')).text).toMatch(/^web#1: was set .*\nweb#2: was set .*\n$/);
+  expect(await ahead()).toBeUndefined();
 });

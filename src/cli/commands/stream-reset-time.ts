@@ -21,7 +21,7 @@ export function addResetTime(stream: Command, io: CommandIo): void {
   const command = stream
     .command('reset-time')
     .description('set append times that lie in the future back to now')
-    .argument('[names...]', 'names of streams')
+    .argument('[names...]', 'names of topics, with all their shards, or of single shards')
     .option('--all', 'every stream whose last append time is in the future')
     .option('--dry-run', 'change nothing; list the streams')
     .addHelpText(
@@ -37,10 +37,25 @@ Examples:
 `,
     )
     .action((names: string[], options: ResetOptions) => {
-      if (names.length > 0 === (options.all ?? false)) throw new UsageError('give either names of streams or --all');
+      if (names.length > 0 === (options.all ?? false)) throw new UsageError('give either names of topics or --all');
       return withClient(options, (client) => resetTimes(client, makeContext(io, options.output), names, options));
     });
   withCommonOptions(command, io, ['text', 'json']);
+}
+
+/** The name of a topic stands for all its shards, as it does in `read`. Each stream is listed once. */
+async function streamsNamed(
+  client: LogboomClient,
+  names: readonly string[],
+  signal: AbortSignal,
+): Promise<StreamInfo[]> {
+  const streams = new Map<string, StreamInfo>();
+  for (const name of names) {
+    const first = await client.streams.get(name, { signal });
+    const shards = first.shardCount > 1 ? (await client.topics.get(name, { signal })).shards : [first];
+    for (const shard of shards) streams.set(shard.name, shard);
+  }
+  return [...streams.values()];
 }
 
 async function resetTimes(
@@ -51,9 +66,7 @@ async function resetTimes(
 ): Promise<void> {
   const { signal } = context;
   const ahead: StreamInfo[] = [];
-  const infos = all
-    ? client.streams.list({ signal })
-    : await Promise.all(names.map((name) => client.streams.get(name, { signal })));
+  const infos = all ? client.streams.list({ signal }) : await streamsNamed(client, names, signal);
   for await (const info of infos) if (isAhead(info)) ahead.push(info);
   if (ahead.length === 0)
     context.note(`nothing to reset: no last append time is in the future by this machine's clock`);
