@@ -52,7 +52,7 @@ export function parseDurationMs(text: string | number, bareUnit?: 'ms' | 's'): Q
   if (/^\d+$/.test(trimmed)) {
     if (bareUnit !== undefined || Number(trimmed) === 0) return parseDurationMs(trimmed + (bareUnit ?? 'ms'));
     return {
-      problem: `is not a duration without a unit: write ${trimmed}s, ${trimmed}min, ${trimmed}h or ${trimmed}d`,
+      problem: `has no unit: write ${trimmed}s, ${trimmed}min, ${trimmed}h or ${trimmed}d`,
     };
   }
   const unknown = { problem: 'is not a duration such as 10s, 500ms, 1h30m or 7d' };

@@ -37,7 +37,7 @@ test.each([
   ['6M15D', refusal('minutes or months')],
   ['6mo', refusal('months differ in length')],
   ['1 month', refusal('months differ in length')],
-  ['30', refusal('without a unit')],
+  ['30', refusal('has no unit')],
   ['1h30', refusal('not a duration')],
   ['0.1ms', refusal('less than a millisecond')],
 ])('the duration %s', (text, expected) => expect(parseDurationMs(text)).toEqual(expected));

@@ -27,6 +27,11 @@ test('verify fails as long as restore does, and restore says what is lost', asyn
     }
   };
 
+  for (const command of [['verify'], ['restore', '--dry-run', `--data-dir=${directory}/data`]]) {
+    const { errors } = await snapshot(...command, '--repository', `${directory}/mistyped`);
+    expect(errors).toMatch(/\(REPOSITORY_UNAVAILABLE\)\nCheck the path or URL/);
+  }
+
   await create('1');
   // Nothing in the repository says yet how many partitions there are.
   const assumed = await verify();

@@ -3,7 +3,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { countArgument, makeContext, sizeArgument, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
+import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../base/errors.js';
 import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
@@ -124,7 +124,14 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
     }
     const [first] = refusals;
     if (first !== undefined) throw new CommandError(first.reason, refused.join('; '), first.hint);
-  });
+  }).catch(rethrowWithoutNodeAdvice);
+}
+
+/** These commands open the repository themselves: no node tries again, and no node's log says more. */
+function rethrowWithoutNodeAdvice(error: unknown): never {
+  if (isLogboomError(error) && error.reason === 'REPOSITORY_UNAVAILABLE')
+    setHint(error, 'Check the path or URL of the repository, and run the command again. See docs/object-storage.md.');
+  throw error;
 }
 
 async function restoreRefusal(
@@ -306,7 +313,8 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
     // The usual advice is that for a cluster that runs.
     const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_');
     const hint = 'See "All nodes are lost" in docs/recovery.md.';
-    throw isOfSnapshots ? new CommandError(error.reason, error.message, hint) : error;
+    if (isOfSnapshots) throw new CommandError(error.reason, error.message, hint);
+    rethrowWithoutNodeAdvice(error);
   });
 }
 
