@@ -7,9 +7,9 @@ import { bodyTooLarge } from './errors.js';
 /** Answers undefined when the content exceeds `bytesMax`, and never holds much more than that. */
 type Decompress = (bytes: Uint8Array, bytesMax: number) => Uint8Array | undefined;
 
-const chunkSize = 256 * 1024;
+const chunkBytesMin = 256 * 1024;
 
-function withZlib(inflate: typeof gunzipSync): Decompress {
+function withZlib(inflate: typeof gunzipSync, chunkSize = chunkBytesMin): Decompress {
   return (bytes, maxOutputLength) => {
     try {
       return inflate(bytes, { maxOutputLength, chunkSize });
@@ -20,6 +20,12 @@ function withZlib(inflate: typeof gunzipSync): Decompress {
   };
 }
 
+/** The trailer gives the size of the last member. Content that fits one chunk is not held twice while chunks are joined. */
+const gunzip: Decompress = (bytes, bytesMax) => {
+  const declared = bytes.length < 4 ? 0 : Buffer.from(bytes.subarray(-4)).readUInt32LE();
+  return withZlib(gunzipSync, Math.max(chunkBytesMin, Math.min(declared, bytesMax) + 1))(bytes, bytesMax);
+};
+
 /** HTTP's `deflate` is zlib's format, but some senders leave out its header (RFC 1950, section 2.2). */
 const deflate: Decompress = (bytes, bytesMax) => {
   const [method = 0, flags = 0] = bytes;
@@ -29,8 +35,8 @@ const deflate: Decompress = (bytes, bytesMax) => {
 
 const decompressors = new Map<string, Decompress>([
   ['identity', (bytes) => bytes],
-  ['gzip', withZlib(gunzipSync)],
-  ['x-gzip', withZlib(gunzipSync)],
+  ['gzip', gunzip],
+  ['x-gzip', gunzip],
   ['deflate', deflate],
   ['zlib', deflate],
   ['zstd', decompressZstd],

@@ -1,4 +1,5 @@
 /** The part of the sink that runs in a worker thread: from a body to compressed batches. */
+import { freeBytes } from '../platform/free-bytes.js';
 import { decompressBody } from './content-encoding.js';
 import { RecordWriter } from './record-writer.js';
 import type { Task } from '../platform/worker-pool.js';
@@ -15,7 +16,10 @@ export interface DecodeJob {
   readonly routing: Routing;
 }
 
-export type DecodeTask = Task<DecodeJob, WrittenRecords> & { readonly name: 'decode' };
+/** The body goes back to the sink, which may have to route it anew. */
+export type Decoded = WrittenRecords & { readonly body: Uint8Array };
+
+export type DecodeTask = Task<DecodeJob, Decoded> & { readonly name: 'decode' };
 
 export function decodeTask(formats: readonly Format<never>[]): DecodeTask {
   const byName = new Map(formats.map((format) => [format.name, format]));
@@ -25,8 +29,14 @@ export function decodeTask(formats: readonly Format<never>[]): DecodeTask {
       const format = byName.get(name);
       if (format === undefined) throw new Error(`the workers have no format ${name}`);
       const out = new RecordWriter(limits, routing);
-      format.decode(decompressBody(body, encodings, limits.bodyBytes), out, options as never);
-      return out.finish();
+      const content = decompressBody(body, encodings, limits.bodyBytes);
+      try {
+        format.decode(content, out, options as never);
+      } finally {
+        if (content.buffer !== body.buffer) freeBytes(content);
+      }
+      return { ...out.finish(), body };
     },
+    moved: ({ body }) => [body.buffer as ArrayBuffer],
   };
 }

@@ -8,6 +8,7 @@ import { secondFeatureLevel } from '../base/feature-level.js';
 import { sleep } from '../base/ports/clock.js';
 import { Codec } from '../base/ports/compressor.js';
 import { shardName } from '../base/shards.js';
+import { freeBytes, hasOwnMemory } from '../platform/free-bytes.js';
 import { validateStreamName } from '../streams/index.js';
 import { bodyTooLarge } from './errors.js';
 import { IngestMetrics } from './ingest-metrics.js';
@@ -16,7 +17,7 @@ import type { Api, RequestContext } from '../api/api.js';
 import type { Authenticator } from '../auth/authenticator.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Workers } from '../platform/worker-pool.js';
-import type { DecodeJob } from './decode-task.js';
+import type { Decoded, DecodeJob } from './decode-task.js';
 import type { Format } from './format.js';
 import type { IngestLimits } from './limits.js';
 import type { Problem, Routing, WrittenRecords } from './record-writer.js';
@@ -48,8 +49,9 @@ export interface IngestRequest<Options> {
   readonly topic: string;
   readonly format: Format<Options>;
   readonly options: Options;
-  /** Stays as it is, so that it can be written again. */
   readonly body: Uint8Array;
+  /** The caller needs the body no more, nor anything else in its memory. Otherwise it is copied, and can be written again. */
+  readonly givesBody?: boolean;
   /** As in Content-Encoding. */
   readonly encodings?: readonly string[] | undefined;
   /** Makes the write idempotent. Without it, a record may be stored twice when a leader changes. */
@@ -166,25 +168,35 @@ export class Sink {
     if (this.#isClosed) throw shuttingDown();
     this.authorize(request.topic, context);
     if (request.body.length > this.limits.bodyBytes) throw bodyTooLarge(this.limits.bodyBytes);
+    const { body, givesBody = false } = request;
+    const own = { ...request, body: givesBody && hasOwnMemory(body) ? body : new Uint8Array(body) };
     try {
-      return await this.#store(request, context);
+      return await this.#store(own, context);
     } catch (error) {
       if (!isLogboomError(error) || error.reason !== 'STREAM_NOT_FOUND') throw error;
       // The topic was deleted since it was looked up, and with it whatever this write had stored.
       this.#topics.forget(request.topic);
-      return this.#store(request, context);
+      return await this.#store(own, context);
+    } finally {
+      freeBytes(own.body);
     }
   }
 
-  async #store<Options>(request: IngestRequest<Options>, context: RequestContext): Promise<IngestResult> {
+  async #store<Options>(
+    request: IngestRequest<Options> & { body: Uint8Array },
+    context: RequestContext,
+  ): Promise<IngestResult> {
     const { protocol, topic, format, options, encodings = [] } = request;
     const { clock } = this.#parts.environment;
     const startedMs = clock.monotonicMs();
     const routing = await this.#retrying(context, (attempt) => this.#route(request, attempt));
-    const body = new Uint8Array(request.body);
+    const { body } = request;
     const job: DecodeJob = { format: format.name, options, body, encodings, limits: this.limits, routing };
-    // Awaited even when the sender has left: the copy counts against its reservation until a worker has taken it.
-    const written = await this.#parts.workers.run<DecodeJob, WrittenRecords>({ name: 'decode' }, job, [body.buffer]);
+    // Awaited even when the sender has left: the body counts against its reservation until a worker has taken it.
+    const written = await this.#parts.workers.run<DecodeJob, Decoded>({ name: 'decode' }, job, [
+      body.buffer as ArrayBuffer,
+    ]);
+    request.body = written.body;
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
     const outcomes = await Promise.allSettled(
       written.shards.map((shard) => this.#append(shard, codec, request, context)),

@@ -9,6 +9,8 @@ import type { Logger } from '../base/ports/logger.js';
 export interface Task<Input, Output> {
   readonly name: string;
   run(input: Input): Output | Promise<Output>;
+  /** Buffers of the output that the caller gets without a copy. */
+  moved?(output: Output): ArrayBuffer[];
 }
 
 export interface Workers {
@@ -34,17 +36,19 @@ type Outcome =
 /** All that a worker's module does. A task that throws anything but a LogboomError ends the thread, whose state may be broken. */
 export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
-  const outcomeOf = async ({ name, input }: Job): Promise<Outcome> => {
+  const send = (outcome: Outcome, moved?: ArrayBuffer[]): void => parentPort?.postMessage(outcome, moved);
+  const serve = async ({ name, input }: Job): Promise<void> => {
     const task = byName.get(name);
     if (task === undefined) throw new Error(`the workers have no task ${name}`);
     try {
-      return { output: await task.run(input as never) };
+      const output = await task.run(input as never);
+      send({ output }, task.moved?.(output));
     } catch (error) {
       if (!(error instanceof LogboomError)) throw error;
-      return { refusal: { reason: error.reason, message: error.message, facts: error.facts } };
+      send({ refusal: { reason: error.reason, message: error.message, facts: error.facts } });
     }
   };
-  parentPort?.on('message', (job: Job) => void outcomeOf(job).then((outcome) => parentPort?.postMessage(outcome)));
+  parentPort?.on('message', (job: Job) => void serve(job));
 }
 
 export interface WorkerPoolOptions {

@@ -42,7 +42,11 @@ function sinkOn(api: Api, faults: Fault[] = [], more: Partial<SinkParts> = {}) {
     environment: { ...nodeEnvironmentParts, logger: noLogger, metrics: noMetrics },
     api: { call } as Api,
     authenticator: openAuthenticator,
-    workers: { run: async (_task, input) => (await task.run(input as never)) as never },
+    // Buffers move as they do between threads.
+    workers: {
+      run: async (_task, input, transfer = []) =>
+        (await task.run(structuredClone(input, { transfer }) as never)) as never,
+    },
     featureLevel: () => 2,
     limits: { ...testLimits, records: { ...testLimits.records, batchRecordsMax: 2 } },
     inFlightBytes: 1000,

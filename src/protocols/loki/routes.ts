@@ -21,7 +21,10 @@ export function lokiRoutes({ sink, isReady }: Pick<ListenerParts, 'sink' | 'isRe
     // Protobuf is always in snappy, whether the header says so or not.
     const encodings = exchange.encodings.filter((name) => name !== 'snappy');
     const body = await exchange.readBody();
-    answer(exchange, await sink.write({ protocol, topic, format, options: undefined, body, encodings }, context));
+    answer(
+      exchange,
+      await sink.write({ protocol, topic, format, options: undefined, body, givesBody: true, encodings }, context),
+    );
   };
   const ready = (exchange: Exchange): void =>
     isReady() ? exchange.send(200, textBody('ready')) : exchange.send(503, textBody('not ready'));

@@ -82,7 +82,10 @@ class Exports {
       const encodings = message[0] === 0 ? [] : [incomingEncoding];
       const body = message.subarray(prefixBytes);
       return protobufResponse(
-        await sink.write({ protocol, topic, format: otlpProtobuf, options: undefined, body, encodings }, context),
+        await sink.write(
+          { protocol, topic, format: otlpProtobuf, options: undefined, body, givesBody: true, encodings },
+          context,
+        ),
       );
     } finally {
       for (const release of releases) release();

@@ -21,7 +21,10 @@ export function otlpRoutes(sink: Sink): Route[] {
     }
     const format = isProtobuf(exchange) ? otlpProtobuf : otlpJson;
     const body = await exchange.readBody();
-    const result = await sink.write({ protocol, topic, format, options: undefined, body, encodings }, context);
+    const result = await sink.write(
+      { protocol, topic, format, options: undefined, body, givesBody: true, encodings },
+      context,
+    );
     // Not 204, also for an empty answer: some senders count anything but 200 as a failure.
     if (isProtobuf(exchange)) exchange.send(200, { type: protobufType, content: protobufResponse(result) });
     else exchange.json(200, jsonResponse(result));

@@ -42,7 +42,7 @@ export function appendRoute(sink: Sink): Route {
       const body = await exchange.readBody();
       const encodings = exchange.encodings.length > 0 ? exchange.encodings : encodingsOfFile(body);
       const result = await sink.write<JsonOptions>(
-        { protocol, topic, format, options, body, encodings, producer },
+        { protocol, topic, format, options, body, givesBody: true, encodings, producer },
         context,
       );
       answer(exchange, result, producer);

@@ -7,6 +7,7 @@ import { withAnySignal } from '../../../base/abort.js';
 import { LogboomError } from '../../../base/errors.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
+import { freeBytes } from '../../../platform/free-bytes.js';
 
 export interface BodyReaderParts {
   readonly clock: Clock;
@@ -31,7 +32,7 @@ export interface BodyRequest {
 }
 
 /** Read before anything is reserved. A connection buffers about as much by itself. */
-const freeBytes = 64 * 1024;
+const unreservedBytes = 64 * 1024;
 const firstReservationBytes = 1024 * 1024;
 
 /**
@@ -57,7 +58,7 @@ export class BodyReader {
     const expected = isChunked ? bytesMax : Number(headers['content-length'] ?? 0);
     if (expected > bytesMax) throw tooLarge();
     asked.onReady();
-    let body = Buffer.allocUnsafe(Math.min(expected, freeBytes));
+    let body = Buffer.allocUnsafe(Math.min(expected, unreservedBytes));
     let length = 0;
     let reserved = 0;
     const chunks = new Chunks(request, signal, this.#parts);
@@ -65,7 +66,7 @@ export class BodyReader {
       for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
         const needed = length + chunk.length;
         if (needed > bytesMax) throw tooLarge();
-        if (needed > Math.max(freeBytes, reserved)) {
+        if (needed > Math.max(unreservedBytes, reserved)) {
           chunks.pauseClock();
           const wanted = Math.min(expected, Math.max(needed, 2 * reserved, firstReservationBytes));
           reserved = (await this.#reserveMore(wanted - reserved, reserved > 0, asked)) ? wanted : Infinity;
@@ -74,6 +75,7 @@ export class BodyReader {
           // Pages that nothing was written to take no memory.
           const larger = Buffer.allocUnsafe(isChunked ? Math.min(expected, 4 * needed) : expected);
           body.copy(larger, 0, 0, length);
+          freeBytes(body);
           body = larger;
         }
         length += chunk.copy(body, length);
