@@ -71,9 +71,15 @@ export class RecordWriter {
     return this.#routing.hasLabelCodec;
   }
 
-  /** Equal sets are stored once a batch. This sorts and encodes: keep the result for as long as the source stays the same. */
+  /**
+   * Equal sets are stored once a batch. This sorts and encodes: keep the result for as long as the source stays the same.
+   *
+   * @throws LogboomError REQUEST_TOO_LARGE
+   */
   labels(pairs: Iterable<LabelPair>): LabelSet {
-    return this.#labelSets.of(pairs);
+    const labels = this.#labelSets.of(pairs);
+    this.#count(labels.encoded.length);
+    return labels;
   }
 
   begin(): void {
@@ -142,7 +148,8 @@ export class RecordWriter {
     const problem = this.#labelsProblem(labels) ?? this.#sizeProblem(labels) ?? this.#attributesProblem();
     if (problem !== undefined) return this.reject(problem.reason, problem.message);
     const shard = this.#shardOf(source, key);
-    (this.#shards[shard] ??= new ShardBatches(this.limits.records)).add(this.#fields, labels);
+    const batches = (this.#shards[shard] ??= new ShardBatches(this.limits.records));
+    this.#count(batches.add(this.#fields, labels));
     this.#accepted += 1;
     this.#seen += 1;
   }

@@ -29,17 +29,23 @@ export class ShardBatches {
     this.#recordsMax = limits.batchRecordsMax;
   }
 
-  /** @param fields of the record, without its label set */
-  add(fields: ByteBuffer, labels: LabelSet | undefined): void {
+  /**
+   * Answers the bytes of labels that the batch did not have yet.
+   *
+   * @param fields of the record, without its label set
+   */
+  add(fields: ByteBuffer, labels: LabelSet | undefined): number {
     const open = this.#open;
     const bytes = batchBytesOf(fields.length, labels);
     if (open.length + bytes > this.#bytesMax || this.#recordCount === this.#recordsMax) this.#cut();
     open.reserve(bytes);
+    const setsBefore = this.#numbers.size;
     const number = labels === undefined ? 0 : (this.#numbers.get(labels) ?? this.#define(labels));
     open.head(tags.record, fields.length + (number === 0 ? 0 : 1 + varintBytes(number)));
     open.copy(fields.bytes, 0, fields.length);
     if (number !== 0) open.head(tags.labelSetNumber, number);
     this.#recordCount += 1;
+    return labels !== undefined && number > setsBefore ? labels.encoded.length : 0;
   }
 
   finish(): EncodedBatch[] {

@@ -20,6 +20,9 @@ export class JsonError extends Error {
   }
 }
 
+/** Guards the stack while a record is skipped that is beyond `ingest.nesting`. */
+export const skippedNestingMax = 1200;
+
 const quote = 0x22;
 const backslash = 0x5c;
 const comma = 0x2c;

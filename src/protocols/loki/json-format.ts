@@ -4,7 +4,7 @@ import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { JsonFields } from '../../parsers/json-fields.js';
-import { JsonError, JsonScanner } from '../../parsers/json-scanner.js';
+import { JsonError, JsonScanner, skippedNestingMax } from '../../parsers/json-scanner.js';
 import { TimeParser } from '../../parsers/time.js';
 import { countMalformed } from '../common/malformed.js';
 import type { Label } from './selector.js';
@@ -20,9 +20,6 @@ export const lokiJson: Format<undefined> = {
     }
   },
 };
-
-/** Guards the stack while an entry is skipped that is beyond the limit of nesting. */
-const skippedNestingMax = 1200;
 
 /** As PHP and Lua write it. */
 const emptyMap = '[]';

@@ -93,6 +93,27 @@ describe('JSON', () => {
     ]);
   });
 
+  it('holds the items of an array to the limit of nesting one by one', () => {
+    const nested = (levels: number): string => `${'{"a":'.repeat(levels)}1${'}'.repeat(levels)}`;
+    for (const messageFields of [[], ['m']]) {
+      const result = json(`[{}, ${nested(65)}, [${nested(65)}], ${nested(64)}]`, { messageFields });
+      expect([texts(result), result.rejected]).toEqual([['{}', nested(64)], 2]);
+    }
+  });
+
+  it('is refused as a whole when it is full of malformed lines', () => {
+    expect(() => json('{x\n'.repeat(100_001))).toThrow(/malformed than the limit of 100000/);
+  });
+
+  it.each([
+    ['too many to keep', 200, 200, 70_000],
+    ['written again in every batch', 200, 20, 60_000],
+  ])('is refused when its label sets are %s', (_, records, sources, fixedBytes) => {
+    const body = Array.from({ length: records }, (_, index) => `{"h":${index % sources}}`).join('\n');
+    const options = { labelFields: ['h'], labels: [['fixed', 'x'.repeat(fixedBytes)]] as const };
+    expect(() => json(body, options, { limits: { bodyBytes: 2 ** 19 } })).toThrow(/8 times ingest.bodyBytes/);
+  });
+
   it('rejects a broken pretty-printed document once, and takes no part of it for a record', () => {
     const result = json('{\n "a": oops,\n "b": [\n  {"c":1}\n ]\n}\n{\n "d": 1\n}');
     expect(texts(result)).toEqual(['{\n "d": 1\n}']);

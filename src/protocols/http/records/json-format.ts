@@ -2,7 +2,8 @@
 import { LogboomError } from '../../../base/errors.js';
 import type { Format } from '../../../ingest/format.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
-import { JsonError, type JsonScanner } from '../../../parsers/json-scanner.js';
+import { JsonError, JsonScanner, skippedNestingMax } from '../../../parsers/json-scanner.js';
+import { countMalformed } from '../../common/malformed.js';
 import { JsonRecords, type JsonOptions } from './json-records.js';
 import { encodingOfBody } from './lines-format.js';
 
@@ -32,7 +33,8 @@ class JsonBody {
   readonly #body: Buffer;
   readonly #out: RecordWriter;
   readonly #records: JsonRecords;
-  readonly #scanner: JsonScanner;
+  /** Apart from the scanner of records, so that an item that is nested too deeply costs only itself. */
+  readonly #arrays = new JsonScanner(skippedNestingMax);
   /** The line that `out.line` counts, without its line feed. */
   #lineStart = 0;
   #lineEnd = -1;
@@ -43,7 +45,6 @@ class JsonBody {
     this.#body = body;
     this.#out = out;
     this.#records = new JsonRecords(out, options);
-    this.#scanner = this.#records.scanner;
   }
 
   decode(): void {
@@ -76,7 +77,7 @@ class JsonBody {
   }
 
   #read(start: number, end: number): JsonError | undefined {
-    const scanner = this.#scanner;
+    const scanner = this.#scannerOf(start);
     scanner.reset(this.#body, start, end);
     try {
       if (this.#body[start] === openingBrace) this.#records.read();
@@ -90,9 +91,13 @@ class JsonBody {
     }
   }
 
+  #scannerOf(start: number): JsonScanner {
+    return this.#body[start] === openingBrace ? this.#records.scanner : this.#arrays;
+  }
+
   #write(start: number): number {
-    const scanner = this.#scanner;
-    const end = scanner.position;
+    const { scanner } = this.#records;
+    const end = this.#scannerOf(start).position;
     if (this.#body[start] === openingBrace) {
       this.#records.write();
       return end;
@@ -107,7 +112,7 @@ class JsonBody {
 
   /** Answers the position of the comma or bracket after the item. */
   #writeItem(arrayEnd: number): number {
-    const scanner = this.#scanner;
+    let { scanner } = this.#records;
     const start = scanner.position;
     this.#moveTo(start);
     let problem = this.#body[start] === openingBrace ? undefined : notAnObject;
@@ -115,11 +120,13 @@ class JsonBody {
       if (problem === undefined) this.#records.read();
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
+      countMalformed(this.#out);
       problem = error.message;
     }
     if (problem === undefined) this.#records.write();
     else {
       this.#out.reject('INVALID_ARGUMENT', problem);
+      scanner = this.#arrays;
       scanner.reset(this.#body, start, arrayEnd);
       scanner.readValue();
     }
@@ -128,6 +135,7 @@ class JsonBody {
   }
 
   #rejectLine({ kind, message, position }: JsonError): number {
+    countMalformed(this.#out);
     const where = `at byte ${position - this.#lineStart + 1}`;
     this.#out.reject('INVALID_ARGUMENT', kind === 'syntax' ? `invalid JSON ${where}: ${message}` : message);
     return this.#lineEnd;
@@ -137,6 +145,7 @@ class JsonBody {
   #rejectDocument(start: number, error: JsonError): number {
     const body = this.#body;
     const out = this.#out;
+    countMalformed(out);
     const firstLine = out.line;
     this.#moveTo(error.position);
     const errorLine = out.line;
