@@ -18,7 +18,7 @@ export interface Workers {
    * Callers bound what they queue, by the bytes that they were admitted with.
    *
    * @param moved buffers of `input` that the worker gets without a copy; the caller cannot use them afterwards
-   * @throws LogboomError of the task; WORKER_FAILED, DEADLINE_EXCEEDED, SHUTTING_DOWN
+   * @throws LogboomError of the task; WORKER_FAILED, INTERNAL, DEADLINE_EXCEEDED, SHUTTING_DOWN
    */
   run<Input, Output>(task: Pick<Task<Input, Output>, 'name'>, input: Input, moved?: ArrayBuffer[]): Promise<Output>;
 }
@@ -49,6 +49,7 @@ export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
     }
   };
   parentPort?.on('message', (job: Job) => void serve(job));
+  parentPort?.postMessage('loaded');
 }
 
 export interface WorkerPoolOptions {
@@ -110,18 +111,21 @@ export class WorkerPool implements Workers {
 
   async #runNow(job: Job, moved: ArrayBuffer[]): Promise<Outcome> {
     if (this.#isStopped) throw stopped();
+    let isLoaded = this.#idle.length > 0;
     const worker = this.#take();
     const over = new AbortController();
     const onExit = (): void => over.abort('exit');
     const timer = setTimeout(() => over.abort('late'), this.#options.timeoutMs);
     worker.once('exit', onExit);
     try {
+      if (!isLoaded) await once(worker, 'message', { signal: over.signal });
+      isLoaded = true;
       worker.postMessage(job, moved);
       const [outcome] = (await once(worker, 'message', { signal: over.signal })) as [Outcome];
       this.#idle.push({ worker, timer: setTimeout(() => void this.#end(worker), idleMs).unref() });
       return outcome;
     } catch (error) {
-      const failure = this.#failure(job.name, error, over.signal.reason === 'late');
+      const failure = this.#failure(job.name, error, { isLoaded, isLate: over.signal.reason === 'late' });
       await this.#end(worker);
       throw failure;
     } finally {
@@ -156,10 +160,16 @@ export class WorkerPool implements Workers {
     this.#threads.delete(worker);
   }
 
-  #failure(task: string, error: unknown, isLate: boolean): LogboomError {
+  #failure(task: string, error: unknown, { isLoaded, isLate }: { isLoaded: boolean; isLate: boolean }): LogboomError {
     if (this.#isStopped) return stopped();
     const { timeoutMs, heapBytes, logger } = this.#options;
     logger.error('a task failed in its worker thread', { task, error });
+    // Not WORKER_FAILED, which blames the request, and on which senders discard it.
+    if (!isLoaded) {
+      return new LogboomError('INTERNAL', "a worker thread cannot start; the node's log has the cause", {
+        cause: error,
+      });
+    }
     if (isLate) {
       const message = `the request took more than the ${timeoutMs} ms of workers.timeoutMs; send less at a time`;
       return new LogboomError('DEADLINE_EXCEEDED', message, { cause: error });

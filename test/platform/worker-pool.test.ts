@@ -3,6 +3,7 @@ import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
 import { noLogger } from '../../src/base/ports/logger.js';
+import { isTransient } from '../../src/ingest/errors.js';
 import { WorkerPool } from '../../src/platform/worker-pool.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -20,9 +21,9 @@ serveTasks([
 ]);
 `;
 
-async function startPool(timeoutMs: number): Promise<WorkerPool> {
+async function startPool(timeoutMs: number, module = source): Promise<WorkerPool> {
   const file = path.join(await temporaryDirectory(), 'worker.mjs');
-  writeFileSync(file, source);
+  writeFileSync(file, module);
   const pool = new WorkerPool({
     module: pathToFileURL(file),
     threads: 1,
@@ -45,6 +46,11 @@ test('a task that is refused, fails or runs out of memory costs only itself', as
     { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining('workers.heapBytes') as string } },
     { value: 42 },
   ]);
+});
+
+test('a thread that cannot start is not the fault of the request', async () => {
+  const pool = await startPool(60_000, "throw new Error('EMFILE: too many open files');");
+  await expect(pool.run({ name: 'double' }, 1)).rejects.toSatisfy(isTransient);
 });
 
 test('a task that does not end is stopped, and so is the pool', async () => {
