@@ -28,6 +28,7 @@ export interface SinkParts {
   readonly api: Api;
   readonly authenticator: Authenticator;
   readonly workers: Workers;
+  readonly workerThreads: number;
   readonly featureLevel: () => number;
   readonly limits: IngestLimits;
   readonly inFlightBytes: number;
@@ -75,6 +76,8 @@ export class Sink {
   readonly #topics: TopicDirectory;
   readonly #metrics: IngestMetrics;
   readonly #budget: ReadBudget;
+  readonly #growth: ReadBudget;
+  readonly #turns: ReadBudget;
   readonly #writes = new Set<Promise<unknown>>();
   readonly #stop = new AbortController();
   #isClosed = false;
@@ -86,6 +89,8 @@ export class Sink {
     this.#metrics = new IngestMetrics(parts.environment);
     // Those who wait are bounded by the listeners' limits on connections.
     this.#budget = new ReadBudget({ inFlightBytesMax: parts.inFlightBytes, waitingItemsMax: Infinity });
+    this.#growth = new ReadBudget({ inFlightBytesMax: parts.inFlightBytes, waitingItemsMax: Infinity });
+    this.#turns = new ReadBudget({ inFlightBytesMax: parts.workerThreads, waitingItemsMax: Infinity });
     setMaxListeners(0, this.#stop.signal);
   }
 
@@ -164,7 +169,7 @@ export class Sink {
     this.#stop.abort(shuttingDown());
   }
 
-  async #write<Options>(request: IngestRequest<Options>, context: RequestContext): Promise<IngestResult> {
+  async #write<Options>(request: IngestRequest<Options>, context: WriteContext): Promise<IngestResult> {
     if (this.#isClosed) throw shuttingDown();
     this.authorize(request.topic, context);
     if (request.body.length > this.limits.bodyBytes) throw bodyTooLarge(this.limits.bodyBytes);
@@ -184,7 +189,7 @@ export class Sink {
 
   async #store<Options>(
     request: IngestRequest<Options> & { body: Uint8Array },
-    context: RequestContext,
+    context: WriteContext,
   ): Promise<IngestResult> {
     const { protocol, topic, format, options, encodings = [] } = request;
     const { clock } = this.#parts.environment;
@@ -192,15 +197,13 @@ export class Sink {
     const routing = await this.#retrying(context, (attempt) => this.#route(request, attempt));
     const { body } = request;
     const job: DecodeJob = { format: format.name, options, body, encodings, limits: this.limits, routing };
-    // Awaited even when the sender has left: the body counts against its reservation until a worker has taken it.
-    const written = await this.#parts.workers.run<DecodeJob, Decoded>({ name: 'decode' }, job, [
-      body.buffer as ArrayBuffer,
-    ]);
+    const { written, release } = await this.#decode(job, context.signal);
     request.body = written.body;
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
     const outcomes = await Promise.allSettled(
       written.shards.map((shard) => this.#append(shard, codec, request, context)),
     );
+    release?.();
     let repeated = 0;
     for (const outcome of outcomes) {
       if (outcome.status === 'rejected') throw outcome.reason;
@@ -210,6 +213,25 @@ export class Sink {
     this.#metrics.stored({ protocol, topic, bodyBytes: request.body.length, seconds }, written);
     const rejected = [...written.rejectedByReason.values()].reduce((sum, count) => sum + count, 0);
     return { accepted: written.accepted, rejected, problems: written.problems, repeated };
+  }
+
+  /**
+   * A body that was compressed better than its batches are needs more memory than it has reserved. It keeps its turn until it has
+   * that, so that no further bodies are decoded meanwhile. `release` gives it back.
+   */
+  async #decode(job: DecodeJob, signal: AbortSignal): Promise<{ written: Decoded; release: (() => void) | undefined }> {
+    const endTurn = await this.#turns.acquire(1, signal);
+    try {
+      // Awaited even when the sender has left: the body counts against its reservation until a worker has taken it.
+      const written = await this.#parts.workers.run<DecodeJob, Decoded>({ name: 'decode' }, job, [
+        job.body.buffer as ArrayBuffer,
+      ]);
+      const batches = written.shards.flatMap((shard) => shard.batches);
+      const growth = batches.reduce((sum, { compressed }) => sum + compressed.length, -written.body.length);
+      return { written, release: growth > 0 ? await this.#growth.acquire(growth, signal) : undefined };
+    } finally {
+      endTurn();
+    }
   }
 
   async #route({ topic, producer }: Destination, context: RequestContext): Promise<Routing> {
@@ -280,6 +302,7 @@ export class Sink {
   }
 }
 
+type WriteContext = RequestContext & { readonly signal: AbortSignal };
 type Destination = Pick<IngestRequest<unknown>, 'topic' | 'producer'>;
 
 function noMemory(inFlightBytes: number): LogboomError {

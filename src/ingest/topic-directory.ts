@@ -69,7 +69,7 @@ export class TopicDirectory {
     } catch (error) {
       if (!isLogboomError(error) || error.reason !== 'STREAM_NOT_FOUND') throw error;
     }
-    await this.#create(topic, context);
+    await this.#create(topic, this.#newTopic, context);
     return this.#find(topic, context);
   }
 
@@ -81,11 +81,13 @@ export class TopicDirectory {
     return shardCount;
   }
 
-  async #create(name: string, context: RequestContext): Promise<void> {
-    const { shards, ...config } = this.#newTopic;
+  async #create(name: string, { shards, ...config }: NewTopic, context: RequestContext): Promise<void> {
     try {
       await this.#api.call('CreateTopic', { name, shards, config, ifNotExists: true }, context);
     } catch (cause) {
+      // During an upgrade. The topic can grow later, whereas senders discard what is refused.
+      if (shards > 1 && isLogboomError(cause, 'FEATURE_LEVEL_UNSUPPORTED'))
+        return this.#create(name, { ...config, shards: 1 }, context);
       if (!isLogboomError(cause) || cause.reason !== 'PERMISSION_DENIED') throw cause;
       throw new LogboomError(
         'STREAM_NOT_FOUND',

@@ -42,6 +42,7 @@ export class Listeners {
     const sink = new Sink({
       ...parts,
       workers: this.#workers,
+      workerThreads: workers.threads,
       limits: { bodyBytes: ingest.bodyBytes, nesting: ingest.nesting, records: streamsLimitsOf(parts.configuration) },
       inFlightBytes: ingest.inFlightBytes,
       waitMs: ingest.waitMs,

@@ -1,6 +1,8 @@
 // The sink against a real node, with faults put between the two and the workers' part run in this thread.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Api } from '../../src/api/api.js';
+import { requireShardsLevel } from '../../src/api/streams/stream-service.js';
 import { openAuthenticator } from '../../src/auth/authenticator.js';
 import { LogboomError } from '../../src/base/errors.js';
 import type { Reason } from '../../src/base/errors.js';
@@ -9,6 +11,7 @@ import { noMetrics } from '../../src/base/ports/metrics.js';
 import { shardName } from '../../src/base/shards.js';
 import { LogboomClient } from '../../src/client/index.js';
 import { decodeTask } from '../../src/ingest/decode-task.js';
+import type { DecodeJob } from '../../src/ingest/decode-task.js';
 import { isTransient } from '../../src/ingest/errors.js';
 import type { Format } from '../../src/ingest/format.js';
 import { Sink } from '../../src/ingest/sink.js';
@@ -47,6 +50,7 @@ function sinkOn(api: Api, faults: Fault[] = [], more: Partial<SinkParts> = {}) {
       run: async (_task, input, transfer = []) =>
         (await task.run(structuredClone(input, { transfer }) as never)) as never,
     },
+    workerThreads: 1,
     featureLevel: () => 2,
     limits: { ...testLimits, records: { ...testLimits.records, batchRecordsMax: 2 } },
     inFlightBytes: 1000,
@@ -117,6 +121,44 @@ test('writes reach a real node through faults', async () => {
   const invalid = await failureOf(write('../up', 'a'));
   expect([invalid.reason, isTransient(invalid)]).toEqual(['STREAM_NAME_INVALID', false]);
   await client.close();
+});
+
+test('a sender creates a topic of one shard while the feature level allows no more', async () => {
+  const { node } = await startTestNode();
+  const call: Api['call'] = async (name, request, context) => {
+    if (name === 'CreateTopic' && (request as { shards: number }).shards > 1) requireShardsLevel(1);
+    return node.api.call(name, request, context);
+  };
+  const api = { call } as Api;
+  const newTopic = { shards: 4, retentionAgeMs: 0, retentionBytes: 0 };
+  expect(await sinkOn(api, [], { featureLevel: () => 1, newTopic }).write('new', 'a')).toMatchObject({ accepted: 1 });
+});
+
+test('no body is decoded while the batches of others exceed the budget, or after its sender has left', async () => {
+  const appends: (() => void)[] = [];
+  const call = (name: string) =>
+    name === 'Append' ? new Promise((resolve) => appends.push(() => resolve({}))) : Promise.resolve({});
+  const decoded: string[] = [];
+  const run = (_task: unknown, job: DecodeJob) => {
+    decoded.push(Buffer.from(job.body).toString());
+    return Promise.resolve(decodeTask([words]).run(job));
+  };
+  const { sink, write } = sinkOn({ call } as Api, [], { inFlightBytes: 10, workers: { run } as SinkParts['workers'] });
+  const sender = new AbortController();
+  const request = { protocol: 'test', topic: 't', format: words, options: undefined, body: Buffer.from('gone') };
+  const writes = [write('t', 'a'), write('t', 'b')];
+  const abandoned = failureOf(sink.write(request, { signal: sender.signal }));
+  writes.push(write('t', 'c'));
+  await nextTurn();
+  expect(decoded).toEqual(['a', 'b']);
+  sender.abort(new LogboomError('CANCELLED', 'the sender has left'));
+  expect((await abandoned).reason).toBe('CANCELLED');
+  for (const written of writes) {
+    await nextTurn();
+    appends.shift()?.();
+    expect(await written).toMatchObject({ accepted: 1 });
+  }
+  expect(decoded).toEqual(['a', 'b', 'c']);
 });
 
 test('a body waits for memory, and is refused by name when none comes', async () => {
