@@ -4,6 +4,9 @@
  *
  * While a shard has a backlog, the others wait for it, and the order is that of a read. Shards that have caught up are not waited
  * for: their new records go out as they come.
+ *
+ * A large message holds a share of the read budget, which the shard whose turn it is may need for its own. So a large message that
+ * has waited for a while is given up, and its shard is followed again when its turn has come.
  */
 import { linkAbort } from '../../base/abort.js';
 import type { Clock } from '../../base/ports/clock.js';
@@ -20,6 +23,8 @@ export interface TailMessage {
 export interface MergedTailParts {
   readonly clock: Clock;
   readonly maxBytes: number;
+  /** A message with more holds a share of the read budget until it is taken. */
+  readonly unreservedBytesMax: number;
   readonly keepaliveMs: number;
   /** Lasts until it fails or the signal aborts, and waits for `take` before it gives the next page. */
   readonly tailShard: (
@@ -34,6 +39,7 @@ export interface MergedTailParts {
 
 /** How often a tail looks whether its topic has grown. */
 export const growthCheckMs = 1000;
+const largeMessageWaitsMs = 100;
 
 interface Followed {
   readonly controller: AbortController;
@@ -59,7 +65,7 @@ export class MergedTail {
     const unlink = linkAbort(this.#ended, signal);
     this.#ended.signal.addEventListener('abort', () => this.#wake(), { once: true });
     try {
-      for (const start of starts) this.#follow(start);
+      for (const start of starts) this.#add(start);
       return await this.#merge();
     } finally {
       unlink();
@@ -72,13 +78,14 @@ export class MergedTail {
   }
 
   async #merge(): Promise<never> {
-    const { clock, keepaliveMs, send, shardCount } = this.#parts;
+    const { clock, keepaliveMs, unreservedBytesMax, send, shardCount } = this.#parts;
     let sentMs = Number.NEGATIVE_INFINITY;
     let checkedMs = clock.monotonicMs();
+    let stalledMs: number | undefined;
     for (;;) {
       this.#ended.signal.throwIfAborted();
       if (clock.monotonicMs() - checkedMs >= growthCheckMs) {
-        for (const count = await shardCount(); this.#queues.length < count;) this.#follow(startOfAddedShard);
+        for (const count = await shardCount(); this.#queues.length < count;) this.#add(startOfAddedShard);
         checkedMs = clock.monotonicMs();
       }
       // A token needs the position of every shard.
@@ -87,11 +94,24 @@ export class MergedTail {
       if (batches.length > 0 || (hasBegun && clock.monotonicMs() - sentMs >= keepaliveMs)) {
         await send({ batches, positions: this.#queues.map((queue) => queue.position) });
         sentMs = clock.monotonicMs();
+        if (batches.length > 0) stalledMs = undefined;
         this.#resumeEmptied();
-      } else {
-        await this.#news(Math.min(checkedMs + growthCheckMs, hasBegun ? sentMs + keepaliveMs : Infinity));
+        continue;
       }
+      const large = this.#queues.filter(({ head }) => head !== undefined && sliceBytes(head) > unreservedBytesMax);
+      stalledMs = large.length === 0 ? undefined : (stalledMs ?? clock.monotonicMs());
+      const giveUpMs = (stalledMs ?? Infinity) + largeMessageWaitsMs;
+      if (clock.monotonicMs() >= giveUpMs) for (const queue of large) this.#suspend(queue);
+      const next = hasBegun ? firstOf(this.#queues, 'forward') : undefined;
+      if (next && this.#followed[next.shard]?.controller.signal.aborted) this.#follow(next, true);
+      await this.#news(Math.min(checkedMs + growthCheckMs, giveUpMs, hasBegun ? sentMs + keepaliveMs : Infinity));
     }
+  }
+
+  #suspend(queue: ShardQueue): void {
+    queue.drop();
+    this.#followed[queue.shard]?.controller.abort();
+    this.#followed[queue.shard]?.resume?.();
   }
 
   /** The slices whose turn it is, up to the first shard that has more on the way. */
@@ -114,20 +134,27 @@ export class MergedTail {
     }
   }
 
-  #follow(start: ShardStart): void {
+  #add(start: ShardStart): void {
     const queue = new ShardQueue(this.#queues.length, 'forward', start);
-    const followed: Followed = { controller: new AbortController(), hasAnswered: false, resume: undefined };
     this.#queues.push(queue);
-    this.#followed.push(followed);
+    this.#follow(queue, false);
+  }
+
+  #follow(queue: ShardQueue, hasAnswered: boolean): void {
+    const followed: Followed = { controller: new AbortController(), hasAnswered, resume: undefined };
+    const { signal } = followed.controller;
+    this.#followed[queue.shard] = followed;
     const take = async (page: ShardPage): Promise<void> => {
+      // A forwarded tail may have read ahead.
+      signal.throwIfAborted();
       queue.fill(page);
       followed.hasAnswered = true;
       this.#wake();
       if (page.batches.length > 0) await new Promise<void>((resolve) => (followed.resume = resolve));
     };
-    this.#parts
-      .tailShard(queue.shard, start, take, followed.controller.signal)
-      .catch((error: unknown) => this.#ended.abort(error));
+    this.#parts.tailShard(queue.shard, queue.start, take, signal).catch((error: unknown) => {
+      if (!signal.aborted) this.#ended.abort(error);
+    });
   }
 
   #news(deadlineMs: number): Promise<void> {

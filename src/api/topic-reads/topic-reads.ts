@@ -99,6 +99,7 @@ export class TopicReads {
     const tail = new MergedTail({
       clock,
       maxBytes,
+      unreservedBytesMax: settings.tailBytes,
       keepaliveMs: settings.tailKeepaliveMs,
       shardCount: () => shards.shardCount({ isStale: true }),
       tailShard: (shard, start, take, signal) => {
