@@ -106,6 +106,8 @@ describe('the command line', () => {
     const tail = await run(['tail', 'web', '-n', '4', '--limit', '4']);
     expect(tail.text.match(/^#\d \d/gm)).toEqual(['#2 2', '#0 0', '#0 1', '#0 2']);
     expect(tail.errors).toContain('what comes later: --page-token ');
+    const cut = await run(['tail', 'web', '-n', '4', '--limit', '3']);
+    expect(cut.errors).toContain('no token begins exactly here');
   });
 
   test('reads one shard, and asks for one where a seq or an LSN is given', async () => {

@@ -15,9 +15,12 @@ export interface FollowOptions extends CommonOptions, ShardOptions {
   readonly stale?: boolean;
 }
 
-/** The flag that goes on behind a page, of which the last `unprinted` records were not printed. A token cannot leave any. */
+/** How to go on behind a page, of which the last `unprinted` records were not printed. A token cannot leave any. */
 function flagBehind({ batches, shardCount, nextPageToken }: TailPage, unprinted: number): string | undefined {
-  if (shardCount > 1) return unprinted === 0 ? `--page-token ${nextPageToken}` : undefined;
+  if (shardCount > 1)
+    return unprinted === 0
+      ? `--page-token ${nextPageToken}`
+      : 'no token begins exactly here; `logboom read --limit` always ends with one';
   const last = batches.at(-1);
   return last && `--from ${last.firstSeq + last.windowOffset + last.recordCount - unprinted}`;
 }
