@@ -130,6 +130,9 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
   expect(await client.reasonOf('CreateStream', { name: 'web-1' }, 'owner')).toBe('OK');
   expect(await client.reasonOf('Append', requests.Append('web-1'), 'owner')).toBe('OK');
 
+  // These wait three seconds for the node to ask, so all of their calls wait together.
+  const waiting: readonly MethodName[] = ['AddNode', 'ReplaceNode'];
+  const later: (() => Promise<void>)[] = [];
   for (const name of names) {
     const request = requests[name]('web-1');
     const ask = (token: string | undefined): Promise<string> => client.reasonOf(name, request, token);
@@ -137,7 +140,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
     expect(await ask('forged'), `${name} with a forged token`).toBe('TOKEN_INVALID');
     expect(await ask('expired'), `${name} with an expired token`).toBe('TOKEN_EXPIRED');
     const rule = expected[name];
-    for (const token of Object.keys(tokens).filter((each) => each !== 'expired')) {
+    const check = async (token: string): Promise<void> => {
       const isAllowed =
         rule === 'any token' ||
         token === 'owner' ||
@@ -150,8 +153,13 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
       const beyond = ['STREAM_EPOCH_MISMATCH', 'REPOSITORY_NOT_CONFIGURED', ...alone];
       const outcome = beyond.includes(reason) ? 'OK' : reason;
       expect(outcome, `${name} with ${token}`).toBe(isAllowed ? 'OK' : 'PERMISSION_DENIED');
+    };
+    for (const token of Object.keys(tokens).filter((each) => each !== 'expired')) {
+      if (waiting.includes(name)) later.push(() => check(token));
+      else await check(token);
     }
   }
+  await Promise.all(later.map((check) => check()));
   const metrics = await node.metrics();
   for (const reason of ['TOKEN_MISSING', 'TOKEN_INVALID', 'TOKEN_EXPIRED', 'PERMISSION_DENIED'])
     expect(metrics).toMatch(new RegExp(`logboom_security_refused_total{[^}]*reason="${reason}"[^}]*} [1-9]`));
