@@ -57,6 +57,7 @@ class Session {
     const context: CallContext = {
       signal,
       onFinished: () => {},
+      limitSending: () => () => {},
       deadlineUnixMs: Infinity,
       authorization: undefined,
       isForwarded,

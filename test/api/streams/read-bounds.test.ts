@@ -96,6 +96,7 @@ function contextOf({ deadlineMs = Infinity, isForwarded = false } = {}): CallCon
   return {
     signal: new AbortController().signal,
     onFinished: (callback) => callback(),
+    limitSending: () => () => {},
     deadlineUnixMs: clock.wallMs() + deadlineMs,
     authorization: undefined,
     isForwarded,

@@ -214,7 +214,7 @@ describe('batches', () => {
       compressed: undefined,
     };
     const producer = { id: 'p', epoch: 2, firstRecordNumber: 100 };
-    return { firstSeq: 50, appendTimeUnixMs: 5, lsn: 3, batch, windowOffset, windowCount, producer };
+    return { shard: 0, firstSeq: 50, appendTimeUnixMs: 5, lsn: 3, batch, windowOffset, windowCount, producer };
   };
 
   test('a window gives its records in both directions, with their positions and numbers', () => {
