@@ -87,6 +87,12 @@ describe('append and read', () => {
     expect((await raw('mixed')).toString()).toBe(lines(100));
   });
 
+  test('a line that is too long because of a hole before it: the advice keeps its text', async () => {
+    const { code, errors } = await run(['append', 'hole', await file('hole.log', `${'\0'.repeat(1_100_000)}text\n`)]);
+    expect(code).toBe(1);
+    expect(errors).toMatch(/begins with NUL bytes.*\(LINE_TOO_LONG\)\n.*tr -d '\\0'\n$/);
+  });
+
   test('a line over the limit: everything before it is appended, and the error names it', async () => {
     const log = await file('long.log', `${lines(3)}${'x'.repeat(1_048_600)}\nafter\n`);
     const result = await run(['append', 'long', log]);

@@ -24,7 +24,7 @@ export function parseEncoding(label: string): string {
  * @throws CommandError LINE_TOO_LONG
  */
 export function admitLine(
-  { warning, oversizeBytes }: LineReader,
+  { warning, oversizeBytes, buffer, start, end }: LineReader,
   { file, line }: { file: string; line: number },
   lineBytesMax: number,
   { longLines, onNotice }: { longLines: LongLinePolicy; onNotice: (message: string) => void },
@@ -34,12 +34,17 @@ export function admitLine(
   if (warning !== undefined && (warning !== 'invalid-encoding' || totals.unconvertedLines === 1))
     onNotice(warningText(warning, file, line));
   if (oversizeBytes === 0) return true;
-  const problem = `line ${line} of ${file} has ${oversizeBytes} bytes, the limit is ${lineBytesMax}`;
+  // The text stands behind the NULs, so neither skipping nor cutting would save it.
+  const isBehindHole = buffer.subarray(start, end).every((byte) => byte === 0);
+  const hole = isBehindHole ? '; it begins with NUL bytes, as copytruncate or a crash can leave them' : '';
+  const problem = `line ${line} of ${file} has ${oversizeBytes} bytes, the limit is ${lineBytesMax}${hole}`;
   if (longLines === 'fail')
     throw new CommandError(
       'LINE_TOO_LONG',
       `${problem}; everything before it was appended, nothing from it on`,
-      'Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.',
+      isBehindHole
+        ? "To keep the text behind them, pipe the input through: tr -d '\\0'"
+        : 'Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.',
     );
   onNotice(`${problem}; it was ${longLines === 'cut' ? 'cut' : 'skipped'}`);
   totals[longLines === 'cut' ? 'longLinesCut' : 'longLinesSkipped'] += 1;
@@ -68,7 +73,7 @@ export function contentFailure(error: unknown, source: string, lines: number): u
   const done = lines === 0 ? 'nothing of it was appended' : `it was appended up to line ${lines}`;
   const hints = {
     ARCHIVE_TRUNCATED: 'Is it still being written or copied? With --producer ID, a later run appends only the rest.',
-    ARCHIVE_DAMAGED: 'Check it with `gzip -t` or `zstd -t`, and use an intact copy.',
+    ARCHIVE_DAMAGED: 'Use an intact copy. Without one, `zcat` or `zstdcat` may recover more of its lines.',
     FORMAT_UNSUPPORTED:
       'Convert it and pipe the text into `logboom append`, or give --binary to take its bytes as they are.',
   };
