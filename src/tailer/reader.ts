@@ -27,6 +27,8 @@ export class GenerationReader {
   #before: Edges;
   #behind: Edges;
   #takenOffset: number;
+  /** The content is read from its start, and has had nothing but NULs so far. */
+  #isAllNul: boolean;
 
   /** Undefined when the file has changed since it was looked at. */
   static async open(
@@ -44,6 +46,7 @@ export class GenerationReader {
     this.#options = options;
     this.#before = this.#behind = edges;
     this.#takenOffset = edges.offset;
+    this.#isAllNul = edges.offset === 0 && !options.binary;
     if (edges.offset > 0 || !record.mayHaveHole || options.binary) this.#lines = new LineReader(options, edges);
   }
 
@@ -90,9 +93,13 @@ export class GenerationReader {
     this.#before = this.#behind;
     this.#behind = extended(this.#behind, chunk);
     this.#chunk = chunk;
+    const holeBytes = this.#isAllNul ? chunk.findIndex((byte) => byte !== 0) : 0;
+    // More NULs than a line can hold are a hole also where the truncation was before the first run.
+    const nulsEnd = holeBytes < 0 ? this.#behind.offset : this.#before.offset + holeBytes;
+    if (this.#isAllNul && nulsEnd > this.#options.lineBytesMax) this.#lines = undefined;
+    this.#isAllNul = holeBytes < 0;
     if (this.#lines) return this.#lines.push(chunk);
-    const holeBytes = chunk.findIndex((byte) => byte !== 0);
-    if (holeBytes < 0) return;
+    if (this.#isAllNul) return;
     // UTF-16 may begin with a NUL.
     const start = this.#before.offset + holeBytes < 4 ? 0 : holeBytes;
     this.#lines = new LineReader(this.#options, { offset: this.#before.offset + start, head: this.#behind.head });

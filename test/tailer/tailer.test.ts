@@ -110,6 +110,18 @@ test('the hole that a writer without O_APPEND leaves after a truncation is no li
   await stored('first line', 'second');
 });
 
+test.each([
+  { holeBytes: 10, first: `${'\0'.repeat(10)}one` },
+  { holeBytes: 100_001, first: 'one' },
+  { holeBytes: 3_000_000, first: 'one' },
+])('$holeBytes NULs from before the first run are kept only if a line can hold them', async ({ holeBytes, first }) => {
+  const { log, stream, once } = await scene(`${'\0'.repeat(holeBytes)}one\n`);
+  await once();
+  fs.appendFileSync(log, 'two\n');
+  await once();
+  expect(stream.lines).toEqual([first, 'two']);
+});
+
 test('a damaged rotated file is reported once, and the others are read', async () => {
   const { log, stream, once } = await scene('one\n');
   await once();
