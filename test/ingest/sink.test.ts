@@ -143,7 +143,10 @@ test('no body is decoded while the batches of others exceed the budget, or after
     decoded.push(Buffer.from(job.body).toString());
     return Promise.resolve(decodeTask([words]).run(job));
   };
-  const { sink, write } = sinkOn({ call } as Api, [], { inFlightBytes: 10, workers: { run } as SinkParts['workers'] });
+  const { sink, write } = sinkOn({ call } as unknown as Api, [], {
+    inFlightBytes: 10,
+    workers: { run } as SinkParts['workers'],
+  });
   const sender = new AbortController();
   const request = { protocol: 'test', topic: 't', format: words, options: undefined, body: Buffer.from('gone') };
   const writes = [write('t', 'a'), write('t', 'b')];
