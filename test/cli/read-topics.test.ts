@@ -110,6 +110,25 @@ describe('the command line', () => {
     expect(cut.errors).toContain('no token begins exactly here');
   });
 
+  test('shows labels and attributes when asked, and every value of a repeated key', async () => {
+    await served.client.streams.create('fields');
+    const attributes = { ip: '2', user: 'a b\n', color: '\u001b[0m' };
+    const record = { value: 'paid', timestampNanos: 1_500_000_000n, labels: { ip: '1' }, attributes };
+    await served.client.append('fields', [record, 'bare']);
+    const shown = String.raw`{1970-01-01T00:00:01.500Z ip=1 ip=2 user="a b\n" color=\x1b[0m} paid`;
+    const linesOf = async (...args: string[]): Promise<string> => (await run(args)).text.replaceAll(/^.*?Z /gm, '');
+    expect(await linesOf('read', 'fields')).toBe('paid\nbare\n');
+    for (const args of [
+      ['read', 'fields'],
+      ['tail', 'fields', '--limit', '2'],
+      ['context', 'fields', '0'],
+    ])
+      expect(await linesOf(...args, '-a')).toBe(`${shown}\nbare\n`);
+    const [first = '', second] = (await run(['read', 'fields', '-o', 'json'])).text.split('\n');
+    expect(JSON.parse(first)).toMatchObject({ attributes: { ip: '2' }, repeated_attributes: { ip: ['1', '2'] } });
+    expect(second).not.toContain('attributes');
+  });
+
   test('reads one shard, and asks for one where a seq or an LSN is given', async () => {
     const values = await topicOf('db', 2, [1, 0]);
     const raw = async (name: string, ...args: string[]): Promise<string> =>

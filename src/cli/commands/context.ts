@@ -4,11 +4,11 @@ import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions }
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
-import { RecordPrinter } from '../output/record-output.js';
+import { attributesOption, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { addBoundOptions } from './read.js';
 import type { BoundOptions } from './read.js';
 
-interface ContextCommandOptions extends CommonOptions, BoundOptions, ShardOptions {
+interface ContextCommandOptions extends CommonOptions, BoundOptions, PrintOptions, ShardOptions {
   readonly before: number;
   readonly after: number;
   readonly sameProducer?: boolean;
@@ -36,6 +36,7 @@ export function addContextCommand(program: Command, io: CommandIo): void {
     .addOption(new Option('-A, --after <n>', 'records after it').argParser(countArgument).default(5))
     .option('--same-producer', 'only records of the same producer')
     .addOption(shardOption())
+    .addOption(attributesOption())
     .addHelpText('after', examples)
     .action((stream: string, seq: number, options: ContextCommandOptions) => context(io, stream, seq, options));
   withCommonOptions(addBoundOptions(command), io, ['text', 'json', 'raw']);
@@ -53,7 +54,7 @@ async function context(io: CommandIo, stream: string, seq: number, options: Cont
       if (shardCount > 1) throw needsOneShard('a seq', name, shardCount);
     }
     const found = await client.context(name, seq, { before, after, sameProducer, minLsn, stale, signal });
-    await new RecordPrinter(commandContext).print(found.records, { marked: seq });
+    await new RecordPrinter(commandContext, options).print(found.records, { marked: seq });
     const { beforeCount, afterCount, moreBefore, moreAfter, firstSeq, nextSeq } = found;
     if (options.output !== 'json') {
       const isCut = (moreBefore && beforeCount < before) || (moreAfter && afterCount < after);

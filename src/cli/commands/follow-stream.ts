@@ -4,9 +4,9 @@ import { makeContext, withClient } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, readSourceOf, type ShardOptions } from '../common/read-source.js';
-import { noRecordsText, RecordPrinter } from '../output/record-output.js';
+import { noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 
-export interface FollowOptions extends CommonOptions, ShardOptions {
+export interface FollowOptions extends CommonOptions, PrintOptions, ShardOptions {
   readonly from?: number;
   readonly since?: number;
   readonly pageToken?: string;
@@ -38,7 +38,7 @@ export async function followStream(
   const start = named ? { fromSeq, sinceMs, pageToken } : defaultStart;
   const { name, isTopic } = readSourceOf(stream, options);
   await withClient(options, async (client) => {
-    const printer = new RecordPrinter(context);
+    const printer = new RecordPrinter(context, options);
     let left = options.limit ?? Number.POSITIVE_INFINITY;
     let goOn: string | undefined;
     try {

@@ -15,10 +15,10 @@ import { CommandError } from '../common/failure.js';
 import { formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
-import { noRecordsText, RecordPrinter } from '../output/record-output.js';
+import { attributesOption, noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
 
-interface ReadCommandOptions extends CommonOptions, BoundOptions, ShardOptions {
+interface ReadCommandOptions extends CommonOptions, BoundOptions, PrintOptions, ShardOptions {
   readonly from?: number;
   readonly since?: number;
   readonly last?: number;
@@ -50,6 +50,7 @@ the lsn of every record, and in its last line the one that was applied.
 
 Examples:
   logboom read web --last 20
+  logboom read web --last 20 --attributes
   logboom read web --since 10m --limit 100
   logboom read web --since 2026-01-31T12:00Z --until 2026-01-31T13:00Z
   logboom read web --from 100 --to 199
@@ -114,6 +115,7 @@ export function addReadCommand(program: Command, io: CommandIo): void {
         .argParser(timeArgument)
         .conflicts(['reverse']),
     )
+    .addOption(attributesOption())
     .addHelpText('after', examples)
     .action((stream: string, options: ReadCommandOptions) => {
       const { follow, last } = options;
@@ -150,7 +152,7 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
   const wanted: ReadOptions = { ...start, reverse, limit, minLsn, stale, signal: context.signal };
   const { name, isTopic } = readSourceOf(stream, options);
   await withClient(options, async (client) => {
-    const printer = new RecordPrinter(context);
+    const printer = new RecordPrinter(context, options);
     let end: Page | undefined;
     const isBeyond = boundOf(options);
     let beyond: LogRecord | undefined;

@@ -2,6 +2,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { countArgument, positiveArgument, withCommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { attributesOption } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
 import type { FollowOptions } from './follow-stream.js';
 import { addBoundOptions, addStartOptions } from './read.js';
@@ -34,6 +35,7 @@ export function addTailCommand(program: Command, io: CommandIo): void {
     .addOption(lines)
     .option('-f, --follow', 'accepted out of habit: tail always follows')
     .addOption(new Option('--limit <n>', 'end after so many records').argParser(positiveArgument))
+    .addOption(attributesOption())
     .addHelpText('after', examples)
     .action((stream: string, options: TailCommandOptions) =>
       followStream(io, stream, options, { last: options.lines }),

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { Option } from 'commander';
 import type { LogRecord } from '../../client/index.js';
 import { asData, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
@@ -13,12 +14,21 @@ interface RecordStyle {
   readonly shardCount?: number;
 }
 
+export interface PrintOptions {
+  readonly attributes?: boolean;
+}
+
+export const attributesOption = (): Option =>
+  new Option('-a, --attributes', 'in text, also show the sender’s time, labels and attributes');
+
 /** Turns records into output, in portions that fit what a pipe takes at once. */
 export class RecordPrinter {
   readonly #context: CommandContext;
   readonly #forTerminal: boolean;
+  readonly #withAttributes: boolean;
 
-  constructor(context: CommandContext) {
+  constructor(context: CommandContext, { attributes = false }: PrintOptions) {
+    this.#withAttributes = attributes;
     this.#context = context;
     this.#forTerminal = context.io.stdout.isTTY === true;
   }
@@ -51,8 +61,25 @@ export class RecordPrinter {
     const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(record.appendTimeMs)}`)} `);
     // The CR of a CRLF line end is stored, but is no part of the text.
     const value = this.#forTerminal ? Buffer.from(escapeControls(record.text.replace(/\r$/, ''))) : record.value;
-    return [head, value, lineFeed];
+    const fields = this.#withAttributes ? fieldsText(record) : '';
+    return fields === '' ? [head, value, lineFeed] : [head, Buffer.from(`${palette.dim(fields)} `), value, lineFeed];
   }
+}
+
+/** `{key=value key="two words"}`, or nothing for a record without any. */
+function fieldsText({ timestampNanos, attributes }: LogRecord): string {
+  const quoted = (text: string): string => escapeControls(/^[^\s"={}]+$/.test(text) ? text : JSON.stringify(text));
+  const fields = attributes.map(({ key, value }) => `${quoted(key)}=${quoted(value)}`);
+  if (timestampNanos !== undefined) fields.unshift(formatTime(Number(timestampNanos / 1_000_000n)));
+  return fields.length === 0 ? '' : `{${fields.join(' ')}}`;
+}
+
+/** `attributes` has one text for a key, which scripts rely on. These are all values of the keys that have more. */
+function repeatedOf(attributes: LogRecord['attributes']): object {
+  const values = new Map<string, string[]>();
+  for (const { key, value } of attributes) if (values.get(key)?.push(value) === undefined) values.set(key, [value]);
+  if (values.size === attributes.length) return {};
+  return { repeatedAttributes: asData(Object.fromEntries([...values].filter(([, texts]) => texts.length > 1))) };
 }
 
 /** A record as JSON: `value` when it is text, otherwise `valueBase64`; what a record does not have is left out. */
@@ -67,6 +94,7 @@ export function recordJson(record: LogRecord): object {
     ...(attributes.length === 0
       ? {}
       : { attributes: asData(Object.fromEntries(attributes.map(({ key, value: text }) => [key, text]))) }),
+    ...repeatedOf(attributes),
     ...(producer === undefined ? {} : { producer }),
     lsn: record.lsn,
   };
