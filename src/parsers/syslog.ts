@@ -15,6 +15,8 @@ export interface SyslogMessage {
   readonly msgId?: string | undefined;
   /** `element.parameter` and its value; an element without parameters has its own name and an empty value. */
   readonly structuredData?: readonly (readonly [string, string])[];
+  /** What stands in the place of the structured data is none. The text then begins with it. */
+  readonly isStructuredDataInvalid?: boolean;
   /** Where the free text begins; it goes on to the end. */
   readonly textStart: number;
 }
@@ -91,8 +93,10 @@ function parseRfc5424(cursor: Cursor, priority: number, context: SyslogContext):
   if (hasTime && timeNanos === undefined) return undefined;
   const fields = cursor.take(fieldsPattern);
   if (fields === undefined) return undefined;
+  const dataStart = cursor.at;
   const structuredData = cursor.skip('-') ? [] : takeStructuredData(cursor);
-  if (structuredData === undefined || !(cursor.skip(' ') || cursor.at === cursor.text.length)) return undefined;
+  // ESXi, for one, writes parameters without quotes. Its host, time and severity are good all the same.
+  const isValid = structuredData !== undefined && (cursor.skip(' ') || cursor.at === cursor.text.length);
   cursor.skip(byteOrderMark);
   return {
     header: 'rfc5424',
@@ -102,8 +106,7 @@ function parseRfc5424(cursor: Cursor, priority: number, context: SyslogContext):
     app: fieldOf(fields[2]),
     procId: fieldOf(fields[3]),
     msgId: fieldOf(fields[4]),
-    structuredData,
-    textStart: cursor.at,
+    ...(isValid ? { structuredData, textStart: cursor.at } : { isStructuredDataInvalid: true, textStart: dataStart }),
   };
 }
 

@@ -50,13 +50,17 @@ describe('RFC 5424', () => {
   test.each([
     '<13>1 2026-02-30T00:00:00Z h a - - - no such day',
     '<13>1 9999-01-01T00:00:00Z h a - - - beyond 64 bits',
-    '<13>1 - h a - - [e k="never closed] text',
-    '<13>1 - h a - - no structured data',
     '<13>1 - h a',
     '<192>1 - h a - - - no such facility',
     'no priority',
     '',
   ])('%j is not parsed', (line) => expect(parse(line)).toBeUndefined());
+
+  test.each(['[e k="never closed] text', 'no structured data', '[Originator@6876 sub=Hostd] text', '-text'])(
+    'the header counts, and the text begins with invalid structured data: %s',
+    (text) =>
+      expect(parse(`<13>1 - h a - - ${text}`)).toMatchObject({ host: 'h', isStructuredDataInvalid: true, text }),
+  );
 
   test('whatever a sender writes is read back', () => {
     const word = fc.string({ unit: fc.constantFrom(...'aZ09@._/é'), minLength: 1 });

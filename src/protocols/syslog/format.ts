@@ -103,7 +103,8 @@ class MessageWriter {
   }
 }
 
-function attributesOf({ header, procId, msgId, structuredData = [] }: SyslogMessage, priority: number): Pair[] {
+function attributesOf(message: SyslogMessage, priority: number): Pair[] {
+  const { header, procId, msgId, structuredData = [], isStructuredDataInvalid } = message;
   const attributes: Pair[] = [
     ['level', severityNames[priority & 7] ?? ''],
     ['facility', facilityNames[priority >> 3] ?? ''],
@@ -111,6 +112,7 @@ function attributesOf({ header, procId, msgId, structuredData = [] }: SyslogMess
   if (procId !== undefined) attributes.push(['procid', procId]);
   if (msgId !== undefined) attributes.push(['msgid', msgId]);
   if (header === 'none') attributes.push(['unparsed', 'no header']);
+  if (isStructuredDataInvalid) attributes.push(['unparsed', 'structured data']);
   // The prefix keeps an element from posing as one of the fields above.
   for (const [key, value] of structuredData) attributes.push([`sd.${key}`, value]);
   return attributes;

@@ -49,6 +49,11 @@ test('what cannot be parsed is stored whole and marked', () => {
       labels: { host: '192.0.2.1' },
       attributes: { unparsed: 'not syslog' },
     });
+  expect(decode('<11>1 - esx vpxa - - [e k=v] x')).toMatchObject({
+    text: '[e k=v] x',
+    labels: { host: 'esx', app: 'vpxa' },
+    attributes: { level: 'error', unparsed: 'structured data' },
+  });
   expect(decode('<11>disk full')).toMatchObject({
     text: 'disk full',
     attributes: { level: 'error', unparsed: 'no header' },
