@@ -28,6 +28,7 @@ class Transcoder {
   readonly #recordScanner = new JsonScanner(jsonNestingMax);
   #target: Buffer;
   #length = 0;
+  #hasForeignKey = false;
 
   constructor(body: Buffer, out: RecordWriter) {
     this.#out = out;
@@ -40,6 +41,9 @@ class Transcoder {
     try {
       if (!scanner.isAtEnd()) this.#members(scanner, exportRequest);
       scanner.finish();
+      // Unknown fields are ignored, but a body of nothing else is some other JSON, whose sender would take it for stored.
+      if (this.#length === 0 && this.#hasForeignKey)
+        throw new JsonError('syntax', 'expected the key "resourceLogs"', scanner.position);
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
       const message = `the body is no ExportLogsServiceRequest in JSON: ${error.message} at byte ${error.position}`;
@@ -51,6 +55,7 @@ class Transcoder {
   #members(scanner: JsonScanner, message: JsonMessage): void {
     for (scanner.enterObject(); scanner.nextKey();) {
       const field = message.find(scanner.bytes, scanner.start, scanner.end);
+      this.#hasForeignKey ||= field === undefined;
       if (field === undefined || scanner.peek() === 'null') scanner.readValue();
       else if (!field.isRepeated) this.#value(scanner, field);
       else if (field.type === logRecord) for (scanner.enterArray(); scanner.nextItem();) this.#record(field);

@@ -51,6 +51,9 @@ it('takes records, and administers topics', async () => {
   ])
     expect(await append(`?${query}`, 'x')).toMatchObject(refusal(400, 'INVALID_ARGUMENT'));
   expect(await append('', 'x', { 'content-encoding': 'br' })).toMatchObject(refusal(415, 'CODEC_NOT_SUPPORTED'));
+  expect(await append('', 'x', { 'content-type': 'application/x-protobuf' })).toMatchObject(
+    refusal(415, 'INVALID_ARGUMENT'),
+  );
   for (const body of [Buffer.alloc(200_000), gzipSync(Buffer.alloc(200_000))])
     expect(await append('', body)).toMatchObject(refusal(413, 'REQUEST_TOO_LARGE'));
   expect(await metrics()).toMatch(/reason="REQUEST_TOO_LARGE".*} 2\n/);

@@ -186,6 +186,12 @@ describe('OTLP in JSON', () => {
     expect([textsOf(decoded), decoded.rejected]).toEqual([['a', 'b'], 1]);
   });
 
+  test('JSON of another kind is refused, and an empty export is not', () => {
+    expect(() => fromJson('{"message":"hello"}')).toThrow('expected the key "resourceLogs"');
+    for (const body of ['{}', '{"resourceLogs":[]}', '{"resourceLogs":[{}],"newer":1}'])
+      expect(textsOf(fromJson(body))).toEqual([]);
+  });
+
   test.each(['[]', '{"resourceLogs":[', '{} {}', around('{"body":}'), around('['.repeat(100_000))])(
     'refuses broken body %#',
     (body) => {

@@ -57,6 +57,12 @@ function isJson(query: AppendQuery, mediaType: string): boolean {
       'INVALID_ARGUMENT',
       'send the lines as the body itself, as "curl --data-binary @FILE" does',
     );
+  if (mediaType.endsWith('protobuf'))
+    throw new HttpError(
+      415,
+      'INVALID_ARGUMENT',
+      'this route takes lines or JSON: send OTLP to /v1/logs, and a Loki push to /loki/api/v1/push',
+    );
   const format = query.text('format');
   const named = fieldParameters.find((name) => query.list(name).length > 0);
   if (format === undefined) return named !== undefined || /json(l|-?lines)?$/.test(mediaType);
