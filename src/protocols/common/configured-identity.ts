@@ -2,6 +2,7 @@
 import { WatchedFiles } from '../../auth/watched-files.js';
 import { LogboomError } from '../../base/errors.js';
 import { Rounds } from '../../base/rounds.js';
+import { decodeTextFile } from '../../base/text-file.js';
 import type { RequestContext } from '../../api/api.js';
 import type { ListenerParts } from './listener.js';
 
@@ -27,7 +28,7 @@ export class ConfiguredIdentity {
     const [setting, path] = [`${this.#name}.tokenFile`, configuration[this.#name].tokenFile];
     if (path === '') return;
     const parse = ([bytes]: readonly Buffer[]): RequestContext => {
-      const token = String(bytes).trim();
+      const token = decodeTextFile(bytes ?? Buffer.alloc(0)).trim();
       if (/^[!-~]+$/.test(token)) return { authorization: `Bearer ${token}` };
       throw new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} must hold one token and nothing else`, {
         facts: { setting, file: path },

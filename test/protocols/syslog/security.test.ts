@@ -41,11 +41,11 @@ test('a node demands client certificates, and takes a renewed certificate and a 
   const directory = await temporaryDirectory();
   const file = (name: string): string => path.join(directory, name);
   const authority = new TestAuthority();
-  const install = async (commonName: string, token: string): Promise<void> => {
+  const install = async (commonName: string, token: string | Buffer): Promise<void> => {
     const { certificate, key } = authority.issue(commonName, { hosts: ['127.0.0.1'] });
     for (const [name, text] of Object.entries({ certificate, key, token })) await writeFile(file(name), text);
   };
-  await install('old', 'withdrawn\n');
+  await install('old', Buffer.from('\ufeffwithdrawn\r\n', 'utf16le'));
   await writeFile(file('ca'), authority.certificate);
   const grants = [{ streams: '*', rights: ['append', 'admin'] }] as const;
   await writeFile(file('tokens'), tokensFileOf({ senders: { token: 'valid', grants } }));
