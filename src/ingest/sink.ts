@@ -10,7 +10,7 @@ import { Codec } from '../base/ports/compressor.js';
 import { shardName } from '../base/shards.js';
 import { freeBytes, hasOwnMemory } from '../platform/free-bytes.js';
 import { validateStreamName } from '../streams/index.js';
-import { bodyTooLarge } from './errors.js';
+import { bodyTooLarge, notConfirmed } from './errors.js';
 import { IngestMetrics } from './ingest-metrics.js';
 import { TopicDirectory } from './topic-directory.js';
 import type { Api, RequestContext } from '../api/api.js';
@@ -284,7 +284,8 @@ export class Sink {
         if (this.#stop.signal.aborted) throw shuttingDown();
         if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
         const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
-        if (clock.wallMs() + delayMs >= deadlineUnixMs) throw error;
+        if (clock.wallMs() + delayMs >= deadlineUnixMs)
+          throw error.reason === 'DEADLINE_EXCEEDED' ? notConfirmed(error) : error;
         await sleep(clock, delayMs, context.signal);
       }
     }

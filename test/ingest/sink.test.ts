@@ -117,6 +117,8 @@ test('writes reach a real node through faults', async () => {
   // Without a leader for good, the sender is told to retry.
   const leaderless = Array.from({ length: 100 }, (): Fault => ({ reason: 'NOT_LEADER' }));
   expect(isTransient(await failureOf(sinkOn(api, leaderless, { waitMs: 100 }).write('ordered', 'g')))).toBe(true);
+  const late = await failureOf(sinkOn(api, [{ reason: 'DEADLINE_EXCEEDED' }], { waitMs: 0 }).write('ordered', 'g'));
+  expect([late.message, isTransient(late)]).toEqual([expect.stringContaining('ingest.waitMs'), true]);
 
   const invalid = await failureOf(write('../up', 'a'));
   expect([invalid.reason, isTransient(invalid)]).toEqual(['STREAM_NAME_INVALID', false]);
