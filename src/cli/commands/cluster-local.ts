@@ -8,6 +8,7 @@ import type { CommandContext, OutputFormat } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { formatDuration, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { curlToTry } from '../common/trial-listeners.js';
 import { NodeListFile } from '../local-cluster/node-list.js';
 import type { NodeEntry } from '../local-cluster/node-list.js';
 import { addNodeActions, defaultDirectory, withLocalOptions } from './cluster-local-nodes.js';
@@ -87,7 +88,10 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
     if (!signal.aborted) throw error;
   });
   if (nodes === undefined) return context.note('stopped while starting');
-  await context.output.write(readyText(context, nodes, file.directory, performance.now() - startedMs));
+  const hasUsualListeners = !settings.some((flag) => /^--(api|syslog|lumberjack|tls|security)-/.test(flag));
+  await context.output.write(
+    readyText(context, nodes, file.directory, performance.now() - startedMs, hasUsualListeners),
+  );
   await cluster.watch();
   context.note(`stopping ${plural(nodes.length, 'node')}`);
   const killed = await cluster.stop();
@@ -106,7 +110,13 @@ function hangUpAlso(interrupted: AbortSignal): AbortSignal {
   return AbortSignal.any([interrupted, hangUp.signal]);
 }
 
-function readyText(context: CommandContext, nodes: readonly NodeEntry[], directory: string, startMs: number): string {
+function readyText(
+  context: CommandContext,
+  nodes: readonly NodeEntry[],
+  directory: string,
+  startMs: number,
+  hasUsualListeners: boolean,
+): string {
   if (context.format === 'json') return toJsonLine({ event: 'ready', dataDirectory: directory, nodes });
   const { palette, io } = context;
   const fromPackage = io.env['npm_execpath'] !== undefined || io.env['npm_command'] !== undefined;
@@ -122,15 +132,21 @@ function readyText(context: CommandContext, nodes: readonly NodeEntry[], directo
   const [kill, start] = ['kill', 'start'].map((action) => `${command} cluster local ${action} n1${where}`);
   const failover = nodes.length === 1 ? [kill, start, read] : [kill, read, start];
   const table = formatTable(['NAME', 'GRPC', 'HTTP', 'PID'], rows).replaceAll(/^(?=.)/gm, '  ');
+  const above = (offset: number): string =>
+    nodes[0]?.grpc.replace(/\d+$/, (port) => String(Number(port) + offset)) ?? '';
+  const senders = hasUsualListeners
+    ? `  senders, on n1: API http://${above(3)}, syslog ${above(6)}, Beats ${above(7)}\n`
+    : '';
+  const appends = hasUsualListeners ? [append, curlToTry(`http://${above(3)}`)] : [append];
   return `${palette.bold(`a cluster of ${plural(nodes.length, 'node')}`)}, ready in ${formatDuration(startMs)}
 
 ${table}
-  data in ${directory}
+${senders}  data in ${directory}
 
 Try, in another terminal:
 
   export LOGBOOM_ADDRESS=${addresses}
-  ${append}
+  ${appends.join('\n  ')}
   ${command} cluster status
   ${failover.join('\n  ')}
 
