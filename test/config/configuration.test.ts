@@ -48,6 +48,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'tls.nodeCaFile': ['nodes.pem', 'nodes.pem'],
   'api.enabled': ['yes', true],
   'api.host': ['127.0.0.2', '127.0.0.2'],
+  'api.allowedHosts': ['logs.test', 'logs.test'],
   'api.port': ['5514', 5514],
   'syslog.enabled': ['Auto', 'auto'],
   'syslog.host': ['127.0.0.2', '127.0.0.2'],

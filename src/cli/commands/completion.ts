@@ -50,6 +50,7 @@ Examples:
 const namesByDescription: Readonly<Record<string, typeof someStreamNames>> = {
   'name of the stream': someStreamNames,
   'name of the topic': someTopicNames,
+  'name of the topic or stream': someStreamNames,
 };
 
 export function addCompletionCommands(program: Command, io: CommandIo): void {

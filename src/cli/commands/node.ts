@@ -125,8 +125,12 @@ function settingsHelp(settings: readonly SettingEntry[], command: Command): stri
   const width = command.configureOutput().getOutHelpWidth?.() ?? 80;
   const items = settings.map(({ flag, shortFlag, setting: { form, description, defaultText, isSwitch } }) => {
     const choices = /^\w+(, \w+)+$/.test(form);
-    const value = isSwitch ? ` [${form}]` : ` <${choices ? 'word' : form}>`;
-    const facts = [choices ? `one of ${form}` : '', defaultText === '' ? '' : `default: ${defaultText}`];
+    const isList = form.startsWith('some of ');
+    const value = isSwitch ? ` [${isList ? 'list' : form}]` : ` <${choices ? 'word' : form}>`;
+    const facts = [
+      choices ? `one of ${form}` : isList ? form : '',
+      defaultText === '' ? '' : `default: ${defaultText}`,
+    ];
     const shown = facts.filter((fact) => fact !== '').join('; ');
     const text = help.boxWrap(shown === '' ? description : `${description} (${shown})`, width - 6);
     return `  ${[flag, shortFlag ?? []].flat().join(', ')}${value}\n      ${text.replaceAll('\n', '\n      ')}\n`;

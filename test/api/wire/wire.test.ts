@@ -121,7 +121,7 @@ function startOf(message: Message, none: string): unknown {
 
 function codecNumbers(names: unknown): number[] {
   const numbers = (names as (string | number)[]).map((name) =>
-    name === 'CODEC_NONE' ? 0 : name === 'CODEC_ZSTD' ? 1 : Number(name),
+    name === 'CODEC_NONE' ? 0 : name === 'CODEC_ZSTD' ? 1 : name === 'CODEC_ZSTD_LABELS' ? 2 : Number(name),
   );
   return [...new Set(numbers)];
 }
