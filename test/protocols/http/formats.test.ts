@@ -120,6 +120,38 @@ describe('JSON', () => {
     expect(result).toMatchObject({ rejected: 1, problems: [{ line: 1 }] });
   });
 
+  it.each(['[', '{', '[\n[', '[{"m":0},', '{"m":[', '{\n "m": [', '[\noops', '{\n "m":'])(
+    'loses no good line after %j, and counts every bad one',
+    (broken) => {
+      for (const indentation of ['', '  ']) {
+        const good = Array.from({ length: 100 }, (_, index) => `{"m":${index}}`);
+        const result = json([broken, ...good.map((line) => indentation + line)].join('\n'));
+        expect([texts(result), result.rejected]).toEqual([good, broken.split('\n').length]);
+      }
+    },
+  );
+
+  it.each([
+    ['an item a line', '[\n{"m":"a"},\n{"m":oops},\n{"m":"b"}\n]', 3],
+    ['pretty-printed', JSON.stringify([{ m: 'a' }, { m: 7, n: [{}] }, { m: 'b' }], null, 2).replace('7', 'oops'), 5],
+  ])('keeps the good items of a broken array: %s', (_, body, line) => {
+    const result = json(body, { messageFields: ['m'] });
+    expect(texts(result)).toEqual(['a', 'b']);
+    expect(result.problems).toMatchObject([{ line: 1 }, { line }, { line: body.split('\n').length }]);
+  });
+
+  it('says how much is lost of a broken line with several objects', () => {
+    const result = json('{}{oops}{}\n[{},oops,{},{}]');
+    expect(texts(result)).toEqual(['{}']);
+    expect(result.problems.map(({ message }) => /the last (\d+) bytes/.exec(message)?.[1])).toEqual(['8', '15']);
+  });
+
+  it('does not read the rest of the body again for each line that opens something', () => {
+    const result = json(`${'[\n'.repeat(500)}${'\n'.repeat(2 ** 20)}{}`);
+    expect([texts(result), result.rejected]).toEqual([['{}'], 500]);
+    expect(result.problems.filter(({ message }) => message.includes('begins here')).length).toBeLessThan(4);
+  });
+
   it('agrees with JSON.parse line by line, whatever is cut off', () => {
     const text = fc.string({ unit: 'binary', maxLength: 8 });
     const source = fc.constantFrom('a', 'b', 'ab', '', 'é"');

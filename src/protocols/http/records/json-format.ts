@@ -10,6 +10,9 @@ import { encodingOfBody } from './lines-format.js';
 const lineFeed = 10;
 const openingBrace = 0x7b;
 const openingBracket = 0x5b;
+const closingBrace = 0x7d;
+const comma = 0x2c;
+const quote = 0x22;
 const notAnObject = 'a record must be a JSON object; send other text as plain lines';
 
 export const jsonFormat: Format<JsonOptions> = {
@@ -38,8 +41,12 @@ class JsonBody {
   /** The line that `out.line` counts, without its line feed. */
   #lineStart = 0;
   #lineEnd = -1;
-  /** Up to here, reading across lines has failed already. Trying again from each line would take quadratic time. */
+  /** Up to here, reading across lines has failed already. Trying again from each line could take quadratic time. */
   #failedUntil = 0;
+  /** What those failures have read. */
+  #wastedBytes = 0;
+  /** The items of a broken array are taken one by one, and have commas between them. */
+  #skipsCommas = false;
 
   constructor(body: Buffer, out: RecordWriter, options: JsonOptions) {
     this.#body = body;
@@ -52,6 +59,7 @@ class JsonBody {
     for (let at = 0; at < body.length;) {
       const byte = body[at];
       if (byte === lineFeed || byte === 13 || byte === 0x20 || byte === 9) at += 1;
+      else if (byte === comma && this.#skipsCommas) at += 1;
       // A byte order mark may begin any line, since files are joined with cat.
       else if (byte === 0xef && body[at + 1] === 0xbb && body[at + 2] === 0xbf) at += 3;
       else at = this.#take(at);
@@ -68,12 +76,19 @@ class JsonBody {
     }
     const error = this.#read(start, this.#lineEnd);
     if (error === undefined) return this.#write(start);
-    if (error.position < this.#lineEnd || start < this.#failedUntil) return this.#rejectLine(error);
+    const mayTry = start >= this.#failedUntil || this.#wastedBytes < 2 * this.#body.length;
+    if (error.position < this.#lineEnd || !mayTry) return this.#rejectLine(start, error);
     const laterError = this.#read(start, this.#body.length);
     if (laterError === undefined) return this.#write(start);
-    this.#failedUntil = laterError.position;
+    this.#noteFailure(start, laterError.position);
+    if (first === openingBracket) this.#skipsCommas = true;
     const isPrettyPrinted = this.#restOfLine(start + 1) === undefined;
-    return isPrettyPrinted ? this.#rejectDocument(start, laterError) : this.#rejectLine(error);
+    return isPrettyPrinted ? this.#rejectDocument(start, laterError) : this.#rejectLine(start, error);
+  }
+
+  #noteFailure(start: number, end: number): void {
+    this.#failedUntil = Math.max(this.#failedUntil, end);
+    this.#wastedBytes += end - start;
   }
 
   #read(start: number, end: number): JsonError | undefined {
@@ -83,7 +98,7 @@ class JsonBody {
       if (this.#body[start] === openingBrace) this.#records.read();
       else scanner.readValue();
       const next = this.#restOfLine(scanner.position);
-      if (next !== undefined && next !== openingBrace) scanner.finish();
+      if (next !== undefined && next !== openingBrace && !(next === comma && this.#skipsCommas)) scanner.finish();
       return undefined;
     } catch (error) {
       if (error instanceof JsonError) return error;
@@ -134,38 +149,56 @@ class JsonBody {
     return scanner.position;
   }
 
-  #rejectLine({ kind, message, position }: JsonError): number {
+  #rejectLine(start: number, { kind, message, position }: JsonError): number {
     countMalformed(this.#out);
     const where = `at byte ${position - this.#lineStart + 1}`;
-    this.#out.reject('INVALID_ARGUMENT', kind === 'syntax' ? `invalid JSON ${where}: ${message}` : message);
+    const problem = kind === 'syntax' ? `invalid JSON ${where}: ${message}` : message;
+    // Nothing tells for sure where a next record begins in a broken line, so the sender is told how much is lost.
+    const mayHoldSeveral = /}[\s,]*{/.test(this.#body.toString('latin1', start, this.#lineEnd));
+    const extent = `; the last ${this.#lineEnd - start} bytes of the line, with all objects in them, are not stored`;
+    this.#out.reject('INVALID_ARGUMENT', mayHoldSeveral ? problem + extent : problem);
     return this.#lineEnd;
   }
 
-  /** Its inner lines are no records. The next document begins with a line that is not indented. */
-  #rejectDocument(start: number, error: JsonError): number {
+  /** Only a pretty-printed object is one record of several lines. After anything else, each line is stored or counted. */
+  #rejectDocument(start: number, { kind, message, position }: JsonError): number {
     const body = this.#body;
-    const out = this.#out;
-    countMalformed(out);
-    const firstLine = out.line;
-    this.#moveTo(error.position);
-    const errorLine = out.line;
-    const where = `at byte ${error.position - this.#lineStart + 1} of line ${errorLine}`;
-    const what = error.kind === 'syntax' ? `is invalid ${where}` : 'is not taken';
-    out.line = firstLine;
-    out.reject('INVALID_ARGUMENT', `the JSON that begins here ${what}: ${error.message}`);
-    out.line = errorLine;
-    // The items of an array need not be indented, and one of them is not to be stored without the others.
-    const isArray = body[start] === openingBracket;
-    const next = body.indexOf(isArray ? '\n[' : '\n{', error.position - 1);
-    return next < 0 ? body.length : next;
+    countMalformed(this.#out);
+    let [line, lineStart] = [this.#out.line, this.#lineStart];
+    for (let at = this.#lineEnd; at < position; at += 1)
+      if (body[at] === lineFeed) [line, lineStart] = [line + 1, at + 1];
+    const what = kind === 'syntax' ? `is invalid at byte ${position - lineStart + 1} of line ${line}` : 'is not taken';
+    this.#out.reject('INVALID_ARGUMENT', `the JSON that begins here ${what}: ${message}`);
+    return this.#endOfPrettyObject(start) ?? this.#lineEnd;
+  }
+
+  /** Goes by the layout: a line with a key, lines that are indented further than the first, and one with the closing brace. */
+  #endOfPrettyObject(start: number): number | undefined {
+    const body = this.#body;
+    if (body[start] !== openingBrace || this.#restOfLine(this.#lineEnd + 1) !== quote) return undefined;
+    const indentation = this.#afterBlanks(this.#lineStart) - this.#lineStart;
+    for (let lineStart = this.#lineEnd + 1; lineStart > 0; lineStart = body.indexOf(lineFeed, lineStart) + 1) {
+      const at = this.#afterBlanks(lineStart);
+      if (body[at] === lineFeed || at - lineStart > indentation) continue;
+      if (body[at] === closingBrace) return at + 1;
+      this.#noteFailure(start, at);
+      return undefined;
+    }
+    this.#noteFailure(start, body.length);
+    return undefined;
   }
 
   /** The first byte from `from` on that is not blank; undefined when the line has none. */
   #restOfLine(from: number): number | undefined {
+    const byte = this.#body[this.#afterBlanks(from)];
+    return byte === lineFeed ? undefined : byte;
+  }
+
+  #afterBlanks(from: number): number {
     const body = this.#body;
-    for (let at = from; at < body.length && body[at] !== lineFeed; at += 1)
-      if (body[at] !== 0x20 && body[at] !== 13 && body[at] !== 9) return body[at];
-    return undefined;
+    let at = from;
+    while (body[at] === 0x20 || body[at] === 13 || body[at] === 9) at += 1;
+    return at;
   }
 
   #moveTo(position: number): void {
