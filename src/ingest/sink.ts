@@ -128,6 +128,11 @@ export class Sink {
     }
   }
 
+  /** Whether a call of `reserve` is waiting. */
+  get isMemoryAwaited(): boolean {
+    return this.#budget.isAwaited;
+  }
+
   /**
    * Creates a missing topic, and waits through elections. After a failure some of the records may be stored; `isTransient`
    * says whether the sender is to send them again. Failures are counted here.

@@ -51,6 +51,10 @@ export class TestSink {
     for (const record of decodeRecords(format, body, options).records) this.records.push(record);
   }
 
+  get isMemoryAwaited(): boolean {
+    return this.budget.isAwaited;
+  }
+
   reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
     return this.budget.acquire(bytes, signal);
   }

@@ -32,6 +32,7 @@ export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[])
     authenticator,
     routes: [...apiRoutes(parts), ...otherRoutes],
     reserve: (bytes, signal) => sink.reserve(bytes, signal),
+    isMemoryAwaited: () => sink.isMemoryAwaited,
     onRefused: (protocol, error) => sink.refused(protocol, error),
   });
   tls?.onRenewal(() => server.renewTls(tls.options()));

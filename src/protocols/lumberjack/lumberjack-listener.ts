@@ -6,11 +6,13 @@ import { Rounds } from '../../base/rounds.js';
 import { Slots } from '../../base/slots.js';
 import { formatAddress } from '../../platform/listen.js';
 import { ConfiguredIdentity } from '../common/configured-identity.js';
+import { StallWatch } from '../common/stall-watch.js';
 import { TcpServer } from '../common/tcp-server.js';
 import { lumberjackFormat } from './format.js';
 import { ackFrame, countEvents } from './frames.js';
 import { WindowMemory } from './window-memory.js';
 import { WindowReader } from './window-reader.js';
+import type { LogboomError } from '../../base/errors.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
 import type { Connection } from '../common/tcp-server.js';
 import type { CountJob, EventCount } from './frames.js';
@@ -58,6 +60,15 @@ export class LumberjackListener implements Listener {
     const bytesMax = sink.limits.bodyBytes;
     const memory = new WindowMemory({ sink, clock: environment.clock, overdraft: this.#overdraft });
     let isIdle = true;
+    let isReading = false;
+    let stall: LogboomError | undefined;
+    const stallWatch = new StallWatch(
+      { clock: environment.clock, isMemoryAwaited: () => isReading && sink.isMemoryAwaited },
+      (error) => {
+        stall = error;
+        connection.stopReading(0, 0);
+      },
+    );
     const acknowledge = (sequence: number): void => {
       if (socket.writableLength > unreadAckBytesMax) socket.destroy();
       else if (socket.writable) socket.write(ackFrame(sequence));
@@ -67,11 +78,15 @@ export class LumberjackListener implements Listener {
       bytesMax,
       read: async (isInWindow) => {
         isIdle = !isInWindow;
+        isReading = true;
         const chunk = await connection.read(isInWindow);
+        isReading = false;
+        if (stall !== undefined) throw stall;
+        stallWatch.count(chunk?.length ?? 0);
         isIdle = false;
         return chunk;
       },
-      reserve: (bytes) => memory.reserve(bytes),
+      reserve: (bytes) => memory.reserve(bytes).then(() => stallWatch.start()),
       count: (compressed) => {
         const frame = new Uint8Array(compressed);
         return workers.run<CountJob, EventCount>(countEvents, { frame, bytesMax }, [frame.buffer]);
@@ -81,12 +96,14 @@ export class LumberjackListener implements Listener {
     try {
       for (let sequence; (sequence = await this.#storeNext(reader)) !== undefined;) {
         acknowledge(sequence);
+        stallWatch.stop();
         memory.release();
         connection.restartTimeout();
       }
     } catch (error) {
       if (!this.#isDraining) throw error;
     } finally {
+      stallWatch.stop();
       memory.release();
       await keepAlive.stop();
     }

@@ -52,6 +52,7 @@ class Exports {
       bodyBytesMax: sink.limits.bodyBytes,
       receiveTimeoutMs: configuration.ingest.receiveTimeoutMs,
       reserve: (bytes, signal) => sink.reserve(bytes, signal),
+      isMemoryAwaited: () => sink.isMemoryAwaited,
     });
   }
 

@@ -50,6 +50,7 @@ async function start(parts: Partial<HttpServerParts> = {}) {
       seen.reservedBytes += bytes;
       return Promise.resolve(() => (seen.reservedBytes -= bytes));
     },
+    isMemoryAwaited: () => false,
     ...parts,
   });
   const port = await server.run();
@@ -136,7 +137,7 @@ describe('bodies', () => {
     const { open, seen } = await start();
     const sender = open();
     await sender.ask(head('POST /echo', 'Content-Length: 200000', 'Expect: 100-continue') + 'x'.repeat(100_000));
-    await expect.poll(() => seen.reservedBytes).toBe(200_000);
+    await expect.poll(() => seen.reservedBytes).toBeGreaterThanOrEqual(100_000);
     sender.socket.destroy();
     await expect.poll(() => seen).toEqual({ reservedBytes: 0, refusals: ['echo CANCELLED'] });
   });
@@ -150,6 +151,27 @@ describe('bodies', () => {
     const answers = await Promise.all(texts.map(echoed));
     expect(answers.map((answer, index) => answer.includes(`"${texts[index]}"`))).toEqual([true, true, true]);
     expect(budget.tryAcquire(2 * 2 ** 20)).toBeDefined();
+  });
+
+  it('that stall hold at most twice what has arrived, and only until another waits for it', async () => {
+    const budget = new ReadBudget({ inFlightBytesMax: 140_000, waitingItemsMax: Infinity });
+    const { open, clock, seen } = await start({
+      bodyBytesMax: 2 ** 23,
+      reserve: (bytes, signal) => budget.acquire(bytes, signal),
+      isMemoryAwaited: () => budget.isAwaited,
+    });
+    const stalled = open();
+    await stalled.ask(head('POST /echo', 'Content-Length: 2000000', 'Expect: 100-continue') + 'x'.repeat(70_000));
+    await expect.poll(() => budget.usedBytes).toBeGreaterThan(0);
+    expect(budget.usedBytes).toBeLessThanOrEqual(140_000);
+    await clock.advance(30_000);
+    expect(seen.refusals).toEqual([]);
+    const answer = open().ask(post('/echo', 'y'.repeat(20_000)), /}\n/);
+    await expect.poll(() => budget.isAwaited).toBe(true);
+    const refusal = stalled.ask('x', /}\n/);
+    await clock.advance(3000);
+    expect(await refusal).toMatch(/HTTP\/1.1 503.*while other senders waited/s);
+    expect(await answer).toMatch(/^HTTP\/1.1 200/);
   });
 
   it('of pipelined requests are taken one after another', async () => {

@@ -66,6 +66,20 @@ test('a sender that stalls in a window is cut off, and its memory is free again'
   expect([sink.refusals, sink.budget.usedBytes]).toEqual([[expect.stringContaining('ingest.receiveTimeoutMs')], 0]);
 });
 
+test('a sender that stalls in a window is cut off within seconds when another waits for its memory', async () => {
+  const clock = new ManualClock();
+  const { sink, port } = await startListener(LumberjackListener, ['--ingest-in-flight-bytes=16KiB'], clock);
+  const sender = await Sender.connect(port);
+  await sender.send(windowOf(['x'.repeat(5000)]).subarray(0, -1));
+  await soon(() => sink.budget.usedBytes).toBeGreaterThan(0);
+  await clock.advance(9000);
+  expect(sink.refusals).toEqual([]);
+  const reserved = sink.budget.acquire(16_384, new AbortController().signal);
+  await clock.advance(3000);
+  await reserved;
+  await soon(() => sink.refusals).toEqual([expect.stringContaining('while other senders waited')]);
+});
+
 test('draining acknowledges the window that is being stored, and closes the other connections', async () => {
   const { sink, port, listener } = await startListener(LumberjackListener);
   const release = sink.hold();

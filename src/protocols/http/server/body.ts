@@ -8,6 +8,7 @@ import { LogboomError } from '../../../base/errors.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
 import { freeBytes } from '../../../platform/free-bytes.js';
+import { StallWatch } from '../../common/stall-watch.js';
 
 export interface BodyReaderParts {
   readonly clock: Clock;
@@ -15,6 +16,8 @@ export interface BodyReaderParts {
   readonly receiveTimeoutMs: number;
   /** Takes bytes of the node's budget, and answers the function that gives them back. */
   readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
+  /** Whether somebody waits for that budget. */
+  readonly isMemoryAwaited: () => boolean;
 }
 
 /** A request of HTTP/1, or a bare stream, whose length is not announced. */
@@ -33,7 +36,6 @@ export interface BodyRequest {
 
 /** Read before anything is reserved. A connection buffers about as much by itself. */
 const unreservedBytes = 64 * 1024;
-const firstReservationBytes = 1024 * 1024;
 
 /**
  * Memory is reserved as a body arrives, not as it is announced, so that a sender that stalls keeps little from the others.
@@ -68,8 +70,9 @@ export class BodyReader {
         if (needed > bytesMax) throw tooLarge();
         if (needed > Math.max(unreservedBytes, reserved)) {
           chunks.pauseClock();
-          const wanted = Math.min(expected, Math.max(needed, 2 * reserved, firstReservationBytes));
+          const wanted = Math.min(expected, 2 * needed);
           reserved = (await this.#reserveMore(wanted - reserved, reserved > 0, asked)) ? wanted : Infinity;
+          chunks.watchForStall();
         }
         if (needed > body.length) {
           // Pages that nothing was written to take no memory.
@@ -119,10 +122,11 @@ class Chunks {
   readonly #request: Source;
   readonly #signal: AbortSignal;
   readonly #parts: BodyReaderParts;
+  readonly #stallWatch: StallWatch;
   #timer: Timer | undefined;
   #leftMs: number;
   #sinceMs = 0;
-  #isLate = false;
+  #failure: LogboomError | undefined;
   #waiting: (() => void) | undefined;
   readonly #wake = (): void => this.#waiting?.();
 
@@ -131,6 +135,7 @@ class Chunks {
     this.#signal = signal;
     this.#parts = parts;
     this.#leftMs = parts.receiveTimeoutMs;
+    this.#stallWatch = new StallWatch(parts, (error) => this.#fail(error));
     request.on('readable', this.#wake).on('end', this.#wake);
     signal.addEventListener('abort', this.#wake);
   }
@@ -140,9 +145,12 @@ class Chunks {
     for (;;) {
       this.#signal.throwIfAborted();
       const chunk = this.#request.read() as Buffer | null;
-      if (chunk !== null) return chunk;
+      if (chunk !== null) {
+        this.#stallWatch.count(chunk.length);
+        return chunk;
+      }
       if (this.#request.complete ?? this.#request.readableEnded) return undefined;
-      if (this.#isLate) throw tooSlow(this.#parts.receiveTimeoutMs);
+      if (this.#failure !== undefined) throw this.#failure;
       this.#timer ??= this.#runClock();
       await new Promise<void>((resolve) => (this.#waiting = resolve));
     }
@@ -150,13 +158,19 @@ class Chunks {
 
   /** The time until the next read is the node's, not the sender's. */
   pauseClock(): void {
+    this.#stallWatch.stop();
     if (this.#timer === undefined) return;
     this.#timer.cancel();
     this.#timer = undefined;
     this.#leftMs -= this.#parts.clock.monotonicMs() - this.#sinceMs;
   }
 
+  watchForStall(): void {
+    this.#stallWatch.start();
+  }
+
   close(): void {
+    this.#stallWatch.stop();
     this.#timer?.cancel();
     this.#request.off('readable', this.#wake).off('end', this.#wake);
     this.#signal.removeEventListener('abort', this.#wake);
@@ -165,10 +179,12 @@ class Chunks {
   #runClock(): Timer {
     const { clock } = this.#parts;
     this.#sinceMs = clock.monotonicMs();
-    return clock.setTimer(Math.max(0, this.#leftMs), () => {
-      this.#isLate = true;
-      this.#wake();
-    });
+    return clock.setTimer(Math.max(0, this.#leftMs), () => this.#fail(tooSlow(this.#parts.receiveTimeoutMs)));
+  }
+
+  #fail(error: LogboomError): void {
+    this.#failure ??= error;
+    this.#wake();
   }
 }
 
