@@ -1,3 +1,4 @@
+import { asBearer } from '../common/basic-authentication.js';
 import { toServiceError } from './errors.js';
 import type { ServerInterceptor, ServerInterceptingCallInterface as ServerCall } from '@grpc/grpc-js';
 import type { Authenticator } from '../../auth/authenticator.js';
@@ -10,8 +11,10 @@ const openRequestBytesMax = 1024;
 /**
  * Turns away calls without a valid token before anything of their requests is read: what strangers send must not fill the
  * memory of the node. Reflection, which has no rights of its own, is for everybody who passes here.
+ *
+ * @param basicPaths of the methods that also take basic authentication
  */
-export function rejectUnauthenticated(authenticator: Authenticator): ServerInterceptor {
+export function rejectUnauthenticated(authenticator: Authenticator, basicPaths: readonly string[]): ServerInterceptor {
   const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
     if (path.startsWith(openService)) {
       // The limit of the server is one for appends, and a connection has thousands of calls.
@@ -25,7 +28,8 @@ export function rejectUnauthenticated(authenticator: Authenticator): ServerInter
     call.start = (listener): void =>
       start({
         onReceiveMetadata: (metadata) => {
-          const refusal = authenticator.refusalOf(method, metadata.get('authorization')[0]?.toString());
+          const given = metadata.get('authorization')[0]?.toString();
+          const refusal = authenticator.refusalOf(method, basicPaths.includes(path) ? asBearer(given) : given);
           if (refusal === undefined) listener.onReceiveMetadata(metadata);
           else call.sendStatus(toServiceError(refusal));
         },

@@ -55,6 +55,7 @@ export class GrpcServer implements ServesGrpc {
 
   constructor(parts: GrpcServerParts) {
     this.#parts = parts;
+    const basicPaths = parts.handlers.filter(({ takesBasic }) => takesBasic).map(({ method }) => method.path);
     this.#server = new Server({
       'grpc.max_receive_message_length': parts.messageBytesMax,
       'grpc.max_send_message_length': -1,
@@ -63,7 +64,7 @@ export class GrpcServer implements ServesGrpc {
       'grpc.keepalive_timeout_ms': parts.keepaliveTimeoutMs,
       // It would count and trace every call and message.
       'grpc.enable_channelz': 0,
-      ...(parts.authenticator.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.authenticator)] }),
+      ...(parts.authenticator.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.authenticator, basicPaths)] }),
     });
     for (const { method, handle } of parts.handlers)
       this.#server.register(method.path, handle, asIs, asIs, method.kind);

@@ -19,6 +19,8 @@ import { toServiceError } from './errors.js';
 
 export interface GrpcHandler {
   readonly method: { readonly path: string; readonly kind: Method['kind'] | 'clientStream' };
+  /** The token may also be the password of basic authentication. */
+  readonly takesBasic?: boolean;
   /** Its messages are Buffers. */
   readonly handle: UntypedHandleCall;
 }

@@ -6,6 +6,7 @@ import { ErrorReporter } from '../../api/common/error-reporter.js';
 import { LogboomError } from '../../base/errors.js';
 import { bodyTooLarge, isTransient } from '../../ingest/errors.js';
 import { boundedText, encodeStatus, statusTrailer } from '../../proto/status.js';
+import { asBearer } from '../common/basic-authentication.js';
 import type { ListenerParts } from '../common/listener.js';
 import type { GrpcHandler } from '../grpc/handlers.js';
 import { BodyReader } from '../http/server/body.js';
@@ -31,6 +32,7 @@ export function otlpGrpcHandler(parts: Parts): GrpcHandler {
   const errors = new ErrorReporter(parts.environment);
   return {
     method: { path: '/opentelemetry.proto.collector.logs.v1.LogsService/Export', kind: 'clientStream' },
+    takesBasic: true,
     handle: (call: Call, respond: sendUnaryData<Buffer>) =>
       void exports.serve(call).then(
         (response) => respond(null, response),
@@ -67,7 +69,7 @@ class Exports {
     call.once('cancelled', () => ended.abort(callerGaveUp));
     const header = (name: string): string | undefined => call.metadata.get(name)[0]?.toString() || undefined;
     const topic = header('x-logboom-topic') ?? header('x-scope-orgid') ?? configuration.ingest.topic;
-    const context = { authorization: header('authorization'), signal: ended.signal };
+    const context = { authorization: asBearer(header('authorization')), signal: ended.signal };
     const releases: (() => void)[] = [];
     try {
       let message: Buffer;

@@ -159,7 +159,10 @@ test('a call is refused by its token, its size or its pace, and told to retry wh
     expect(detailsOf(error)).toMatchObject({ errorInfo: { reason: 'REQUEST_TOO_LARGE' }, hasRetryInfo: false });
   }
   expect(await grpc(request, { authorization })).toEqual({});
-  expect(await stored('logs', token)).toEqual(['a']);
+  const basic = (password: string) => ({ authorization: `Basic ${btoa(`anyone:${password}`)}` });
+  expect(await grpc(requestOfLines('b'), basic(token))).toEqual({});
+  expect(await grpc(request, basic('wrong'))).toMatchObject({ code: status.UNAUTHENTICATED });
+  expect(await stored('logs', token)).toEqual(['a', 'b']);
 
   const impatient = await startTestNode({ flags: [...flags, ...limits.with(2, '--ingest-wait-ms=10')] });
   const senders = sendersOf(impatient);

@@ -4,6 +4,7 @@ import type { RequestContext } from '../../../api/api.js';
 import { callerGaveUp } from '../../../api/common/calls.js';
 import type { LogboomError } from '../../../base/errors.js';
 import type { Clock } from '../../../base/ports/clock.js';
+import { asBearer } from '../../common/basic-authentication.js';
 import type { BodyReader } from './body.js';
 import { jsonBody, type Body } from './errors.js';
 
@@ -157,12 +158,4 @@ export class Exchange {
     response.once('close', () => timer.cancel());
     request.once('end', end).resume();
   }
-}
-
-/** Many senders can only do basic authentication: its password is the token, and its user name is ignored. */
-function asBearer(authorization: string | undefined): string | undefined {
-  const encoded = /^Basic +(\S+) *$/i.exec(authorization ?? '')?.[1];
-  if (encoded === undefined) return authorization;
-  const pair = Buffer.from(encoded, 'base64').toString();
-  return `Bearer ${pair.slice(pair.indexOf(':') + 1)}`;
 }
