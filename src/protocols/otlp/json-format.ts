@@ -6,13 +6,22 @@ import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { copyBytes, JsonError, JsonScanner } from '../../parsers/json-scanner.js';
 import { countMalformed } from '../common/malformed.js';
-import { logRecord, exportRequest, scalarOf, type JsonField, type JsonMessage } from './json-schema.js';
+import {
+  logRecord,
+  exportRequest,
+  resourceLogs,
+  scopeLogs,
+  scalarOf,
+  type JsonField,
+  type JsonMessage,
+} from './json-schema.js';
 import { decodeExport } from './protobuf-format.js';
 
 export const otlpJson: Format<undefined> = {
   name: 'otlp-json',
   decode(body, out) {
-    decodeExport(new Transcoder(body, out).request(), out);
+    const transcoder = new Transcoder(body, out);
+    decodeExport(transcoder.request(), out, transcoder.problems);
   },
 };
 
@@ -22,9 +31,11 @@ const jsonNestingMax = 1200;
 const lengthBytes = 5;
 
 class Transcoder {
+  /** Of malformed resources and scopes, by where their ResourceLogs or ScopeLogs starts in the protobuf. */
+  readonly problems = new Map<number, string>();
   readonly #out: RecordWriter;
   readonly #requestScanner = new JsonScanner(jsonNestingMax);
-  /** Apart from the other, which then still stands before a record that turns out to be bad. */
+  /** Apart from the other, which then still stands before a record, resource or scope that turns out to be bad. */
   readonly #recordScanner = new JsonScanner(jsonNestingMax);
   #target: Buffer;
   #length = 0;
@@ -53,30 +64,45 @@ class Transcoder {
   }
 
   #members(scanner: JsonScanner, message: JsonMessage): void {
+    const start = this.#length;
+    const isGroup = message === resourceLogs || message === scopeLogs;
     for (scanner.enterObject(); scanner.nextKey();) {
       const field = message.find(scanner.bytes, scanner.start, scanner.end);
       this.#hasForeignKey ||= field === undefined;
       if (field === undefined || scanner.peek() === 'null') scanner.readValue();
+      else if (isGroup && !field.isRepeated) this.#description(field, start);
       else if (!field.isRepeated) this.#value(scanner, field);
       else if (field.type === logRecord) for (scanner.enterArray(); scanner.nextItem();) this.#record(field);
       else for (scanner.enterArray(); scanner.nextItem();) this.#value(scanner, field);
     }
   }
 
+  #description(field: JsonField, groupStart: number): void {
+    const problem = this.#tryValue(field);
+    if (problem !== undefined) this.problems.set(groupStart, problem);
+  }
+
   #record(field: JsonField): void {
+    const problem = this.#tryValue(field);
+    if (problem !== undefined) this.#out.reject('INVALID_ARGUMENT', `it is malformed: ${problem}`);
+  }
+
+  /** Skips a value that does not fit its field, and answers why. */
+  #tryValue(field: JsonField): string | undefined {
     const outer = this.#requestScanner;
     const length = this.#length;
     try {
       this.#recordScanner.reset(outer.input, outer.position);
       this.#value(this.#recordScanner, field);
       outer.position = this.#recordScanner.position;
+      return undefined;
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
       // Throws in its turn if it is the JSON itself that is broken, after which no next record can be found.
       outer.readValue();
       countMalformed(this.#out);
       this.#length = length;
-      this.#out.reject('INVALID_ARGUMENT', `it is malformed: ${error.message} at byte ${error.position}`);
+      return `${error.message} at byte ${error.position}`;
     }
   }
 

@@ -60,12 +60,12 @@ const scope = new JsonMessage()
   .with(2, 'version', 'string')
   .with(3, 'attributes', [keyValue])
   .with(4, 'droppedAttributesCount', 'uint32');
-const scopeLogs = new JsonMessage()
+export const scopeLogs: JsonMessage = new JsonMessage()
   .with(1, 'scope', scope)
   .with(2, 'logRecords', [logRecord])
   .with(3, 'schemaUrl', 'string');
 const resource = new JsonMessage().with(1, 'attributes', [keyValue]).with(2, 'droppedAttributesCount', 'uint32');
-const resourceLogs = new JsonMessage()
+export const resourceLogs: JsonMessage = new JsonMessage()
   .with(1, 'resource', resource)
   .with(2, 'scopeLogs', [scopeLogs])
   .with(3, 'schemaUrl', 'string');

@@ -11,11 +11,15 @@ import { countMalformed } from '../common/malformed.js';
 import { RecordFields } from './record-fields.js';
 import { AnyValue, Values, type Pair } from './values.js';
 
-export const otlpProtobuf: Format<undefined> = { name: 'otlp-protobuf', decode: decodeExport };
+export const otlpProtobuf: Format<undefined> = {
+  name: 'otlp-protobuf',
+  decode: (body, out) => decodeExport(body, out, new Map()),
+};
 
-export function decodeExport(body: Buffer, out: RecordWriter): void {
+/** @param problems known to be in resources and scopes, by where their ResourceLogs or ScopeLogs starts */
+export function decodeExport(body: Buffer, out: RecordWriter, problems: ReadonlyMap<number, string>): void {
   try {
-    new ExportDecoder(body, out).request();
+    new ExportDecoder(body, out, problems).request();
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
     throw new LogboomError('INVALID_ARGUMENT', `the body is no ExportLogsServiceRequest in protobuf: ${error.message}`);
@@ -35,8 +39,10 @@ class ExportDecoder {
   readonly #out: RecordWriter;
   readonly #values: Values;
   readonly #fields: RecordFields;
+  readonly #problems: ReadonlyMap<number, string>;
 
-  constructor(bytes: Buffer, out: RecordWriter) {
+  constructor(bytes: Buffer, out: RecordWriter, problems: ReadonlyMap<number, string>) {
+    this.#problems = problems;
     this.#bytes = bytes;
     this.#out = out;
     this.#values = new Values(bytes, out.limits.nesting);
@@ -70,6 +76,8 @@ class ExportDecoder {
 
   /** What a ResourceLogs or ScopeLogs says about all its records. Fields come in any order, so this is a pass of its own. */
   #describe(start: number, end: number, names: Names): Pair[] | LogboomError {
+    const problem = this.#problems.get(start);
+    if (problem !== undefined) return new LogboomError('INVALID_ARGUMENT', `its ${names.of} is malformed: ${problem}`);
     const pairs: Pair[] = [];
     const texts = new Map<string, string>();
     const keep = (name: string, text: string): void => void (text === '' ? texts.delete(name) : texts.set(name, text));

@@ -192,6 +192,20 @@ describe('OTLP in JSON', () => {
       expect(textsOf(fromJson(body))).toEqual([]);
   });
 
+  test('a malformed resource or scope costs its own records only, wherever it stands', () => {
+    const logRecords = (line: string) => [{ body: text(line) }];
+    const bad = { attributes: [{ key: 'k', value: { intValue: 'x' } }] };
+    const resourceLogs = [
+      { resource: bad, scopeLogs: [{ logRecords: logRecords('a') }] },
+      { scopeLogs: [{ logRecords: logRecords('b'), scope: bad }, { logRecords: logRecords('kept') }] },
+      { scopeLogs: [{ logRecords: logRecords('c') }], resource: 7 },
+    ];
+    const result = fromJson(JSON.stringify({ resourceLogs }));
+    expect([textsOf(result), result.rejected]).toEqual([['kept'], 3]);
+    const named = result.problems.map(({ message }) => /its (\w+) is malformed/.exec(message)?.[1]);
+    expect(named).toEqual(['resource', 'scope', 'resource']);
+  });
+
   test.each(['[]', '{"resourceLogs":[', '{} {}', around('{"body":}'), around('['.repeat(100_000))])(
     'refuses broken body %#',
     (body) => {
