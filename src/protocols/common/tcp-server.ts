@@ -68,6 +68,11 @@ export class Connection {
     }
   }
 
+  /** Whether the sender ended the bytes by itself: no reset, no timeout, and no answer to `stopReading`. */
+  get hasEndedFreely(): boolean {
+    return this.socket.readableEnded && this.#ending === undefined;
+  }
+
   restartTimeout(): void {
     this.#waitedMs = 0;
   }

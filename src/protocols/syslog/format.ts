@@ -1,7 +1,7 @@
 /**
  * Turns syslog messages into records. A body is what the listener has gathered from all senders, one entry a message:
  *
- *     length of the message (4 bytes) | missing bytes (4) | length of the peer (1) | peer | message
+ *     length of the message (4 bytes) | missing bytes (4) | unfinished (1) | length of the peer (1) | peer | message
  */
 import { assert } from '../../base/assert.js';
 import { facilityNames, parseSyslog, severityNames } from '../../parsers/syslog.js';
@@ -16,20 +16,23 @@ import type { TimeZone } from '../../parsers/time-zone.js';
 export interface Entry {
   readonly message: Buffer;
   readonly missingBytes: number;
+  /** The connection was cut before the end of the line. */
+  readonly isUnfinished?: boolean;
   /** The sender's IP address. */
   readonly peer: string;
 }
 
-const headerBytes = 9;
+const headerBytes = 10;
 export const entryOverheadBytesMax = headerBytes + 255;
 
 export const entryBytes = ({ message, peer }: Entry): number => headerBytes + peer.length + message.length;
 
 /** Answers the end of the entry. */
-export function writeEntry({ message, missingBytes, peer }: Entry, body: Buffer, at: number): number {
+export function writeEntry({ message, missingBytes, isUnfinished, peer }: Entry, body: Buffer, at: number): number {
   body.writeUInt32LE(message.length, at);
   body.writeUInt32LE(Math.min(missingBytes, 0xffff_ffff), at + 4);
-  body[at + 8] = peer.length;
+  body[at + 8] = isUnfinished ? 1 : 0;
+  body[at + 9] = peer.length;
   const start = at + headerBytes + body.write(peer, at + headerBytes, 'latin1');
   body.set(message, start);
   return start + message.length;
@@ -46,15 +49,18 @@ export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: n
     zones.set(timeZone, zone);
     const writer = new MessageWriter(out, { nowMs, zone });
     for (let at = 0, end; at < body.length; at = end) {
-      const start = at + headerBytes + body.readUInt8(at + 8);
+      const start = at + headerBytes + body.readUInt8(at + 9);
       end = start + body.readUInt32LE(at);
       const peer = body.toString('latin1', at + headerBytes, start);
-      writer.write({ message: body.subarray(start, end), missingBytes: body.readUInt32LE(at + 4), peer });
+      const missingBytes = body.readUInt32LE(at + 4);
+      writer.write({ message: body.subarray(start, end), missingBytes, isUnfinished: body[at + 8] === 1, peer });
     }
   },
 };
 
 type Pair = readonly [string, string];
+
+const unfinishedMark: Pair = ['unfinished', 'true'];
 
 class MessageWriter {
   readonly #out: RecordWriter;
@@ -73,6 +79,7 @@ class MessageWriter {
     if (parsed?.priority === undefined) return this.#writeWhole(entry, 'not syslog');
     const labels = this.#labels(parsed.host ?? entry.peer, parsed.app);
     const attributes = attributesOf(parsed, parsed.priority);
+    if (entry.isUnfinished) attributes.push(unfinishedMark);
     let fieldBytes = labels.encoded.length;
     for (const [key, value] of attributes) fieldBytes += Buffer.byteLength(key + value) + fieldOverheadBytes;
     if (!fieldsFit(out, labels.count + attributes.length, fieldBytes))
@@ -84,11 +91,12 @@ class MessageWriter {
     out.end(labels);
   }
 
-  #writeWhole({ message, missingBytes, peer }: Entry, why: string): void {
+  #writeWhole({ message, missingBytes, isUnfinished, peer }: Entry, why: string): void {
     const labels = this.#labels(peer, undefined);
     this.#out.begin();
     writeFittingValue(this.#out, message, labels.encoded.length, missingBytes);
     this.#out.attribute('unparsed', why);
+    if (isUnfinished) this.#out.attribute(...unfinishedMark);
     this.#out.end(labels);
   }
 

@@ -3,8 +3,9 @@
 /**
  * @param message valid during the call only
  * @param missingBytes what the message lacks at its end: it was too long, or the connection ended in it
+ * @param isUnfinished it is a line whose end never came, so that nobody knows how much it lacks
  */
-export type OnMessage = (message: Buffer, missingBytes: number) => void;
+export type OnMessage = (message: Buffer, missingBytes: number, isUnfinished: boolean) => void;
 
 const [nul, lineFeed, carriageReturn, space, zero, nine, lessThan] = [0, 10, 13, 32, 48, 57, 60];
 const lengthDigitsMax = 9;
@@ -75,9 +76,13 @@ export class SyslogFramer {
     return hasEnded;
   }
 
-  /** The connection has ended: an unfinished frame is a message too. */
-  end(): void {
-    if (this.isInFrame) this.#finish(nothing);
+  /**
+   * The connection has ended: an unfinished frame is a message too.
+   *
+   * @param wasCut not by the sender, whose last line needs no line ending
+   */
+  end(wasCut = false): void {
+    if (this.isInFrame) this.#finish(nothing, wasCut);
   }
 
   /** Answers where to go on in the chunk. */
@@ -116,7 +121,7 @@ export class SyslogFramer {
     this.#lastByte = bytes.at(-1) ?? this.#lastByte;
   }
 
-  #finish(rest: Buffer): void {
+  #finish(rest: Buffer, wasCut = false): void {
     const isCounted = this.#state === 'counted';
     let length = isCounted ? this.#length : this.#seenBytes + rest.length;
     if (!isCounted && (rest.at(-1) ?? this.#lastByte) === carriageReturn) length -= 1;
@@ -133,7 +138,7 @@ export class SyslogFramer {
     this.#held = nothing;
     this.#heldBytes = this.#seenBytes = this.#length = 0;
     this.#lastByte = nul;
-    if (message.length > 0) this.#onMessage(message, missingBytes);
+    if (message.length > 0) this.#onMessage(message, missingBytes, wasCut && !isCounted);
   }
 }
 

@@ -86,8 +86,8 @@ export class SyslogListener implements Listener {
   async #serve(connection: Connection): Promise<void> {
     const queue = this.#queue;
     const { peer } = connection;
-    const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes) =>
-      queue.add({ message, missingBytes, peer }),
+    const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) =>
+      queue.add({ message, missingBytes, isUnfinished, peer }),
     );
     try {
       for (let chunk; (chunk = await connection.read(framer.isInFrame)) !== undefined;) {
@@ -95,9 +95,10 @@ export class SyslogListener implements Listener {
         if (framer.push(chunk)) connection.restartTimeout();
       }
     } finally {
+      const wasCut = !connection.hasEndedFreely;
       // The connection keeps its place among ingest.connections while it waits, or last frames could fill the memory.
       while (framer.isInFrame && queue.bytes >= this.#holdBytes) await queue.shrunk();
-      framer.end();
+      framer.end(wasCut);
     }
   }
 

@@ -153,6 +153,22 @@ test('draining stores what has arrived, an unfinished frame included', async () 
   await sender.closed;
 });
 
+test('a line that the timeout or a drain cuts off is marked, and one that its sender ends by closing is not', async () => {
+  const { sink, port, listener } = await startListener(SyslogListener, ['--ingest-receive-timeout-ms=300']);
+  (await Sender.connect(port)).socket.end('<13>closed');
+  await soon(() => sink.records).toHaveLength(1);
+  await (await Sender.connect(port)).send('late');
+  await soon(() => sink.records).toHaveLength(2);
+  await (await Sender.connect(port)).send('<13>whole\n<13>drained');
+  await listener.drain();
+  expect(sink.records.map(({ text, attributes }) => [text, attributes['unfinished']])).toEqual([
+    ['closed', undefined],
+    ['late', 'true'],
+    ['whole', undefined],
+    ['drained', 'true'],
+  ]);
+});
+
 test('what a stop cannot store is counted', async () => {
   const { sink, port, listener } = await startListener(SyslogListener);
   sink.hold();
