@@ -1,5 +1,5 @@
 import { Readable } from 'node:stream';
-import { gzipSync } from 'node:zlib';
+import { crc32, gunzipSync, gzipSync } from 'node:zlib';
 import { compress } from '@cloudpss/zstd/wasm';
 import { describe, expect, test } from 'vitest';
 import { decompressed } from '../../src/tailer/content/compression.js';
@@ -74,6 +74,24 @@ test('gzip: padding with zeros is no damage, a wrong checksum is', async () => {
   for (const size of [1, 1000])
     expect(await read(Buffer.concat([archive, Buffer.alloc(30)]), size)).toEqual({ text: 'one\n' });
   expect((await read(archive.fill(0, archive.length - 8, archive.length - 4))).code).toBe('ARCHIVE_DAMAGED');
+});
+
+test('gzip: all content comes before the error about what follows it', async () => {
+  const archive = gzip(longText);
+  for (const rest of ['junk\n', '\x1f\x8bjunk and more junk'])
+    for (const size of [1000, archive.length - 8, 2 ** 20]) {
+      const { text, code } = await read(Buffer.concat([archive, Buffer.from(rest, 'latin1')]), size);
+      expect([text.length, code]).toEqual([longText.length, 'ARCHIVE_DAMAGED']);
+    }
+});
+
+test('gzip: a header with extra data, a name, a comment and a checksum', async () => {
+  const header = Buffer.from('\x1f\x8b\x08\x1e\0\0\0\0\0\x03\x04\0ab\0\0app.log\0note\0', 'latin1');
+  const checksum = crc32(header);
+  const archive = Buffer.concat([header, Buffer.from([checksum, checksum >> 8]), gzip('one\n').subarray(10)]);
+  expect(String(gunzipSync(archive))).toBe('one\n');
+  for (const size of [1, 3, 1000]) expect(await read(archive, size)).toEqual({ text: 'one\n' });
+  expect((await read(archive.fill('A', 16, 17))).code).toBe('ARCHIVE_DAMAGED');
 });
 
 test('zstd: skippable frames, and a streamed frame with a checksum as the zstd command writes it', async () => {
