@@ -1,6 +1,6 @@
 /**
  * What a replica's state costs by its layout: bytes that reach the disk and processor time for each byte appended, and
- * how long writes take while flushes run. The figures of docs/decisions/0001-two-databases-a-replica.md are from here.
+ * how long writes take while flushes run. Its figures are in docs/benchmarks.md.
  *
  *     npx tsx bench/state-store-layout.ts [megabytes] [value kilobytes] [directory]
  */

@@ -11,7 +11,7 @@ if (!process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE = '16';
 
 // Record bytes live outside V8's heap but count towards its limits: with a live heap of about 25 MB, V8 runs a full
 // collection for every 20 MB of them, ten a second at 50 MB/s, which took a third of the main thread. At four times the
-// live heap it takes 64 MB (docs/decisions/0003-heap-growing-percent.md).
+// live heap it takes 64 MB (docs/performance.md).
 require('node:v8').setFlagsFromString('--heap-growing-percent=300');
 
 var version = process.versions.node.split('.').map(Number);

@@ -34,8 +34,8 @@ export interface GroupCommitHost {
 }
 
 /**
- * From this size on, a copy into the page cache costs more than it gains: docs/decisions/0009-past-the-page-cache.md. Smaller ones are
- * written and synced in one step: docs/decisions/0014-fewer-hops-an-append.md.
+ * From this size on, a copy into the page cache costs more than it gains. Smaller ones are
+ * written and synced in one step: docs/performance.md.
  */
 const uncachedBytesMin = 256 * 1024;
 const uncached = { uncached: true } as const;

@@ -7,7 +7,7 @@ export interface FlushSchedulerOptions {
   readonly budgetBytes: number;
   /**
    * Unflushed bytes of one store at which it is flushed, at the latest. LevelDB syncs them at once, and commit groups of the log wait
-   * behind them: docs/decisions/0006-flushes-of-8-mib.md.
+   * behind them: docs/performance.md.
    */
   readonly storeBytes: number;
   /** Age of the oldest unflushed write at which a store is flushed at the latest; see {@link SmallFlushes} for when it is little. */

@@ -29,7 +29,7 @@ interface WriteBehindOptions {
 
 /**
  * A write costs the JavaScript thread and a pool thread about as much as an append does: docs/decisions/0013-state-written-behind.md
- * has the measurement. It is {@link groupBytes} that bounds what waits, for each database, and during a flush `heldBytesMax`.
+ * has the reasons. It is {@link groupBytes} that bounds what waits, for each database, and during a flush `heldBytesMax`.
  */
 const heldMsDefault = 1000;
 /** Held bytes that wait no longer. */

@@ -34,7 +34,7 @@ interface Parts {
   readonly sizes: BlobSizes;
 }
 
-/** As for the log: docs/decisions/0009-past-the-page-cache.md. */
+/** As for the log: docs/performance.md. */
 const uncachedBytesMin = 256 * 1024;
 const copyStepBytes = 1 << 20;
 /** Free bytes for each that is copied: the last ones are for the flushes that let whole files go, and other partitions copy, too. */
