@@ -1,4 +1,4 @@
-/** Ingest beside VictoriaLogs, and a cluster under the same load: README.md here has the method. */
+/** Ingest beside VictoriaLogs, and a cluster under the same load: docs/benchmarks.md has the method. */
 import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -10,17 +10,19 @@ import { countRecords, logboomUrl, startLogboom, startVictoriaLogs, topic } from
 import type { Load, Protocol } from './requests.js';
 import type { Server } from './servers.js';
 
-const usage = `usage: npm run bench:ingest -- CORPUS [--protocol ${protocols.join('|')}]... [--no-peer] [--no-cluster]
-         [--directory DIR] [--profile DIR]
+const usage = `usage: npm run bench:ingest -- CORPUS [--protocol ${protocols.join('|')}]... [--no-single] [--no-peer]
+         [--no-cluster] [--directory DIR] [--profile DIR]
 CORPUS is a directory of plain log files, one a source. Data goes under DIR; profiles of the node's threads to --profile.`;
 
 const connections = 4;
-const settleMs = 5000;
+/** A new cluster balances the metadata leader after `leader-return-delay-ms`, and the others as long again after that. */
+const settleMs = 25_000;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     protocol: { type: 'string', multiple: true, default: [...protocols] },
+    'no-single': { type: 'boolean' },
     'no-peer': { type: 'boolean' },
     'no-cluster': { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
@@ -101,15 +103,19 @@ async function measureCluster(load: Load): Promise<void> {
   }
 }
 
-const nodeFlags = values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`];
-for (const protocol of values.protocol as Protocol[]) {
-  console.log(`${protocol}: making the requests`);
-  const load = loadOf(protocol, corpus);
-  console.log(`  ${load.lines} lines, ${(load.textBytes / 1e6).toFixed(0)} MB of text, ${load.bodies.length} requests`);
+async function measureSingle(load: Load): Promise<void> {
+  const nodeFlags = values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`];
   const own = await measure('Logboom', await startLogboom(values.directory, nodeFlags), load);
   if (!values['no-peer']) {
     const peer = await measure('VictoriaLogs', await startVictoriaLogs(values.directory), load);
     console.log(`  ratio         ${(own / peer).toFixed(2)}`);
   }
+}
+
+for (const protocol of values.protocol as Protocol[]) {
+  console.log(`${protocol}: making the requests`);
+  const load = loadOf(protocol, corpus);
+  console.log(`  ${load.lines} lines, ${(load.textBytes / 1e6).toFixed(0)} MB of text, ${load.bodies.length} requests`);
+  if (!values['no-single']) await measureSingle(load);
   if (!values['no-cluster']) await measureCluster(load);
 }

@@ -224,7 +224,11 @@ export const sourceMutants = {
   'append-time-goes-back': {
     description: "entries take their leader's time, also when it is behind that of the entry before",
     patches: [
-      replace('src/streams/commands/entry-time.ts', 'Math.max(this.#floorMs(stamped), stamped.timeMs)', 'stamped.timeMs'),
+      replace(
+        'src/streams/commands/entry-time.ts',
+        'Math.max(this.#floorMs(stamped), stamped.timeMs)',
+        'stamped.timeMs',
+      ),
     ],
   },
   'shards-counted-before-they-exist': {

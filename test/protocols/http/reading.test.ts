@@ -62,7 +62,10 @@ it('gives every part of a record without loss', async () => {
   const producer = { id: 'p', epoch: 0, firstRecordNumber: 0 };
   const timestampNanos = 1_700_000_000_123_456_789n;
   await client.append('whole', [{ value: Buffer.of(0xff, 0), timestampNanos, attributes }], { producer });
-  await fetch(urlOf('whole/records?label=host=web-1&message_field=m'), { method: 'POST', body: '{"m":"é","n":1,"n":2}' });
+  await fetch(urlOf('whole/records?label=host=web-1&message_field=m'), {
+    method: 'POST',
+    body: '{"m":"é","n":1,"n":2}',
+  });
   const time = expect.stringMatching(/^\d{4}-.*Z$/) as string;
   expect((await pageOf('whole/records')).records).toEqual([
     {
