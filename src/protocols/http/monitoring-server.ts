@@ -80,7 +80,8 @@ export class MonitoringServer {
   }
 
   async #answer({ method, url = '/' }: IncomingMessage): Promise<Answer> {
-    if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET and HEAD: this port has metrics and health; senders use the HTTP API (api.port)');
+    if (method !== 'GET' && method !== 'HEAD')
+      return text(405, 'only GET and HEAD: this port has metrics and health; senders use the HTTP API (api.port)');
     const { health, metricsText } = this.#parts;
     switch (url.split('?')[0]) {
       case '/metrics':
