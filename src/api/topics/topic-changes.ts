@@ -205,7 +205,8 @@ async function afterFirstStep<Result>(topic: string, rest: () => Promise<Result>
     return await rest();
   } catch (error) {
     if (!isLogboomError(error) || error.reason === 'STREAM_NOT_FOUND' || error.facts['topic'] === topic) throw error;
-    const mayPass = error.retryable || error.reason === 'FEATURE_LEVEL_UNSUPPORTED';
+    // A partition is not found where its replica has moved away while a step waited for another node.
+    const mayPass = error.retryable || ['FEATURE_LEVEL_UNSUPPORTED', 'PARTITION_NOT_FOUND'].includes(error.reason);
     const message = `The change of topic ${JSON.stringify(topic)} is not finished; repeat it to finish it. Cause: ${error.message}`;
     const facts = mayPass ? { topic, cause: error.reason } : { ...error.facts, topic };
     throw outcomeUnknown(new LogboomError(mayPass ? 'TOPIC_CHANGE_INTERRUPTED' : error.reason, message, { facts }));
