@@ -52,6 +52,11 @@ export class ReplicaRecord {
   discarded = false;
   /** Writes that are not known to be synced, in order. */
   #handovers: Handover[] = [];
+  /**
+   * An installation writes the term that the core has at that moment, and the core goes on learning of terms while it hands
+   * nothing over. True from an installation until the next handover is durable.
+   */
+  #mayHoldLaterTerm = false;
   /** What must be found at least: entries above it may never have been written, see `validThrough`. */
   #durableFloor = 0;
 
@@ -121,6 +126,7 @@ export class ReplicaRecord {
       this.#durableFloor = Math.min(this.durableLsn, handover.validThrough);
       this.durableTerm = handover.term;
       this.durableVote = handover.vote;
+      this.#mayHoldLaterTerm = false;
       done += 1;
     }
     if (done > 0) this.#handovers.splice(0, done);
@@ -139,6 +145,7 @@ export class ReplicaRecord {
     this.term = Math.max(this.term, start.term);
     this.durableTerm = this.term;
     this.durableVote = this.vote;
+    this.#mayHoldLaterTerm = true;
     this.commit = start.lsn;
     this.applied = start.lsn;
     this.persisted = start.lsn;
@@ -160,6 +167,12 @@ export class ReplicaRecord {
   restarted(log: LogReader, hardState: HardState): StartProblem {
     const lastLsn = log.lastLsn as number;
     const possible = { terms: [...this.durableTerms], term: this.durableTerm, vote: this.durableVote };
+    // It votes for nobody while it installs.
+    if (this.#mayHoldLaterTerm && hardState.term > possible.term && hardState.vote === 0) {
+      possible.term = hardState.term;
+      possible.vote = 0;
+    }
+    this.#mayHoldLaterTerm = false;
     const describe = (): string =>
       `term ${possible.term}, vote ${possible.vote}, last entry ${possible.terms.length - 1}`;
     const before = describe();

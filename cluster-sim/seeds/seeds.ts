@@ -184,4 +184,17 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'in the simulator: a disk that was damaged before its cluster began was forgotten, and a second one damaged (fault-budget.ts)',
   },
+  {
+    seed: 130,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found:
+      'in the simulator: the term that an installation had written was not expected after a crash (replica-record.ts)',
+  },
+  {
+    seed: 134,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found: 'a change of a topic failed for good when the replica of a shard moved away meanwhile (topic-changes.ts)',
+  },
 ];
