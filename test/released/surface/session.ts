@@ -28,9 +28,14 @@ class Session {
   }
 
   /** A command that must succeed. */
-  async run(command: string, args: readonly string[] = [], options: CommandOptions = {}): Promise<string> {
+  async run(
+    command: string,
+    args: readonly string[] = [],
+    options: CommandOptions = {},
+    build = this.#build,
+  ): Promise<string> {
     const env = { ...this.#env, ...options.env };
-    const output = await this.#build.output([...command.split(' '), ...args], { ...options, env });
+    const output = await build.output([...command.split(' '), ...args], { ...options, env });
     for (const line of jsonLines(output)) this.facts.push(...jsonFacts(`json ${command} `, line));
     return output;
   }
@@ -70,7 +75,7 @@ export async function sessionFacts(commandLine: Build, server: Build): Promise<s
   const directory = temporaryDirectory();
 
   await useStreams(session, await commandLine.client({ address: cluster.node(1).address }), directory);
-  await useSnapshots(session, repository, directory);
+  await useSnapshots(session, server, repository, directory);
   await administer(session, cluster, directory);
   const http = await Promise.all(cluster.hosts.map(httpFacts));
   await cluster.killAll();
@@ -99,7 +104,7 @@ async function useStreams(session: Session, client: LogboomClient, directory: st
   await session.fail('read');
 }
 
-async function useSnapshots(session: Session, repository: string, directory: string): Promise<void> {
+async function useSnapshots(session: Session, server: Build, repository: string, directory: string): Promise<void> {
   await expect.poll(() => session.run('trim explain', ['1'])).toContain('NO_SNAPSHOT');
   await session.run('trim', ['1', '--dry-run']);
   await session.run('status');
@@ -109,7 +114,8 @@ async function useSnapshots(session: Session, repository: string, directory: str
   await expect.poll(() => session.run('trim explain', ['1'])).toContain('DELAY');
   await session.run('snapshot verify', ['--repository', repository]);
   const restored = ['--data-dir', path.join(directory, 'restored'), '--partitions', `${fixtureSettings.partitions}`];
-  await session.run('snapshot restore', ['--repository', repository, ...restored]);
+  // It writes a data directory, so it takes a build of the snapshots' feature level; going-back.long.test.ts has the refusal.
+  await session.run('snapshot restore', ['--repository', repository, ...restored], {}, server);
 }
 
 async function administer(session: Session, cluster: ClusterHosts, directory: string): Promise<void> {
