@@ -7,7 +7,7 @@
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
-//                   containers or faults
+//                   victoria-logs, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
