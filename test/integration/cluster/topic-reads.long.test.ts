@@ -51,7 +51,8 @@ test('a tail and a paged read of a topic get every record once, through growth a
   const leader = await cluster.leaderOf((await client.streams.get('web')).partition, client);
   // A follower over HTTP, on another node, keeps its connection.
   const url = `http://127.0.0.1:${firstPort + (leader % 3)}/v1/topics/web/records?follow&format=lines&since_unix_ms=0`;
-  const { body } = await fetch(url);
+  // Piped at once: Node cancels an unread body when its Response is garbage collected.
+  const followed = (await fetch(url)).body!.pipeThrough(new TextDecoderStream());
   await cluster.node(leader).process.kill();
   const survivor = clients[leader % 3]!;
   await write(survivor, 6);
@@ -60,7 +61,7 @@ test('a tail and a paged read of a topic get every record once, through growth a
   await expect.poll(() => tailed.length, { timeout: 30_000 }).toBeGreaterThanOrEqual(paged.length);
   expect(byShard(tailed)).toEqual(written);
   let text = '';
-  for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
+  for await (const chunk of followed) {
     text += chunk;
     if (text.split('\n').length > paged.length) break;
   }
