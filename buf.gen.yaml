@@ -16,4 +16,5 @@ plugins:
       - outputServices=generic-definitions
       - unrecognizedEnum=false
       - useExactTypes=false
+      - useJsTypeOverride=true
       - useReadonlyTypes=true

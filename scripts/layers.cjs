@@ -44,6 +44,7 @@ const layers = {
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster'],
   ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
+  query: ['base', 'streams', 'parsers', 'proto', 'config', 'platform', 'auth', 'cluster', 'api'],
   protocols: [
     'base',
     'proto',
@@ -54,6 +55,7 @@ const layers = {
     'auth',
     'api',
     'ingest',
+    'query',
     'parsers',
     'tailer/content',
   ],
@@ -68,6 +70,7 @@ const layers = {
     'cluster',
     'api',
     'ingest',
+    'query',
     'protocols',
     'restore',
   ],
@@ -92,6 +95,7 @@ const rooms = {
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
+  query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack'],
   cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
 };

@@ -71,6 +71,26 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'A worker thread ran out of memory or failed on this request. Other requests are not affected.',
   },
+  QUERY_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The query is not valid LogQL. The error says where and why.',
+  },
+  QUERY_NOT_SUPPORTED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The query uses a part of LogQL that Logboom does not have. The error names it.',
+  },
+  QUERY_LIMIT_EXCEEDED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The query needs more than the setting that the error names allows; narrow it, or raise the setting.',
+  },
+  QUERY_FAILED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'A metric query met records that a stage failed on, or series that cannot be matched.',
+  },
   STREAM_NAME_INVALID: {
     status: GrpcStatus.invalidArgument,
     retryable: false,

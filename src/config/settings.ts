@@ -4,6 +4,7 @@
  */
 import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decision.js';
 import { listenerSettings } from './listener-settings.js';
+import { querySettings } from './query-settings.js';
 import {
   addresses,
   bytes,
@@ -178,6 +179,7 @@ export const settings = {
     }),
   },
   ...listenerSettings,
+  ...querySettings,
   limits: {
     recordBytes: bytes({
       default: mib,

@@ -1,0 +1,146 @@
+/** A LogQL query after parsing. Plain data: it passes between threads. */
+
+export type MatchOperator = '=' | '!=' | '=~' | '!~';
+export type Comparison = '==' | '!=' | '>' | '>=' | '<' | '<=';
+
+/** A missing label has the value ''. A regular expression must match the whole value. */
+export interface Matcher {
+  readonly name: string;
+  readonly operator: MatchOperator;
+  readonly value: string;
+}
+
+export type LabelFilter =
+  | ({ readonly type: 'text' } & Matcher)
+  /** `value` is in seconds for a duration. */
+  | {
+      readonly type: 'number' | 'duration' | 'bytes';
+      readonly name: string;
+      readonly operator: Comparison;
+      readonly value: number;
+    }
+  | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };
+
+/** `name="expression"` after `json` or `logfmt`; a bare name is its own expression. */
+export interface Extraction {
+  readonly name: string;
+  readonly expression: string;
+}
+
+export type LabelAssignment =
+  { readonly name: string; readonly from: string } | { readonly name: string; readonly template: string };
+
+export type StageKind =
+  /** `values` are the alternatives of `|= "a" or "b"`. A negated filter passes lines that match none of them. */
+  | {
+      readonly type: 'line-filter';
+      readonly kind: 'text' | 'regexp' | 'pattern';
+      readonly isNegated: boolean;
+      readonly values: readonly string[];
+    }
+  | { readonly type: 'json'; readonly extractions: readonly Extraction[] }
+  | {
+      readonly type: 'logfmt';
+      readonly extractions: readonly Extraction[];
+      readonly isStrict: boolean;
+      readonly keepsEmpty: boolean;
+    }
+  | { readonly type: 'regexp' | 'pattern'; readonly expression: string }
+  | { readonly type: 'unpack' | 'decolorize' }
+  | { readonly type: 'label-filter'; readonly filter: LabelFilter }
+  | { readonly type: 'drop' | 'keep'; readonly labels: readonly (string | Matcher)[] }
+  | { readonly type: 'line-format'; readonly template: string }
+  | { readonly type: 'label-format'; readonly assignments: readonly LabelAssignment[] };
+
+/** Where it begins in the query's text, in UTF-16 units from 0. */
+export interface Placed {
+  readonly position: number;
+}
+
+export type Stage = StageKind & Placed;
+
+export interface LogQuery {
+  readonly type: 'log';
+  readonly selector: readonly (Matcher & Placed)[];
+  readonly stages: readonly Stage[];
+}
+
+export interface Grouping {
+  readonly mode: 'by' | 'without';
+  readonly names: readonly string[];
+}
+
+export interface Unwrap {
+  readonly name: string;
+  readonly conversion: 'number' | 'duration' | 'bytes';
+  /** Label filters after it, which see its `__error__`. */
+  readonly filters: readonly (Stage & { readonly type: 'label-filter' })[];
+}
+
+export type RangeOperation =
+  | 'count_over_time'
+  | 'rate'
+  | 'bytes_over_time'
+  | 'bytes_rate'
+  | 'absent_over_time'
+  | 'rate_counter'
+  | `${'sum' | 'avg' | 'min' | 'max' | 'first' | 'last' | 'stdvar' | 'stddev' | 'quantile'}_over_time`;
+
+/** At time T it covers the records in (T - offset - range, T - offset]. */
+export interface RangeAggregation extends Placed {
+  readonly type: 'range';
+  readonly operation: RangeOperation;
+  readonly log: LogQuery;
+  readonly unwrap?: Unwrap | undefined;
+  readonly rangeNanos: bigint;
+  readonly offsetNanos: bigint;
+  /** Of `quantile_over_time`. */
+  readonly parameter?: number | undefined;
+  readonly grouping?: Grouping | undefined;
+}
+
+export type VectorOperation =
+  'sum' | 'avg' | 'min' | 'max' | 'count' | 'stddev' | 'stdvar' | 'topk' | 'bottomk' | 'sort' | 'sort_desc';
+
+export interface VectorAggregation extends Placed {
+  readonly type: 'aggregation';
+  readonly operation: VectorOperation;
+  readonly operand: MetricQuery;
+  /** Of `topk` and `bottomk`. */
+  readonly parameter?: number | undefined;
+  readonly grouping?: Grouping | undefined;
+}
+
+export interface VectorMatching {
+  readonly mode: 'on' | 'ignoring';
+  readonly names: readonly string[];
+  /** `group_left(names)` or `group_right(names)`. */
+  readonly group?: { readonly side: 'left' | 'right'; readonly names: readonly string[] } | undefined;
+}
+
+export interface BinaryOperation extends Placed {
+  readonly type: 'binary';
+  readonly operator: '+' | '-' | '*' | '/' | '%' | '^' | Comparison | 'and' | 'or' | 'unless';
+  readonly left: MetricQuery;
+  readonly right: MetricQuery;
+  readonly returnsBool: boolean;
+  readonly matching?: VectorMatching | undefined;
+}
+
+export interface LabelReplace extends Placed {
+  readonly type: 'label-replace';
+  readonly operand: MetricQuery;
+  readonly target: string;
+  readonly replacement: string;
+  readonly source: string;
+  readonly regexp: string;
+}
+
+export type MetricQuery =
+  | RangeAggregation
+  | VectorAggregation
+  | BinaryOperation
+  | LabelReplace
+  | { readonly type: 'literal' | 'vector'; readonly value: number };
+
+export type Query = LogQuery | MetricQuery;
