@@ -33,6 +33,22 @@ export function decompressZstd(bytes: Uint8Array, bytesMax: number): Uint8Array 
   });
 }
 
+/**
+ * Fills `content`, which has the size that the bytes are known to decompress to.
+ *
+ * @throws CompressionError
+ */
+export function decompressZstdInto(bytes: Uint8Array, content: Uint8Array): void {
+  withMemory(bytes.length + content.length, (source) => {
+    const target = (source + bytes.length) as Pointer;
+    wasm.HEAPU8.set(bytes, source);
+    const size = wasm._decompress(target, content.length, source, bytes.length);
+    if (wasm._ZSTD_isError(size)) throw new CompressionError(wasm.UTF8ToString(wasm._ZSTD_getErrorName(size)));
+    if (size !== content.length) throw new CompressionError(`it has ${size} bytes, not ${content.length}`);
+    content.set(wasm.HEAPU8.subarray(target, target + size));
+  });
+}
+
 type Pointer = ReturnType<typeof wasm._malloc>;
 
 function withMemory<Result>(bytes: number, use: (pointer: Pointer) => Result): Result {

@@ -1,0 +1,204 @@
+/** Walks the records of stored batches in a worker thread. streams/format/record-walk.ts has the grammar, and has checked them. */
+import { LogboomError } from '../../base/errors.js';
+import { Codec, CompressionError } from '../../base/ports/compressor.js';
+import { skipValue } from '../../base/protobuf.js';
+import { decompressZstdInto } from '../../platform/worker-zstd.js';
+import type { Batch, Labels, RecordView } from '../common/records.js';
+import { readAttributes, readLabels } from './fields.js';
+
+/** A record in a RecordSet, and the value in a Record. */
+const firstFieldTag = 0x0a;
+const labelSetTag = 0x12;
+const timestampTag = 0x10;
+const attributeTag = 0x1a;
+const labelSetNumberTag = 0x20;
+
+const noBytes = Buffer.alloc(0);
+const noFields: Labels = new Map();
+
+/** Two words become a bigint without arithmetic on bigints. */
+const int64 = new DataView(new ArrayBuffer(8));
+
+/** `bytes` is overwritten by the next `open`: copy what is to last longer. */
+export class BatchReader implements RecordView {
+  seq = -1;
+  /** The whole RecordSet. */
+  bytes: Buffer = noBytes;
+  start = 0;
+  end = 0;
+  /** Where the record ends in `bytes`, with all its fields; 0 before the first. */
+  recordEnd = 0;
+  readonly #topic: string;
+  #room: Buffer = noBytes;
+  #firstSeq = 0;
+  #recordCount = 0;
+  #appendTimeMs = 0;
+  #isLabelled = false;
+  /** By the number of a label set: where it begins and ends, and its labels once they were asked for. */
+  readonly #setBounds: number[] = [0, 0];
+  readonly #sets: (Labels | undefined)[] = [undefined];
+  #recordStart = 0;
+  #set = 0;
+  /** -1 without a timestamp. */
+  #timestampAt = -1;
+  #time: bigint | undefined;
+  #attributes: Labels | undefined;
+  /** Behind the varint that was read last. */
+  #at = 0;
+
+  constructor(topic: string) {
+    this.#topic = topic;
+  }
+
+  /**
+   * Stands before the batch's first record.
+   *
+   * @throws LogboomError DATA_CORRUPT
+   */
+  open(batch: Batch): void {
+    const { payload } = batch;
+    this.#firstSeq = batch.firstSeq;
+    this.#recordCount = batch.recordCount;
+    this.#appendTimeMs = batch.appendTimeMs;
+    this.#isLabelled = batch.codec === Codec.zstdLabels;
+    this.bytes =
+      batch.codec === Codec.none
+        ? Buffer.from(payload.buffer, payload.byteOffset, payload.length)
+        : this.#decompress(batch);
+    this.seq = batch.firstSeq - 1;
+    this.recordEnd = 0;
+    if (this.#sets.length > 1) {
+      this.#sets.length = 1;
+      this.#setBounds.length = 2;
+    }
+  }
+
+  /**
+   * False when the batch has no further record.
+   *
+   * @throws LogboomError DATA_CORRUPT
+   */
+  next(): boolean {
+    return this.nextFrom(0, 0);
+  }
+
+  /** As `next`, but passes over records that end at or before `offset` in `bytes` or are below `seq`, without looking into them. */
+  nextFrom(offset: number, seq: number): boolean {
+    const bytes = this.bytes;
+    let current = this.seq;
+    let at = this.recordEnd;
+    while (at < bytes.length) {
+      const tag = this.#varint(at);
+      if ((tag & 7) !== 2) {
+        at = skipValue(bytes, this.#at, bytes.length, tag & 7);
+        continue;
+      }
+      at = this.#varint(this.#at) + this.#at;
+      if (tag === firstFieldTag) {
+        current += 1;
+        if (at <= offset || current < seq) continue;
+        if (at > bytes.length) break;
+        this.seq = current;
+        this.#enter(this.#at, at);
+        return true;
+      }
+      if (tag === labelSetTag && this.#isLabelled) {
+        this.#setBounds.push(this.#at, at);
+        this.#sets.push(undefined);
+      }
+    }
+    this.seq = current;
+    this.recordEnd = at;
+    if (at !== bytes.length || current + 1 - this.#firstSeq !== this.#recordCount) {
+      throw this.#corrupt(`it does not hold the ${this.#recordCount} records that its header says`);
+    }
+    return false;
+  }
+
+  get labels(): Labels {
+    const set = this.#set;
+    const bounds = this.#setBounds;
+    return (this.#sets[set] ??= readLabels(this.#topic, this.bytes, bounds[2 * set] ?? 0, bounds[2 * set + 1] ?? 0));
+  }
+
+  timeNanos(): bigint {
+    return (this.#time ??= this.#timestampAt < 0 ? BigInt(this.#appendTimeMs) * 1_000_000n : this.#timestamp());
+  }
+
+  attributes(): Labels {
+    return (this.#attributes ??= readAttributes(this.labels, this.bytes, this.#recordStart, this.recordEnd));
+  }
+
+  #decompress({ payload, uncompressedBytes }: Batch): Buffer {
+    if (this.#room.length < uncompressedBytes) this.#room = Buffer.allocUnsafeSlow(Math.ceil(1.25 * uncompressedBytes));
+    const content = this.#room.subarray(0, uncompressedBytes);
+    try {
+      decompressZstdInto(payload, content);
+    } catch (error) {
+      throw error instanceof CompressionError ? this.#corrupt(error.message) : error;
+    }
+    return content;
+  }
+
+  #enter(start: number, end: number): void {
+    const bytes = this.bytes;
+    this.#recordStart = this.start = this.end = start;
+    this.recordEnd = end;
+    this.#set = 0;
+    this.#timestampAt = -1;
+    this.#time = undefined;
+    this.#attributes = noFields;
+    for (let at = start; at < end;) {
+      const tag = this.#varint(at);
+      at = this.#at;
+      if (tag === firstFieldTag) {
+        at = this.end = this.#varint(at) + this.#at;
+        this.start = this.#at;
+      } else if (tag === timestampTag) {
+        this.#timestampAt = at;
+        while ((bytes[at++] ?? 0) >= 0x80);
+      } else if (tag === labelSetNumberTag && this.#isLabelled) {
+        this.#set = this.#varint(at);
+        at = this.#at;
+      } else if (tag === attributeTag) {
+        this.#attributes = undefined;
+        at = this.#varint(at) + this.#at;
+      } else at = skipValue(bytes, at, end, tag & 7);
+    }
+  }
+
+  /** Of at most 32 bits. */
+  #varint(start: number): number {
+    const bytes = this.bytes;
+    let at = start;
+    let byte = bytes[at++] ?? 0;
+    let value = byte & 0x7f;
+    for (let shift = 7; byte >= 0x80; shift += 7) {
+      byte = bytes[at++] ?? 0;
+      value |= (byte & 0x7f) << shift;
+    }
+    this.#at = at;
+    return value >>> 0;
+  }
+
+  #timestamp(): bigint {
+    const bytes = this.bytes;
+    let low = 0;
+    let high = 0;
+    for (let at = this.#timestampAt, shift = 0, byte = 0x80; byte >= 0x80; shift += 7) {
+      byte = bytes[at++] ?? 0;
+      const bits = byte & 0x7f;
+      if (shift < 32) low |= bits << shift;
+      else high |= bits << (shift - 32);
+      if (shift === 28) high = bits >>> 4;
+    }
+    int64.setInt32(0, low, true);
+    int64.setInt32(4, high, true);
+    return int64.getBigInt64(0, true);
+  }
+
+  #corrupt(problem: string): LogboomError {
+    const message = `The stored batch at seq ${this.#firstSeq} of topic ${this.#topic} cannot be read: ${problem}.`;
+    return new LogboomError('DATA_CORRUPT', message, { facts: { seq: this.#firstSeq } });
+  }
+}
