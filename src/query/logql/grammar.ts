@@ -1,0 +1,168 @@
+/**
+ * Runs Grafana's grammar over the tokens of a query.
+ *
+ * The grammar was made for an editor and refuses some valid LogQL. So it is given a stand-in for each token, in a spelling and
+ * an order that it accepts. The nodes of its tree lead back to the tokens, which have the values and the positions.
+ */
+import { parser } from '@grafana/lezer-logql';
+import type { Tree } from '@lezer/common';
+import { invalidQuery } from '../common/errors.js';
+import { syntaxError } from './syntax-error.js';
+import { type Token, tokenize } from './tokens.js';
+import { comparisons, keywords, listWords, stageWords } from './words.js';
+
+export interface Node {
+  /** The grammar's. */
+  readonly name: string;
+  /** Its first. */
+  readonly token: Token;
+  readonly children: readonly Node[];
+}
+
+interface StandIn {
+  readonly text: string;
+  readonly token: Token;
+}
+
+const strictParser = parser.configure({ strict: true });
+const standInOfKind = { string: '""', number: '1', bytes: '1B', duration: '1s' };
+const anyName = 'x';
+const beforeName = new Set([',', '=', '--strict', '--keep-empty', 'drop', 'keep', 'json', 'logfmt', 'unwrap']);
+const bareStages = new Set(['json', 'logfmt', 'unpack', 'decolorize']);
+
+export function syntaxTree(query: string): Node {
+  const tokens = tokenize(query);
+  if (tokens.length === 0) throw invalidQuery(query, 0, 'The query is empty. {} selects all records.');
+  const standIns = withRangesFirst(standInsOf(tokens));
+  const tokenAt = new Map<number, Token>();
+  let text = '';
+  for (const standIn of standIns) {
+    tokenAt.set(text.length, standIn.token);
+    text += `${standIn.text} `;
+  }
+  let tree: Tree;
+  try {
+    tree = strictParser.parse(text);
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+    const offset = Number(/\d+$/.exec(error.message)?.[0]);
+    throw syntaxError(query, tokens, [...tokenAt].find(([start]) => start >= offset)?.[1]);
+  }
+  const open: Node[][] = [[]];
+  let token = tokens[0] as Token;
+  tree.iterate({
+    enter: ({ name, from }) => {
+      const children: Node[] = [];
+      token = tokenAt.get(from) ?? token;
+      open.at(-1)?.push({ name, token, children });
+      open.push(children);
+    },
+    leave: () => void open.pop(),
+  });
+  return open[0]?.[0] as Node;
+}
+
+function standInsOf(tokens: readonly Token[]): StandIn[] {
+  const standIns: StandIn[] = [];
+  let isInNames = false;
+  let isInLabelFilter = false;
+  for (const [index, token] of tokens.entries()) {
+    const previous = standIns.at(-1)?.text ?? '';
+    const [next, afterNext] = [tokens[index + 1], tokens[index + 2]];
+    let text: string;
+    if (token.kind === 'word') text = isInNames ? anyName : standInOfWord(token.text, previous, next, afterNext);
+    else text = token.kind === 'symbol' ? token.text : standInOfKind[token.kind];
+
+    // The grammar has no empty selector. The matcher that fills it is known by its token, the brace.
+    if (text === '}' && previous === '{') standIns.push({ text: `${anyName}=""`, token });
+    // `| a="1" b="2"` means `and`.
+    const endsFilter = previous === ')' || Object.values(standInOfKind).includes(previous);
+    if (isInLabelFilter && endsFilter && (text === '(' || (text === anyName && comparisons.has(next?.text ?? '')))) {
+      standIns.push({ text: ',', token });
+    }
+
+    if (previous === '|') isInLabelFilter = text === anyName || text === '(';
+    else if (['[', '{', '|=', '|~', '|>'].includes(text) || /_over_time|rate|^vector/.test(text))
+      isInLabelFilter = false;
+    if (text === '{' || (text === '(' && listWords.has(previous))) isInNames = true;
+    else if (text === '}' || text === ')') isInNames = false;
+    standIns.push({ text, token });
+  }
+  return standIns;
+}
+
+/** The grammar reserves words such as `offset` and `pattern`, but records have labels of any name. */
+function standInOfWord(word: string, previous: string, next?: Token, afterNext?: Token): string {
+  const keyword = word.toLowerCase();
+  const following = next?.text.toLowerCase() ?? '';
+  if (!keywords.has(keyword)) return anyName;
+  if (previous === '|') {
+    const isLineFilterNext = (following === '!=' || following === '!~') && afterNext?.kind === 'string';
+    if (bareStages.has(keyword) && isLineFilterNext) return keyword;
+    return stageWords.has(keyword) && !comparisons.has(following) ? keyword : anyName;
+  }
+  if (following === '(' || following === 'by' || following === 'without') return keyword;
+  return comparisons.has(following) || beforeName.has(previous) ? anyName : keyword;
+}
+
+/** Of the forms of a range with `unwrap`, the grammar has all only where the range follows the selector. */
+function withRangesFirst(standIns: StandIn[]): StandIn[] {
+  const textAt = (index: number): string => standIns[index]?.text ?? '';
+  let selectorEnd = -1;
+  let hasUnwrap = false;
+  /** Parentheses that may close before the range does: those around the selector, and those opened since. */
+  let open = 0;
+  for (let index = 0; index < standIns.length; index++) {
+    const text = textAt(index);
+    if (text === '{') {
+      for (open = 0; textAt(index - open - 1) === '(' && !keywords.has(textAt(index - open - 2));) open++;
+    } else if (text === '}') [selectorEnd, hasUnwrap] = [index + 1, false];
+    else if (text === 'unwrap') hasUnwrap = selectorEnd >= 0;
+    else if (text === '(') open++;
+    else if (text === ')' && --open < 0) hasUnwrap = false;
+    else if (text === '[') {
+      const length = textAt(index + 3) === 'offset' ? 5 : 3;
+      if (hasUnwrap && textAt(index + length) === ')')
+        standIns.splice(selectorEnd, 0, ...standIns.splice(index, length));
+      [selectorEnd, hasUnwrap] = [-1, false];
+    }
+  }
+  return standIns;
+}
+
+export function child(node: Node, name: string): Node | undefined {
+  return node.children.find((each) => each.name === name);
+}
+
+/** For a child that the grammar guarantees. */
+export function childAt(node: Node, index: number): Node {
+  const found = node.children.at(index);
+  if (!found) throw new Error(`${node.name} has no child ${index}`);
+  return found;
+}
+
+/** The outermost nodes of these names, from the left. */
+export function all(node: Node | undefined, ...names: string[]): Node[] {
+  const found: Node[] = [];
+  const pending = node ? [node] : [];
+  for (let next = pending.pop(); next; next = pending.pop()) {
+    if (names.includes(next.name)) found.push(next);
+    else pending.push(...[...next.children].reverse());
+  }
+  return found;
+}
+
+export function stringOf({ token }: Node): string {
+  return token.kind === 'string' ? token.value : token.text;
+}
+
+/** Of a Number, Bytes or LiteralExpr. */
+export function numberOf(node: Node): number {
+  const { token } = node.children.at(-1) ?? node;
+  const value = 'value' in token ? Number(token.value) : NaN;
+  return child(node, 'Sub') ? -value : value;
+}
+
+export function nanosOf({ token }: Node): bigint {
+  return token.kind === 'duration' ? token.value : 0n;
+}

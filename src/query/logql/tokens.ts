@@ -1,0 +1,172 @@
+/** Cuts a query into tokens, reads their values, and enforces the limits of its size. */
+import { isUtf8 } from 'node:buffer';
+import { invalidQuery } from '../common/errors.js';
+
+const limits = { characters: 128 * 1024, tokens: 2500, nesting: 64 };
+
+export type Token = { readonly text: string; readonly position: number } & (
+  | { readonly kind: 'word' | 'symbol' }
+  | { readonly kind: 'string'; readonly value: string }
+  | { readonly kind: 'number' | 'bytes'; readonly value: number }
+  | { readonly kind: 'duration'; readonly value: bigint }
+);
+
+const patterns = {
+  space: /\s+|#[^\n]*/y,
+  word: /[a-zA-Z_]\w*/y,
+  // A minus sign belongs to a duration. Before a number it may be a subtraction.
+  quantity: /0x[\da-fA-F]+(?![\w.])|(?:-(?=[\d.]+[nuµμmshdwy]))?(?=\.?\d)[\d.]+(?:[eE][+-]\d)?[\wµμ.]*/y,
+  symbol: /--strict\b|--keep-empty\b|\|[=~>]?|![=~>]|=[=~]?|[<>]=?|[-+*/%^,(){}[\]]/y,
+  string: /"(?:[^"\\\n]|\\.)*"|`[^`]*`/y,
+};
+
+export function excerpt(text: string): string {
+  return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}...` : text);
+}
+
+export function tokenize(query: string): Token[] {
+  if (query.length > limits.characters) {
+    throw invalidQuery(query, 0, `The query is longer than ${limits.characters} characters. Shorten it.`);
+  }
+  const tokens: Token[] = [];
+  let nesting = 0;
+  for (let position = 0; position < query.length;) {
+    const space = matchAt(patterns.space, query, position);
+    if (space !== undefined) {
+      position += space.length;
+      continue;
+    }
+    const token = tokenAt(query, position);
+    if (token.text === '(' && ++nesting > limits.nesting) {
+      throw invalidQuery(query, position, `More than ${limits.nesting} parentheses are open. Simplify the query.`);
+    }
+    if (token.text === ')' && --nesting < 0) throw invalidQuery(query, position, 'This ")" closes nothing. Remove it.');
+    if (tokens.push(token) > limits.tokens) {
+      const problem = `The query has more than ${limits.tokens} names, values and operators.`;
+      throw invalidQuery(query, position, `${problem} Write a long list as one regular expression.`);
+    }
+    position += token.text.length;
+  }
+  return tokens;
+}
+
+function matchAt(pattern: RegExp, query: string, position: number): string | undefined {
+  pattern.lastIndex = position;
+  return pattern.exec(query)?.[0];
+}
+
+function tokenAt(query: string, position: number): Token {
+  let text = matchAt(patterns.word, query, position);
+  if (text !== undefined) {
+    const dotted = matchAt(/\w+(?:\.\w+)+(?=\s*[=!<>,)|[]|\s*$)/y, query, position);
+    if (dotted === undefined) return { kind: 'word', text, position };
+    const problem = `A label name has no dots: write ${excerpt(dotted)} as ${dotted.slice(0, 80).replaceAll('.', '_')}.`;
+    throw invalidQuery(query, position, `${problem} Text to search for goes in quotes: {} |= "text".`);
+  }
+  text = matchAt(patterns.string, query, position);
+  if (text !== undefined) return { kind: 'string', text, position, value: unquote(query, position, text) };
+  text = matchAt(patterns.quantity, query, position);
+  if (text !== undefined) return quantity(query, position, text);
+  text = matchAt(patterns.symbol, query, position);
+  if (text !== undefined) return { kind: 'symbol', text, position };
+  throw invalidQuery(query, position, strayCharacter(query, position));
+}
+
+function strayCharacter(query: string, position: number): string {
+  const character = String.fromCodePoint(query.codePointAt(position) ?? 0);
+  if (character === '"') return 'This string is not closed on its line. Add a ", and write a line break as \\n.';
+  if (character === '`') return 'This string is not closed. Add a `.';
+  if (character === "'") return 'Single quotes do not make a string. Write "text" or `text`.';
+  if (/[“”„‘’«»＂]/.test(character)) return `${character} is a typographic quote. Write "text" with plain quotes.`;
+  const variable = matchAt(/\$(?:\w+|\{\w+\})/y, query, position);
+  if (variable !== undefined) {
+    return `${excerpt(variable)} is a variable that Grafana did not replace. Write its value, such as 5m for a range.`;
+  }
+  return `Unexpected ${excerpt(character)}. Text to search for goes in quotes: {} |= "text".`;
+}
+
+const namedEscapes: Readonly<Record<string, string>> = {
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  '\\': '\\',
+  '"': '"',
+};
+
+/** As in Go, `\x` and octal escapes are bytes, of which several may make one character. */
+function unquote(query: string, position: number, text: string): string {
+  const body = text.slice(1, -1);
+  if (text.startsWith('`')) return body;
+  const escapes = /(?:\\x[\da-fA-F]{2}|\\[0-3][0-7]{2})+|\\u[\da-fA-F]{4}|\\U[\da-fA-F]{8}|\\./gu;
+  return body.replaceAll(escapes, (escape: string, offset: number) => {
+    const at = position + 1 + offset;
+    const named = namedEscapes[escape.slice(1)];
+    if (named !== undefined) return named;
+    if (/^\\[uU]./.test(escape)) {
+      const code = parseInt(escape.slice(2), 16);
+      if (code <= 0x10ffff && (code < 0xd800 || code > 0xdfff)) return String.fromCodePoint(code);
+      throw invalidQuery(query, at, `${escape} is not a character. Write the character itself.`);
+    }
+    if (escape.length < 4) {
+      throw invalidQuery(query, at, `${escape} is not an escape. Write \\${escape}, or put the string in backticks.`);
+    }
+    const codes = escape.split('\\').slice(1);
+    const bytes = Buffer.from(codes.map((code) => (code[0] === 'x' ? parseInt(code.slice(1), 16) : parseInt(code, 8))));
+    if (isUtf8(bytes)) return bytes.toString();
+    const problem = 'Bytes that are not UTF-8 are not supported in a string. To find them, write |~ "\\uFFFD".';
+    throw invalidQuery(query, at, problem, 'QUERY_NOT_SUPPORTED');
+  });
+}
+
+const second = 1_000_000_000n;
+const nanosOfUnit: Readonly<Record<string, bigint>> = {
+  ns: 1n,
+  us: 1000n,
+  µs: 1000n,
+  μs: 1000n,
+  ms: 1_000_000n,
+  s: second,
+  m: 60n * second,
+  h: 3600n * second,
+  d: 86_400n * second,
+  w: 7n * 86_400n * second,
+  y: 365n * 86_400n * second,
+};
+
+function quantity(query: string, position: number, text: string): Token {
+  if (text.length <= 400) {
+    if (Number.isFinite(Number(text)) && !/^0[bo]/i.test(text)) {
+      return { kind: 'number', text, position, value: Number(text) };
+    }
+    const size = /^(\d+(?:\.\d*)?|\.\d+)(?:([kmgtpe])(i?))?b$/.exec(text.toLowerCase());
+    if (size) {
+      const power = size[2] === undefined ? 0 : 'kmgtpe'.indexOf(size[2]) + 1;
+      // By the exponent, because 4.35 * 1000 is not 4350 in floating point.
+      const value = size[3] === 'i' ? Number(size[1]) * 1024 ** power : Number(`${size[1]}e${3 * power}`);
+      return { kind: 'bytes', text, position, value: Math.floor(value) };
+    }
+    const nanos = durationNanos(text.replace(/^-/, ''));
+    if (nanos !== undefined) {
+      if (nanos >= 2n ** 63n) throw invalidQuery(query, position, 'A duration is at most 292 years. Shorten it.');
+      return { kind: 'duration', text, position, value: text.startsWith('-') ? -nanos : nanos };
+    }
+  }
+  const problem = `${excerpt(text)} is not a number, a duration (250ms, 1h30m) or a size (20KB, 1MiB).`;
+  throw invalidQuery(query, position, `${problem} Text goes in quotes.`);
+}
+
+function durationNanos(text: string): bigint | undefined {
+  let nanos = 0n;
+  let length = 0;
+  for (const [part, whole = '', fraction = '', unit = ''] of text.matchAll(
+    /(?=\.?\d)(\d*)(?:\.(\d*))?([nuµμm]s|[smhdwy])/gy,
+  )) {
+    nanos += (BigInt(whole + fraction) * (nanosOfUnit[unit] ?? 0n)) / 10n ** BigInt(fraction.length);
+    length += part.length;
+  }
+  return length === text.length ? nanos : undefined;
+}

@@ -1,0 +1,24 @@
+/** The words and operators of LogQL. */
+
+function setOf(words: string): ReadonlySet<string> {
+  return new Set(words.split(/\s+/));
+}
+
+export const comparisons = setOf('= == != =~ !~ < <= > >=');
+export const stageWords = setOf(
+  'json logfmt unpack pattern regexp unwrap label_format line_format decolorize drop keep',
+);
+/** Label names in parentheses follow. */
+export const listWords = setOf('by without on ignoring group_left group_right');
+export const rangeFunctions = setOf(`count_over_time rate rate_counter bytes_over_time bytes_rate absent_over_time
+  sum_over_time avg_over_time min_over_time max_over_time first_over_time last_over_time stddev_over_time stdvar_over_time
+  quantile_over_time`);
+export const vectorFunctions = setOf('sum avg min max count stddev stdvar topk bottomk sort sort_desc');
+
+export const keywords: ReadonlySet<string> = new Set([
+  ...stageWords,
+  ...listWords,
+  ...rangeFunctions,
+  ...vectorFunctions,
+  ...setOf('and or unless bool offset vector label_replace ip bytes duration duration_seconds'),
+]);
