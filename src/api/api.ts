@@ -28,6 +28,12 @@ export interface Api {
     request: RequestInit<Name>,
     context: RequestContext,
   ): AsyncGenerator<ResponseOf<Name>, void, void>;
+  /** The same with the messages still encoded: those with hits or series are for a worker thread to decode. */
+  streamEncoded<Name extends ServerStreamMethodName>(
+    name: Name,
+    request: RequestInit<Name>,
+    context: RequestContext,
+  ): AsyncGenerator<Buffer, void, void>;
   /** To be closed, or ended by the context. */
   openAppendSession(context: RequestContext): AppendSession;
 }

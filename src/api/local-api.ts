@@ -43,6 +43,15 @@ export class LocalApi implements Api {
     request: RequestInit<Name>,
     context: RequestContext,
   ): AsyncGenerator<ResponseOf<Name>, void, void> {
+    const { response } = methods[name] as Method<unknown, ResponseOf<Name>>;
+    for await (const bytes of this.streamEncoded(name, request, context)) yield response.decode(bytes);
+  }
+
+  async *streamEncoded<Name extends ServerStreamMethodName>(
+    name: Name,
+    request: RequestInit<Name>,
+    context: RequestContext,
+  ): AsyncGenerator<Buffer, void, void> {
     const method = methods[name] as Method<unknown, ResponseOf<Name>>;
     const bytes = encodeRequest(method.request, request, this.#encoded.requestBytesMax);
     const call = new LocalCall(this.#clock, context);
@@ -66,7 +75,7 @@ export class LocalApi implements Api {
         const next = written.shift();
         if (next === undefined) await new Promise<void>((resolve) => (wake = resolve));
         else {
-          yield method.response.decode(next.bytes);
+          yield next.bytes;
           next.onSent();
         }
       }

@@ -160,6 +160,25 @@ export const methodTable: MethodTable = {
     handle: ({ shards }, { name }, context) => shards.sync(name, context).then(() => ({})),
   },
 
+  Query: {
+    // This and the next two leave out the topics that the token may not read.
+    requires: anyToken,
+    handle: ({ queries }, ...call) => queries().query(...call),
+  },
+  TailQuery: {
+    requires: anyToken,
+    handle: ({ queries }, ...call) => queries().tailQuery(...call),
+  },
+  ListSources: {
+    requires: anyToken,
+    route: routes.thisNode,
+    handle: ({ queries }, ...call) => queries().listSources(...call),
+  },
+  GetSourceContext: {
+    requires: onStream('read'),
+    handle: ({ queries }, ...call) => queries().getSourceContext(...call),
+  },
+
   DescribeCluster: {
     // Clients look for leaders and limits with it; the rest of the answer takes a right on the cluster.
     requires: anyToken,

@@ -16,9 +16,11 @@ import { MembershipMethods } from './admin/membership-methods.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
 import { VerifyMethod } from './admin/verify-method.js';
-import { AppendAdmission, ReadBudget } from './common/admission.js';
+import { AppendAdmission } from './common/admission.js';
+import { Budget, waitingReads } from './common/budget.js';
 import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
+import type { QueryMethods } from './common/query-methods.js';
 import { Router } from './common/routing.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
@@ -52,6 +54,8 @@ export interface ServicesParts {
   readonly repository: SnapshotParts['repository'];
   readonly cluster: ClusterAccess;
   readonly authenticator: Authenticator;
+  /** A function, because they are built on these services. */
+  readonly queries: () => QueryMethods;
 }
 
 export interface ClusterAccess {
@@ -62,11 +66,11 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
 }
 
-interface SharedServices {
+interface SharedServices extends Pick<ServicesParts, 'queries'> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
-  readonly readBudget: ReadBudget;
+  readonly readBudget: Budget;
   readonly forwarding: Forwarding;
   /** Whether this node has a replica of a partition, that of the metadata too. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
@@ -122,11 +126,12 @@ function sharedServices(parts: ServicesParts): SharedServices {
     inFlightBytesMax: append.inFlightBytes + requestOverheadBytes,
     inFlightItemsMax: append.inFlightItems,
   });
-  const readBudget = new ReadBudget({ inFlightBytesMax: read.inFlightBytes, waitingItemsMax: read.waitingItems });
+  const readBudget = new Budget(read.inFlightBytes, waitingReads(read.waitingItems));
   const isMemoryAwaited = (): boolean => readBudget.isAwaited;
   const hasStreamsReplica = (id: PartitionId): boolean => partitions.replicaOf(id) !== undefined;
   return {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
+    queries: parts.queries,
     router,
     admission,
     readBudget,

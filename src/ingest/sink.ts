@@ -1,6 +1,7 @@
 /** Where every ingest protocol writes: a body goes in, and the answer comes when its records are durable on a quorum. */
 import { setMaxListeners } from 'node:events';
-import { ReadBudget, shuttingDown } from '../api/common/admission.js';
+import { shuttingDown } from '../api/common/admission.js';
+import { Budget } from '../api/common/budget.js';
 import { withAnySignal } from '../base/abort.js';
 import { jitteredBackoffMs } from '../base/backoff.js';
 import { isLogboomError, LogboomError } from '../base/errors.js';
@@ -75,9 +76,9 @@ export class Sink {
   readonly #parts: SinkParts;
   readonly #topics: TopicDirectory;
   readonly #metrics: IngestMetrics;
-  readonly #budget: ReadBudget;
-  readonly #growth: ReadBudget;
-  readonly #turns: ReadBudget;
+  readonly #budget: Budget;
+  readonly #growth: Budget;
+  readonly #turns: Budget;
   readonly #writes = new Set<Promise<unknown>>();
   readonly #stop = new AbortController();
   #isClosed = false;
@@ -88,9 +89,9 @@ export class Sink {
     this.#topics = new TopicDirectory(parts.api, parts.environment.clock, parts.newTopic);
     this.#metrics = new IngestMetrics(parts.environment);
     // Those who wait are bounded by the listeners' limits on connections.
-    this.#budget = new ReadBudget({ inFlightBytesMax: parts.inFlightBytes, waitingItemsMax: Infinity });
-    this.#growth = new ReadBudget({ inFlightBytesMax: parts.inFlightBytes, waitingItemsMax: Infinity });
-    this.#turns = new ReadBudget({ inFlightBytesMax: parts.workerThreads, waitingItemsMax: Infinity });
+    this.#budget = new Budget(parts.inFlightBytes);
+    this.#growth = new Budget(parts.inFlightBytes);
+    this.#turns = new Budget(parts.workerThreads);
     setMaxListeners(0, this.#stop.signal);
   }
 

@@ -25,6 +25,8 @@ const makers: Record<ListenerName, (parts: ListenerParts) => Promise<Listener>> 
 /** The same from src/ and dist/: a worker thread cannot load TypeScript. */
 const workerModule = new URL('../../dist/node/worker.js', import.meta.url);
 
+const wording = { section: 'workers', advice: 'send less at a time' };
+
 export interface ListenersParts extends Omit<ListenerParts, 'sink' | 'workers'> {
   readonly featureLevel: () => number;
 }
@@ -38,7 +40,7 @@ export class Listeners {
 
   constructor(parts: ListenersParts) {
     const { ingest, newTopics, workers } = parts.configuration;
-    this.#workers = new WorkerPool({ module: workerModule, logger: parts.environment.logger, ...workers });
+    this.#workers = new WorkerPool({ module: workerModule, wording, logger: parts.environment.logger, ...workers });
     const sink = new Sink({
       ...parts,
       workers: this.#workers,

@@ -17,6 +17,9 @@ import { Listeners } from './listeners.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../auth/node-security.js';
+import { WorkerPool } from '../platform/worker-pool.js';
+import { startSearch } from '../query/search-service.js';
+import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
 import type { Sink } from '../ingest/sink.js';
@@ -107,6 +110,7 @@ class NodeProcess implements RunningNode {
   readonly #compressor = new ZstdCompressor();
   readonly #replay: ReplayReporter;
   readonly #stops: StopSequence;
+  readonly #queryWorkers: WorkerPool;
   #server: NodeServer | undefined;
   #listeners: Listeners | undefined;
   #draining: Promise<void> | undefined;
@@ -128,6 +132,16 @@ class NodeProcess implements RunningNode {
     };
     this.#stops = new StopSequence(this.#environment.logger);
     this.#replay = new ReplayReporter(this.#environment);
+    const { threads, heapBytes, timeoutMs } = configuration.query;
+    this.#queryWorkers = new WorkerPool({
+      // The same from src/ and dist/: a worker thread cannot load TypeScript.
+      module: new URL('../../dist/node/query-worker.js', import.meta.url),
+      wording: { section: 'query', advice: 'narrow the query' },
+      logger: this.#environment.logger,
+      threads,
+      heapBytes,
+      timeoutMs,
+    });
   }
 
   get api(): Api {
@@ -135,7 +149,7 @@ class NodeProcess implements RunningNode {
   }
 
   get sink(): Sink {
-    return started(this.#listeners).parts.sink;
+    return opened(this.#listeners).parts.sink;
   }
 
   get identity(): NodeIdentity {
@@ -160,6 +174,7 @@ class NodeProcess implements RunningNode {
     this.#stops.push(
       () => this.#metrics.close(),
       () => this.#compressor.stop(),
+      () => this.#queryWorkers.stop(),
     );
     // First: a certificate that cannot be used is told before anything is made.
     const security = await NodeSecurity.open(this.#environment, this.#configuration);
@@ -172,7 +187,7 @@ class NodeProcess implements RunningNode {
     this.#replay.finish();
     this.addresses = {
       ...this.addresses,
-      ...started(this.#listeners).addresses,
+      ...opened(this.#listeners).addresses,
       grpc,
       links: server.linkAddress,
       advertised: server.advertisedAddresses,
@@ -181,7 +196,7 @@ class NodeProcess implements RunningNode {
     logger.info('the node serves', {
       grpc: this.addresses.grpc,
       http: this.addresses.http,
-      ...started(this.#listeners).addresses,
+      ...opened(this.#listeners).addresses,
       dataDirectory: this.dataDirectory,
       version,
       clusterId: this.clusterId,
@@ -207,7 +222,7 @@ class NodeProcess implements RunningNode {
   }
 
   get #started(): NodeServer {
-    return started(this.#server);
+    return opened(this.#server);
   }
 
   #makeServer(security: NodeSecurity): NodeServer {
@@ -228,6 +243,7 @@ class NodeProcess implements RunningNode {
       version,
       memoryRssBytes: () => process.memoryUsage.rss(),
       onDirectory: () => this.#startHttp(),
+      startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }),
       onApi: () => this.#startListeners(security),
       onReplay: (progress) => this.#replay.report(progress),
       onFatal: (error, what) => this.#onFatal(error, what),
@@ -253,17 +269,18 @@ class NodeProcess implements RunningNode {
   async #startListeners(security: NodeSecurity): Promise<GrpcHandler[]> {
     const server = this.#started;
     const tls = security.serverTlsOptions && {
-      options: () => started(security.serverTlsOptions),
+      options: () => opened(security.serverTlsOptions),
       onRenewal: (callback: () => void) => security.onGrpcRenewal(callback),
     };
     const listeners = new Listeners({
       environment: this.#environment,
       configuration: this.#configuration,
       api: server.api,
+      queryWorkers: this.#queryWorkers,
       authenticator: security.authenticator,
       tls,
       isReady: () => server.health.readiness.healthy,
-      featureLevel: () => started(server.storage.member).view.featureLevel,
+      featureLevel: () => opened(server.storage.member).view.featureLevel,
       version,
     });
     this.#listeners = listeners;
@@ -289,9 +306,4 @@ class NodeProcess implements RunningNode {
     if (this.#options.onFatal) this.#options.onFatal(error);
     else process.exit(1);
   }
-}
-
-function started<Part>(part: Part | undefined): Part {
-  if (part === undefined) throw new Error('the node has not started');
-  return part;
 }

@@ -15,6 +15,7 @@ import { EncodedApi } from '../api/encoded-api.js';
 import { LocalApi } from '../api/local-api.js';
 import { makeServices, type Services } from '../api/services.js';
 import { grpcHandlers, type GrpcHandler } from '../protocols/grpc/handlers.js';
+import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { Api } from '../api/api.js';
@@ -25,6 +26,9 @@ import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../cluster/common/replicas.js';
 import type { MakeGrpcServer, ServesGrpc } from '../protocols/grpc/grpc-server.js';
 import type { NodeSecurity } from '../auth/node-security.js';
+import type { QueryMethods } from '../api/common/query-methods.js';
+import type { QueryParts } from '../query/common/parts.js';
+import type { SearchService } from '../query/search-service.js';
 import type { NodeFacts } from '../api/admin/cluster-service.js';
 
 /** How long clients that were asked to leave may take before their connections are closed. */
@@ -37,6 +41,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
+  /** The simulator has no worker threads, and does without. */
+  readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
@@ -51,6 +57,7 @@ export class NodeServer {
   #freeSpace: FreeSpaceMonitor | undefined;
   #services: Services | undefined;
   #api: Api | undefined;
+  #search: SearchService | undefined;
   #grpc: ServesGrpc | undefined;
   #advertised: readonly string[] = [];
   #draining: Promise<void> | undefined;
@@ -136,8 +143,8 @@ export class NodeServer {
     const { environment, configuration, security, dataDirectory, makeGrpcClient } = this.#parts;
     const { clock } = environment;
     const { nodeId } = this.#storage.directory.identity;
-    const opened = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
-    this.#stops.push(() => opened.close());
+    const cluster = openClusterAccess({ nodeId, clock, member, security, makeGrpcClient });
+    this.#stops.push(() => cluster.close());
     const services = makeServices({
       environment,
       configuration,
@@ -146,8 +153,9 @@ export class NodeServer {
       nodeFacts: () => this.#facts(),
       replicaOf: (id) => this.#openedManager().replicaOf(id),
       repository: this.#storage.repository?.connection,
-      cluster: opened.access,
+      cluster: cluster.access,
       authenticator: security.authenticator,
+      queries: () => opened(this.#search).methods as QueryMethods,
     });
     this.#services = services;
     const encodedApi = new EncodedApi(services);
@@ -161,6 +169,9 @@ export class NodeServer {
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
+    const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
+    this.#search = this.#parts.startSearch?.({ ...shared, cluster: cluster.access, api: this.#api });
+    this.#stops.push(() => this.#search?.stop());
     return encodedApi;
   }
 
@@ -278,9 +289,4 @@ export class NodeServer {
   #openedManager(): NodeManager {
     return opened(this.#manager);
   }
-}
-
-function opened<Part>(part: Part | undefined): Part {
-  if (part === undefined) throw new Error('the node has not started');
-  return part;
 }

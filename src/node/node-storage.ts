@@ -12,6 +12,7 @@ import { RetentionTask } from '../retention/retention-task.js';
 import { ClusterMember } from '../cluster/cluster-member.js';
 import { openDataDirectory } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions, streamsLimitsOf } from '../cluster/common/partition-options.js';
+import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { ReplayProgress } from '../partition/index.js';
@@ -197,9 +198,4 @@ export class NodeStorage {
     });
     return this.#retention.add(retention);
   }
-}
-
-function opened<Part>(part: Part | undefined): Part {
-  if (part === undefined) throw new Error('the node has not started');
-  return part;
 }

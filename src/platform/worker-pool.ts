@@ -1,6 +1,7 @@
 /** Worker threads for whatever decodes records, so that the thread that runs consensus does not. */
 import { once } from 'node:events';
 import { parentPort, Worker } from 'node:worker_threads';
+import { orAborted } from '../base/abort.js';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
@@ -18,9 +19,15 @@ export interface Workers {
    * Callers bound what they queue, by the bytes that they were admitted with.
    *
    * @param moved buffers of `input` that the worker gets without a copy; the caller cannot use them afterwards
-   * @throws LogboomError of the task; WORKER_FAILED, INTERNAL, DEADLINE_EXCEEDED, SHUTTING_DOWN
+   * @param signal drops the task if it waits, and ends its thread if it runs on for long
+   * @throws LogboomError of the task; WORKER_FAILED, INTERNAL, DEADLINE_EXCEEDED, SHUTTING_DOWN; the signal's reason
    */
-  run<Input, Output>(task: Pick<Task<Input, Output>, 'name'>, input: Input, moved?: ArrayBuffer[]): Promise<Output>;
+  run<Input, Output>(
+    task: Pick<Task<Input, Output>, 'name'>,
+    input: Input,
+    moved?: ArrayBuffer[],
+    signal?: AbortSignal,
+  ): Promise<Output>;
 }
 
 interface Job {
@@ -59,11 +66,15 @@ export interface WorkerPoolOptions {
   readonly heapBytes: number;
   /** Of one task. After it the task's thread is ended. */
   readonly timeoutMs: number;
+  /** For errors: the section of the settings that these limits are from, and what helps against them. */
+  readonly wording: { readonly section: string; readonly advice: string };
   readonly logger: Logger;
 }
 
 const mib = 2 ** 20;
 const idleMs = 60_000;
+/** A task that nobody waits for may run this much longer: most end sooner than a new thread would be ready. */
+const abandonedMs = 500;
 /** V8's own is 48 MiB a thread; what a task allocates for one record dies long before this is full. */
 const youngGenerationMib = 16;
 
@@ -76,7 +87,7 @@ export class WorkerPool implements Workers {
   readonly #threads = new Set<Worker>();
   /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
   readonly #idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout }[] = [];
-  readonly #waiting: (() => void)[] = [];
+  readonly #waiting = new Set<() => void>();
   #running = 0;
   #isStopped = false;
 
@@ -88,19 +99,16 @@ export class WorkerPool implements Workers {
     { name }: Pick<Task<Input, Output>, 'name'>,
     input: Input,
     moved: ArrayBuffer[] = [],
+    signal?: AbortSignal,
   ): Promise<Output> {
+    signal?.throwIfAborted();
     if (this.#running < this.#options.threads) this.#running += 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    try {
-      const outcome = await this.#runNow({ name, input }, moved);
-      if ('output' in outcome) return outcome.output as Output;
-      const { reason, message, facts } = outcome.refusal;
-      throw new LogboomError(reason, message, { facts });
-    } finally {
-      const next = this.#waiting.shift();
-      if (next === undefined) this.#running -= 1;
-      else next();
-    }
+    else await this.#turn(signal);
+    const running = this.#runNow({ name, input }, moved, signal).finally(() => this.#passTurn());
+    const outcome = await orAborted(running, signal);
+    if ('output' in outcome) return outcome.output as Output;
+    const { reason, message, facts } = outcome.refusal;
+    throw new LogboomError(reason, message, { facts });
   }
 
   /** Tasks under way are rejected. */
@@ -109,13 +117,40 @@ export class WorkerPool implements Workers {
     await Promise.all([...this.#threads].map((worker) => this.#end(worker)));
   }
 
-  async #runNow(job: Job, moved: ArrayBuffer[]): Promise<Outcome> {
+  #turn(signal: AbortSignal | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const onTurn = (): void => {
+        signal?.removeEventListener('abort', onAbort);
+        resolve();
+      };
+      const onAbort = (): void => {
+        this.#waiting.delete(onTurn);
+        reject(signal?.reason as Error);
+      };
+      this.#waiting.add(onTurn);
+      signal?.addEventListener('abort', onAbort, { once: true });
+    });
+  }
+
+  #passTurn(): void {
+    const [next] = this.#waiting;
+    if (next === undefined) this.#running -= 1;
+    else if (this.#waiting.delete(next)) next();
+  }
+
+  async #runNow(job: Job, moved: ArrayBuffer[], signal: AbortSignal | undefined): Promise<Outcome> {
     if (this.#isStopped) throw stopped();
+    signal?.throwIfAborted();
     let isLoaded = this.#idle.length > 0;
     const worker = this.#take();
     const over = new AbortController();
     const onExit = (): void => over.abort('exit');
-    const timer = setTimeout(() => over.abort('late'), this.#options.timeoutMs);
+    let timer = setTimeout(() => over.abort('late'), this.#options.timeoutMs);
+    const onAbort = (): void => {
+      clearTimeout(timer);
+      timer = setTimeout(() => over.abort('abandoned'), abandonedMs);
+    };
+    signal?.addEventListener('abort', onAbort, { once: true });
     worker.once('exit', onExit);
     try {
       if (!isLoaded) await once(worker, 'message', { signal: over.signal });
@@ -125,11 +160,14 @@ export class WorkerPool implements Workers {
       this.#idle.push({ worker, timer: setTimeout(() => void this.#end(worker), idleMs).unref() });
       return outcome;
     } catch (error) {
-      const failure = this.#failure(job.name, error, { isLoaded, isLate: over.signal.reason === 'late' });
+      const why: unknown = over.signal.reason;
+      const failure =
+        why === 'abandoned' ? error : this.#failure(job.name, error, { isLoaded, isLate: why === 'late' });
       await this.#end(worker);
       throw failure;
     } finally {
       clearTimeout(timer);
+      signal?.removeEventListener('abort', onAbort);
       worker.off('exit', onExit);
     }
   }
@@ -162,7 +200,8 @@ export class WorkerPool implements Workers {
 
   #failure(task: string, error: unknown, { isLoaded, isLate }: { isLoaded: boolean; isLate: boolean }): LogboomError {
     if (this.#isStopped) return stopped();
-    const { timeoutMs, heapBytes, logger } = this.#options;
+    const { timeoutMs, heapBytes, logger, wording } = this.#options;
+    const { section, advice } = wording;
     logger.error('a task failed in its worker thread', { task, error });
     // Not WORKER_FAILED, which blames the request, and on which senders discard it.
     if (!isLoaded) {
@@ -171,12 +210,12 @@ export class WorkerPool implements Workers {
       });
     }
     if (isLate) {
-      const message = `the request took more than the ${timeoutMs} ms of workers.timeoutMs; send less at a time`;
+      const message = `the request took more than the ${timeoutMs} ms of ${section}.timeoutMs; ${advice}`;
       return new LogboomError('DEADLINE_EXCEEDED', message, { cause: error });
     }
     const message =
       (error as NodeJS.ErrnoException).code === 'ERR_WORKER_OUT_OF_MEMORY'
-        ? `the request needs more than the ${heapBytes} bytes of workers.heapBytes; send less at a time`
+        ? `the request needs more than the ${heapBytes} bytes of ${section}.heapBytes; ${advice}`
         : "a worker thread failed on this request; the node's log has the cause";
     return new LogboomError('WORKER_FAILED', message, { cause: error });
   }

@@ -1,11 +1,17 @@
 /** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
 import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
+import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
 import { TopicServiceDefinition } from './generated/logboom/v1/topics.js';
 import * as hot from './hot-messages.js';
 
-const services = [StreamServiceDefinition, TopicServiceDefinition, ClusterServiceDefinition] as const;
+const services = [
+  StreamServiceDefinition,
+  TopicServiceDefinition,
+  QueryServiceDefinition,
+  ClusterServiceDefinition,
+] as const;
 
 /** These carry records, which the generated codecs would decode one by one. */
 const hotCodecs = {

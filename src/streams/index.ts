@@ -38,11 +38,12 @@ export {
   updateStreamCommand,
 } from './admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
-export { beingDeleted, requireEpoch, requireStream } from './state/stream-table.js';
+export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../base/hash-slot.js';
 export { validateStreamName, validateTopicName } from './common/stream-name.js';
 
+export { readBatches } from './read/batch-loader.js';
 export { PageReader } from './read/read-page.js';
 export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
 export { encodePageToken, parsePageToken, requireDirection } from './read/page-token.js';

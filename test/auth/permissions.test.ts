@@ -47,6 +47,11 @@ const expected: Readonly<
   TailTopic: { stream: ['read'] },
   GetShardPlan: { stream: ['admin'] },
   SyncShard: { stream: ['admin'] },
+  // What these three show of topics that the token may not read is tested in test/query.
+  Query: 'any token',
+  TailQuery: 'any token',
+  ListSources: 'any token',
+  GetSourceContext: { stream: ['read'] },
   // With own_view any token will do; the request below is for all of it.
   DescribeCluster: { cluster: ['read', 'admin'] },
   ListPartitions: { cluster: ['read', 'admin'] },
@@ -86,6 +91,10 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   TailTopic: (topic) => ({ topic, fromSeq: 0 }),
   GetShardPlan: (name) => ({ name }),
   SyncShard: (name) => ({ name: `${name}#1` }),
+  Query: () => ({ query: '{}' }),
+  TailQuery: () => ({ query: '{}' }),
+  ListSources: () => ({}),
+  GetSourceContext: (topic) => ({ topic, seqs: [0] }),
   DescribeCluster: () => ({}),
   ListPartitions: () => ({}),
   VerifyPartition: () => ({ partition: 1 }),

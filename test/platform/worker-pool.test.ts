@@ -29,6 +29,7 @@ async function startPool(timeoutMs: number, module = source): Promise<WorkerPool
     threads: 1,
     heapBytes: 32 * 2 ** 20,
     timeoutMs,
+    wording: { section: 'workers', advice: 'send less at a time' },
     logger: noLogger,
   });
   onTestFinished(() => pool.stop());
@@ -59,4 +60,15 @@ test('a task that does not end is stopped, and so is the pool', async () => {
   const underWay = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
   await pool.stop();
   await underWay;
+});
+
+test('tasks that nobody waits for any more give their thread to the next', async () => {
+  const pool = await startPool(600_000);
+  await pool.run({ name: 'double' }, 1);
+  const left = new AbortController();
+  const abandoned = Promise.allSettled([0, 1, 2].map(() => pool.run({ name: 'hang' }, 0, [], left.signal)));
+  const next = pool.run({ name: 'double' }, 21);
+  left.abort('gone');
+  expect(await abandoned).toEqual(Array(3).fill({ status: 'rejected', reason: 'gone' }));
+  expect(await next).toBe(42);
 });

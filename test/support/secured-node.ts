@@ -17,7 +17,7 @@ type Method = MethodDefinition<object, object>;
 
 /** Of all services, by name. */
 export const protoMethods: ReadonlyMap<string, Method> = new Map(
-  ['StreamService', 'TopicService', 'ClusterService'].flatMap((service) =>
+  ['StreamService', 'TopicService', 'QueryService', 'ClusterService'].flatMap((service) =>
     Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition),
   ),
 );

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { deflateSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
-import { ReadBudget } from '../../src/api/common/admission.js';
+import { Budget } from '../../src/api/common/budget.js';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { noMetrics } from '../../src/base/ports/metrics.js';
 import { loadConfiguration } from '../../src/config/index.js';
@@ -22,7 +22,7 @@ export class TestSink {
   /** `REASON: message` of each. */
   readonly refusals: string[] = [];
   readonly drops: Record<string, number> = {};
-  readonly budget: ReadBudget;
+  readonly budget: Budget;
   readonly limits;
   writes = 0;
   /** Runs before each write. */
@@ -30,7 +30,7 @@ export class TestSink {
 
   constructor({ bodyBytes, inFlightBytes }: { bodyBytes: number; inFlightBytes: number }) {
     this.limits = { ...testLimits, bodyBytes };
-    this.budget = new ReadBudget({ inFlightBytesMax: inFlightBytes, waitingItemsMax: Infinity });
+    this.budget = new Budget(inFlightBytes);
   }
 
   get texts(): string[] {

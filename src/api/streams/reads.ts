@@ -5,7 +5,7 @@ import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter } from '../../base/ports/metrics.js';
 import type { PageSlice } from '../../streams/index.js';
-import { ReadBudget } from '../common/admission.js';
+import { Budget } from '../common/budget.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
@@ -16,7 +16,7 @@ import type { StreamsReplica } from '../../cluster/common/partitions.js';
 export interface ReaderParts {
   readonly environment: Environment;
   readonly router: Router;
-  readonly budget: ReadBudget;
+  readonly budget: Budget;
   readonly bounds: ReadBounds;
   /** Records of a page, at most what the API allows. */
   readonly pageRecordsMax: number;
@@ -47,12 +47,12 @@ export class Pages {
   readonly #readers = new WeakMap<StreamsReplica, PageReader>();
   readonly #records: Counter;
   readonly #bytes: Counter;
-  readonly #loads: ReadBudget;
+  readonly #loads: Budget;
 
   /** @param loadsMax pages that are read from stores at a time */
   constructor(environment: Environment, loadsMax: number) {
     // Whoever waits here has a share of the read budget or is a tail, and both are limited.
-    this.#loads = new ReadBudget({ inFlightBytesMax: loadsMax, waitingItemsMax: Number.POSITIVE_INFINITY });
+    this.#loads = new Budget(loadsMax);
     this.#environment = environment;
     const { metrics } = environment;
     this.#records = metrics.counter('logboom_read_records_total', 'Records sent to readers.');

@@ -16,7 +16,7 @@ import type { Clock } from '../../base/ports/clock.js';
 import type { Gauge, Metrics } from '../../base/ports/metrics.js';
 import type { Page } from '../../streams/index.js';
 import { sizeOf, type Pages, type PageSize } from './reads.js';
-import type { ReadBudget } from '../common/admission.js';
+import type { Budget } from '../common/budget.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
@@ -28,7 +28,7 @@ export interface TailsParts {
   readonly metrics: Metrics;
   readonly router: Router;
   readonly pages: Pages;
-  readonly budget: ReadBudget;
+  readonly budget: Budget;
   readonly bounds: ReadBounds;
   readonly tailsMax: number;
   readonly messageBytesMax: number;

@@ -40,6 +40,7 @@ const numberChecks: Readonly<Record<string, FieldCheck>> = {
   TYPE_ENUM: (reader) => reader.int32(),
   TYPE_UINT64: checkUint64,
   TYPE_INT64: (reader) => reader.int64(),
+  TYPE_SFIXED64: (reader) => reader.fixed64(),
 };
 
 /** @throws LogboomError INVALID_ARGUMENT */

@@ -5,10 +5,12 @@ import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
 /** The same from src/ and dist/. */
 const protoDirectory = fileURLToPath(new URL('../../../proto', import.meta.url));
 
+const files = ['streams', 'topics', 'query', 'cluster'].map((name) => `logboom/v1/${name}.proto`);
+
 export const packageName = 'logboom.v1';
 
 export function loadDescriptors(options: { readonly keepCase: boolean }): PackageDefinition {
-  return loadSync(['logboom/v1/streams.proto', 'logboom/v1/topics.proto', 'logboom/v1/cluster.proto'], {
+  return loadSync(files, {
     ...options,
     includeDirs: [protoDirectory],
   });

@@ -13,6 +13,8 @@ export interface ListenerParts {
   readonly api: Api;
   readonly sink: Sink;
   readonly workers: Workers;
+  /** For the results of queries, so that they hold up no sender. */
+  readonly queryWorkers: Workers;
   readonly authenticator: Authenticator;
   /** The node's certificate (`tls.*`); undefined when it has none. */
   readonly tls: ListenerTls | undefined;

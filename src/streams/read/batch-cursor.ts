@@ -46,11 +46,11 @@ export abstract class BatchCursor {
   protected abstract scan(limit: number): Promise<readonly BatchRef[]>;
 
   /**
-   * The next batches: as few as reach so many records or bytes, at least one, none at the end.
+   * The next batches: as few as reach so many records, bytes or batches, at least one, none at the end.
    *
    * @throws RecordsGone
    */
-  async take(records: number, bytes: number): Promise<BatchRef[]> {
+  async take(records: number, bytes: number, batches = Infinity): Promise<BatchRef[]> {
     const taken: BatchRef[] = [];
     let recordsLeft = records;
     let bytesLeft = bytes;
@@ -62,7 +62,7 @@ export abstract class BatchCursor {
       taken.push(batch);
       recordsLeft -= batch.recordCount;
       bytesLeft -= batch.bytes;
-    } while (recordsLeft > 0 && bytesLeft > 0);
+    } while (recordsLeft > 0 && bytesLeft > 0 && taken.length < batches);
     return taken;
   }
 

@@ -8,13 +8,13 @@ import type { Crc32 } from '../../base/ports/environment.js';
 import type { StateReader } from '../../base/state-machine.js';
 import { BackwardCursor, ForwardCursor, RecordsGone } from './batch-cursor.js';
 import type { BatchCursor } from './batch-cursor.js';
-import { loadBatches } from './batch-loader.js';
+import { goneError, loadBatches } from './batch-loader.js';
 import { readContext } from './context.js';
 import { beyondEnd, encodePageToken, requireReadable, trimmed } from './page-token.js';
 import { acceptedCodecs, pageBytes, pageLimit } from './read-options.js';
 import { resolveReadStart } from './read-start.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
-import { requireEpoch, requireStream } from '../state/stream-table.js';
+import { requireEpoch, requireStream, requireStreamById } from '../state/stream-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
 import type {
   ContextPage,
@@ -93,7 +93,7 @@ export class PageReader {
   async readPageAt(reader: StateReader, streamId: number, position: ReadPosition, options: PageOptions): Promise<Page> {
     const limit = pageLimit(options.limit);
     const bytesMax = pageBytes(options.maxBytes);
-    const stream = this.#requireStreamById(streamId);
+    const stream = requireStreamById(this.#machine, streamId);
     requireReadable(position, stream, options.mayLag);
     const cutter = new SliceCutter(this.#compressor, acceptedCodecs(options.acceptCodecs));
     const page = new PageInProgress(stream, position, limit, bytesMax);
@@ -102,7 +102,7 @@ export class PageReader {
     } catch (error) {
       if (!(error instanceof RecordsGone)) throw error;
       // What was read before is complete; the next page meets the gap again.
-      if (page.slices.length === 0) throw this.#gone(streamId, error.seq);
+      if (page.slices.length === 0) throw goneError(this.#machine, streamId, error.seq);
     }
     const next = { ...position, seq: page.seq };
     return {
@@ -134,7 +134,7 @@ export class PageReader {
     try {
       return await readContext({ reader, stream, cutter }, request);
     } catch (error) {
-      throw error instanceof RecordsGone ? this.#gone(stream.id, error.seq) : error;
+      throw error instanceof RecordsGone ? goneError(this.#machine, stream.id, error.seq) : error;
     }
   }
 
@@ -157,24 +157,6 @@ export class PageReader {
         if (slice.windowCount < window.to - window.from) return;
       }
     }
-  }
-
-  #requireStreamById(streamId: number): StreamView {
-    const stream = this.#machine.streamById(streamId);
-    if (stream !== undefined) return stream;
-    throw new LogboomError('STREAM_NOT_FOUND', 'The stream was deleted.', { facts: { stream_id: streamId } });
-  }
-
-  /** Records that the index or the store did not have: deleted meanwhile, or damage. */
-  #gone(streamId: number, seq: number): LogboomError {
-    const stream = this.#requireStreamById(streamId);
-    if (seq < stream.firstSeq) return trimmed(seq, stream);
-    const facts = { stream: stream.name, seq, first_seq: stream.firstSeq };
-    return new LogboomError(
-      'DATA_CORRUPT',
-      `Seq ${seq} of stream ${JSON.stringify(stream.name)} is missing in the store.`,
-      { facts },
-    );
   }
 }
 

@@ -208,3 +208,10 @@ export function otherEpoch(
     },
   );
 }
+
+/** @throws LogboomError STREAM_NOT_FOUND */
+export function requireStreamById(streams: StreamLookup, streamId: number): StreamView {
+  const stream = streams.streamById(streamId);
+  if (stream !== undefined) return stream;
+  throw new LogboomError('STREAM_NOT_FOUND', 'The stream was deleted.', { facts: { stream_id: streamId } });
+}

@@ -3,7 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { InvariantViolation } from '../../../src/base/assert.js';
 import { isLogboomError } from '../../../src/base/errors.js';
 import type { Reason } from '../../../src/base/errors.js';
-import { AppendAdmission, ReadBudget } from '../../../src/api/common/admission.js';
+import { AppendAdmission } from '../../../src/api/common/admission.js';
+import { Budget, waitingReads } from '../../../src/api/common/budget.js';
 
 function reasonOf(call: () => unknown): Reason | undefined {
   try {
@@ -67,24 +68,24 @@ describe('pages', () => {
   const { signal } = new AbortController();
 
   test('wait their turn, one larger than the budget goes alone, and too many waiters are refused', async () => {
-    const budget = new ReadBudget({ inFlightBytesMax: 100, waitingItemsMax: 2 });
+    const budget = new Budget(100, waitingReads(2));
     const first = await budget.acquire(500, signal);
     const order: string[] = [];
     const small = budget.acquire(10, signal).then((release) => (order.push('small'), release));
     const large = budget.acquire(95, signal).then((release) => (order.push('large'), release));
     await expect(budget.acquire(1, signal)).rejects.toMatchObject({ reason: 'QUEUE_FULL' });
-    expect(budget.usedBytes).toBe(500);
+    expect(budget.used).toBe(500);
     first();
     const releaseSmall = await small;
     expect(order).toEqual(['small']);
     releaseSmall();
     (await large)();
     expect(order).toEqual(['small', 'large']);
-    expect(budget.usedBytes).toBe(0);
+    expect(budget.used).toBe(0);
   });
 
   test('of a caller that gave up are not read, and hold up nobody', async () => {
-    const budget = new ReadBudget({ inFlightBytesMax: 100, waitingItemsMax: 10 });
+    const budget = new Budget(100, waitingReads(10));
     const first = await budget.acquire(90, signal);
     const gone = new AbortController();
     const waiting = budget.acquire(50, gone.signal);
@@ -94,7 +95,7 @@ describe('pages', () => {
     (await behind)();
     first();
     await expect(budget.acquire(1, gone.signal)).rejects.toThrow('gone');
-    expect(budget.usedBytes).toBe(0);
+    expect(budget.used).toBe(0);
   });
 
   test('never hold more than the budget, except for one page alone, whatever the order', async () => {
@@ -103,7 +104,7 @@ describe('pages', () => {
         fc.array(fc.integer({ min: 1, max: 150 }), { maxLength: 30 }),
         fc.scheduler(),
         async (sizes, scheduler) => {
-          const budget = new ReadBudget({ inFlightBytesMax: 100, waitingItemsMax: 100 });
+          const budget = new Budget(100, waitingReads(100));
           const held: number[] = [];
           const readers = sizes.map(async (bytes) => {
             const release = await budget.acquire(bytes, signal);
@@ -115,7 +116,7 @@ describe('pages', () => {
             release();
           });
           await scheduler.waitFor(Promise.all(readers));
-          expect(budget.usedBytes).toBe(0);
+          expect(budget.used).toBe(0);
         },
       ),
     );

@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { isLogboomError, LogboomError } from '../../../src/base/errors.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
-import { ReadBudget } from '../../../src/api/common/admission.js';
+import { Budget, waitingReads } from '../../../src/api/common/budget.js';
 import { Calls } from '../../../src/api/common/calls.js';
 import { LocalCall } from '../../../src/api/local-call.js';
 import { Pages } from '../../../src/api/streams/reads.js';
@@ -26,7 +26,7 @@ const { encodeRequest, decodeResponse } = streamCodecs('Tail');
 
 let partition: TestPartition;
 let tails: Tails;
-let budget: ReadBudget;
+let budget: Budget;
 let hearsLeader: boolean;
 
 beforeEach(async () => {
@@ -48,7 +48,7 @@ beforeEach(async () => {
     watch: () => () => {},
     awaitLinearizable: async () => {},
   } as unknown as StreamsReplica;
-  budget = new ReadBudget({ inFlightBytesMax: 10_000, waitingItemsMax: 0 });
+  budget = new Budget(10_000, waitingReads(0));
   tails = new Tails({
     clock,
     metrics: noMetrics,
@@ -185,5 +185,5 @@ test('records larger than a message count against the read budget, and who stall
   await clock.advance(sendTimeoutMs);
   await expect.poll(() => live.messages).toBe(1);
   expect(stalled.hasEnded).toBe(true);
-  expect(budget.usedBytes).toBe(0);
+  expect(budget.used).toBe(0);
 });

@@ -4,7 +4,7 @@ import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { ReadBudget } from '../../../src/api/common/admission.js';
+import { Budget } from '../../../src/api/common/budget.js';
 import { openAuthenticator } from '../../../src/auth/authenticator.js';
 import { errorRegistry, LogboomError, type Reason } from '../../../src/base/errors.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
@@ -143,7 +143,7 @@ describe('bodies', () => {
   });
 
   it('that fill the budget while half read do not wait for each other', async () => {
-    const budget = new ReadBudget({ inFlightBytesMax: 2 * 2 ** 20, waitingItemsMax: Infinity });
+    const budget = new Budget(2 * 2 ** 20);
     const { port } = await start({ bodyBytesMax: 2 ** 23, reserve: (bytes, signal) => budget.acquire(bytes, signal) });
     const texts = ['a', 'b', 'c'].map((letter) => letter.repeat(3_000_000));
     const echoed = async (body: string) =>
@@ -154,7 +154,7 @@ describe('bodies', () => {
   });
 
   it('that stall hold at most twice what has arrived, and only until another waits for it', async () => {
-    const budget = new ReadBudget({ inFlightBytesMax: 140_000, waitingItemsMax: Infinity });
+    const budget = new Budget(140_000);
     const { open, clock, seen } = await start({
       bodyBytesMax: 2 ** 23,
       reserve: (bytes, signal) => budget.acquire(bytes, signal),
@@ -162,8 +162,8 @@ describe('bodies', () => {
     });
     const stalled = open();
     await stalled.ask(head('POST /echo', 'Content-Length: 2000000', 'Expect: 100-continue') + 'x'.repeat(70_000));
-    await expect.poll(() => budget.usedBytes).toBeGreaterThan(0);
-    expect(budget.usedBytes).toBeLessThanOrEqual(140_000);
+    await expect.poll(() => budget.used).toBeGreaterThan(0);
+    expect(budget.used).toBeLessThanOrEqual(140_000);
     await clock.advance(30_000);
     expect(seen.refusals).toEqual([]);
     const answer = open().ask(post('/echo', 'y'.repeat(20_000)), /}\n/);

@@ -1,5 +1,5 @@
 /** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
-import { ReadBudget } from '../../../api/common/admission.js';
+import { Budget, waitingReads } from '../../../api/common/budget.js';
 import type { Timer } from '../../../base/ports/clock.js';
 import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
 import type { ListenerParts } from '../../common/listener.js';
@@ -34,7 +34,7 @@ export function readRoutes(parts: ListenerParts): Route[] {
 class HttpReads {
   readonly #parts: ListenerParts;
   /** Of pages on their way to callers, which the API's own budget does not count any more. */
-  #budget: ReadBudget | undefined;
+  #budget: Budget | undefined;
 
   constructor(parts: ListenerParts) {
     this.#parts = parts;
@@ -99,10 +99,7 @@ class HttpReads {
     const { configuration, environment, workers } = this.#parts;
     const { inFlightBytes, waitingItems, sendTimeoutMs } = configuration.read;
     const { response } = exchange;
-    const budget = (this.#budget ??= new ReadBudget({
-      inFlightBytesMax: inFlightBytes,
-      waitingItemsMax: waitingItems,
-    }));
+    const budget = (this.#budget ??= new Budget(inFlightBytes, waitingReads(waitingItems)));
     const release = await budget.acquire(maxBytes + chunkBytes, exchange.signal);
     let timer: Timer | undefined;
     // As over gRPC, a caller may be slow for as long as nobody waits for its memory.

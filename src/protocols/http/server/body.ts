@@ -2,7 +2,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { ReadBudget } from '../../../api/common/admission.js';
+import { Budget } from '../../../api/common/budget.js';
 import { withAnySignal } from '../../../base/abort.js';
 import { LogboomError } from '../../../base/errors.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
@@ -44,7 +44,7 @@ const unreservedBytes = 64 * 1024;
  */
 export class BodyReader {
   readonly #parts: BodyReaderParts;
-  readonly #overdraft = new ReadBudget({ inFlightBytesMax: 1, waitingItemsMax: Infinity });
+  readonly #overdraft = new Budget(1);
 
   constructor(parts: BodyReaderParts) {
     this.#parts = parts;
