@@ -10,6 +10,8 @@ export interface StreamConfig {
   readonly retentionAgeMs: number;
   /** The oldest batches are deleted while the stream holds more stored bytes; 0 keeps them. */
   readonly retentionBytes: number;
+  /** Search keeps no block index of the stream. */
+  readonly indexDisabled?: boolean;
 }
 
 /** What a stream of a topic with several shards stores about that topic. */
