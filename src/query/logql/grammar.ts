@@ -82,8 +82,7 @@ function standInsOf(tokens: readonly Token[]): StandIn[] {
     }
 
     if (previous === '|') isInLabelFilter = text === anyName || text === '(';
-    else if (['[', '{', '|=', '|~', '|>'].includes(text) || /_over_time|rate|^vector/.test(text))
-      isInLabelFilter = false;
+    else if (listWords.has(text)) isInLabelFilter = false;
     if (text === '{' || (text === '(' && listWords.has(previous))) isInNames = true;
     else if (text === '}' || text === ')') isInNames = false;
     standIns.push({ text, token });
@@ -102,7 +101,7 @@ function standInOfWord(word: string, previous: string, next?: Token, afterNext?:
     return stageWords.has(keyword) && !comparisons.has(following) ? keyword : anyName;
   }
   if (following === '(' || following === 'by' || following === 'without') return keyword;
-  return comparisons.has(following) || beforeName.has(previous) ? anyName : keyword;
+  return comparisons.has(following) || following === ')' || beforeName.has(previous) ? anyName : keyword;
 }
 
 /** Of the forms of a range with `unwrap`, the grammar has all only where the range follows the selector. */

@@ -15,9 +15,6 @@ import type {
 import { type Node, all, child, childAt, nanosOf, numberOf, stringOf, syntaxTree } from './grammar.js';
 import { labelFilter, logQuery } from './log-query.js';
 
-/** Bounds the depth of the tree, which others walk by recursion. */
-const operatorsMax = 256;
-
 /** From the loosest to the tightest. */
 const precedence = [['or'], ['and', 'unless'], ['==', '!=', '>', '>=', '<', '<='], ['+', '-'], ['*', '/', '%'], ['^']];
 const setOperators = precedence.slice(0, 2).flat();
@@ -26,25 +23,10 @@ const optionalUnwrapOperations = ['rate', 'absent_over_time'];
 const ungroupedOperations = [...countingOperations, ...optionalUnwrapOperations, 'rate_counter', 'sum_over_time'];
 
 export function parseQuery(text: string): Query {
-  const root = syntaxTree(text);
-  checkOperators(text, root);
-  let node = childAt(childAt(root, 0), 0);
+  let node = childAt(childAt(syntaxTree(text), 0), 0);
   if (node.name !== 'LogExpr') return metricQuery(text, node);
   while (childAt(node, 0).name === 'LogExpr') node = childAt(node, 0);
   return logQuery(text, node);
-}
-
-function checkOperators(query: string, root: Node): void {
-  let count = 0;
-  const pending = [root];
-  for (let node = pending.pop(); node; node = pending.pop()) {
-    const isOperation = node.name === 'BinOpExpr' || (node.name === 'LabelFilter' && node.children.length > 1);
-    if (isOperation && ++count > operatorsMax) {
-      const problem = `The query has more than ${operatorsMax} binary operators.`;
-      throw invalidQuery(query, node.token.position, `${problem} Write a long list as one regular expression.`);
-    }
-    pending.push(...node.children);
-  }
 }
 
 function metricQuery(query: string, node: Node): MetricQuery {

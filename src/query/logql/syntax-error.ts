@@ -10,8 +10,10 @@ const unsupportedFunctions = new Map([
   ['variants', 'Send one query for each variant.'],
 ]);
 
-/** @param found undefined at the end of the query */
-export function syntaxError(query: string, tokens: readonly Token[], found: Token | undefined): LogboomError {
+/** @param stop undefined at the end of the query */
+export function syntaxError(query: string, tokens: readonly Token[], stop: Token | undefined): LogboomError {
+  // A function's name alone, such as count, is a word that somebody searches for.
+  const found = tokens.length === 1 && tokens[0]?.kind === 'word' ? tokens[0] : stop;
   const index = found ? tokens.indexOf(found) : tokens.length;
   const position = found?.position ?? query.trimEnd().length;
   const instead = unsupportedFunctions.get(found?.text.toLowerCase() ?? '');
@@ -45,8 +47,8 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
   if (at(0) === '[') return 'A range belongs to the log query in a function: count_over_time({} |= "error" [5m]).';
   if (at(0) === 'unwrap') return 'unwrap belongs in a function: sum_over_time({} | logfmt | unwrap size [5m]).';
   if (at(0) === 'offset' || at(-1) === 'offset') return 'An offset follows the range: [5m] offset 1h.';
-  if (at(0) === '{' && at(-1) === '(' && !lacksRange) {
-    return 'This function takes a metric query, such as count_over_time({} [5m]).';
+  if (at(0) === ')' && rangeFunction < 0 && before.includes('}') && before.some((text) => vectorFunctions.has(text))) {
+    return 'A log query is no operand. Count its records first: sum(count_over_time({} [5m])).';
   }
   if (lacksRange && before.lastIndexOf('{') < rangeFunction) return 'This function takes a log query, such as {} [5m].';
   if (at(-2) === '|' && !stageWords.has(at(-1)) && !comparisons.has(at(0))) {

@@ -2,7 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { invalidQuery } from '../common/errors.js';
 
-const limits = { characters: 128 * 1024, tokens: 2500, nesting: 64 };
+/** They bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
+const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
 export type Token = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word' | 'symbol' }
@@ -29,7 +30,8 @@ export function tokenize(query: string): Token[] {
     throw invalidQuery(query, 0, `The query is longer than ${limits.characters} characters. Shorten it.`);
   }
   const tokens: Token[] = [];
-  let nesting = 0;
+  let [opened, closed] = [0, 0];
+  let operators = 0;
   for (let position = 0; position < query.length;) {
     const space = matchAt(patterns.space, query, position);
     if (space !== undefined) {
@@ -37,14 +39,22 @@ export function tokenize(query: string): Token[] {
       continue;
     }
     const token = tokenAt(query, position);
-    if (token.text === '(' && ++nesting > limits.nesting) {
-      throw invalidQuery(query, position, `More than ${limits.nesting} parentheses are open. Simplify the query.`);
+    if (token.text === '(' && ++opened > limits.parentheses) {
+      throw invalidQuery(
+        query,
+        position,
+        `The query has more than ${limits.parentheses} pairs of parentheses. Simplify it.`,
+      );
     }
-    if (token.text === ')' && --nesting < 0) throw invalidQuery(query, position, 'This ")" closes nothing. Remove it.');
-    if (tokens.push(token) > limits.tokens) {
-      const problem = `The query has more than ${limits.tokens} names, values and operators.`;
+    if (token.text === ')' && ++closed > opened)
+      throw invalidQuery(query, position, 'This ")" closes nothing. Remove it.');
+    const isOperator =
+      token.kind === 'symbol' ? !'(){}[]'.includes(token.text) : /^(?:and|or|unless)$/i.test(token.text);
+    if (isOperator && ++operators > limits.operators) {
+      const problem = `The query has more than ${limits.operators} operators, pipes and commas.`;
       throw invalidQuery(query, position, `${problem} Write a long list as one regular expression.`);
     }
+    tokens.push(token);
     position += token.text.length;
   }
   return tokens;
