@@ -25,6 +25,7 @@ import type { ContextOptions, ContextRecords, Page, ReaderSetup, ReadOptions, Re
 import type { LogRecord } from './wire/records.js';
 import { abortError, defaultRetry, expectListeners } from './common/retry.js';
 import type { RetryOptions } from './common/retry.js';
+import { Search } from './search/search.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Topics } from './admin/topics.js';
@@ -122,6 +123,7 @@ export class LogboomClient {
   readonly streams: Streams;
   readonly topics: Topics;
   readonly cluster: Cluster;
+  readonly search: Search;
   readonly #connection: Connection;
   readonly #sessionCalls: SessionCalls;
   readonly #compressor: ClientCompressor;
@@ -160,6 +162,7 @@ export class LogboomClient {
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
     this.cluster = new Cluster(this.#connection);
+    this.search = new Search(this.#connection);
   }
 
   /** The address of calls for which no leader is known, or needed. */

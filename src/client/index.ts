@@ -43,6 +43,30 @@ export type { RetryOptions } from './common/retry.js';
 export type { CreateStreamOptions, StreamInfo, Streams, UpdateStreamOptions } from './admin/streams.js';
 export type { CreateTopicOptions, TopicInfo, Topics, UpdateTopicOptions } from './admin/topics.js';
 export type { TailOptions, TailPage } from './read/tail.js';
+export type {
+  HitOptions,
+  HitPageOptions,
+  MetricOptions,
+  QueryOptions,
+  QueryTailOptions,
+  Search,
+  SourceContextOptions,
+  SourceOptions,
+} from './search/search.js';
+export type {
+  Gap,
+  GapOptions,
+  Hit,
+  HitPage,
+  LabelList,
+  MetricResult,
+  QueryStats,
+  QueryTailPage,
+  Series,
+  Source,
+  SourceContext,
+  SourceList,
+} from './search/results.js';
 export { errorRegistry, isLogboomError, LogboomError } from '../base/errors.js';
 export type { ErrorFacts, Reason } from '../base/errors.js';
 export { noLogger } from '../base/ports/logger.js';

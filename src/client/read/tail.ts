@@ -1,28 +1,24 @@
 import type { ClientReadableStream } from '@grpc/grpc-js';
-import { ClientError, isClientError, isRetryable, isUnknownMethod, decodeResponse } from '../common/errors.js';
-import type { CallOptions, Connection } from '../routing/connection.js';
+import { ClientError, isClientError, isUnknownMethod, decodeResponse } from '../common/errors.js';
+import type { Connection } from '../routing/connection.js';
 import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
 import { unpackBatches } from '../wire/records.js';
 import type { BatchRecords, LogRecord } from '../wire/records.js';
 import { checkStart } from './reader.js';
 import type { ReaderSetup, ReadStart, Source } from './reader.js';
-import { abortError, retryDelayMs, expectListeners, pause } from '../common/retry.js';
+import { resuming, tailSilenceMs } from './resuming.js';
+import type { ResumeOptions } from './resuming.js';
+import { abortError, expectListeners } from '../common/retry.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import type { CallFailure } from '../wire/status.js';
 import { methods } from '../../proto/methods.js';
 
 /** A bound holds for where the tail begins; what comes later comes as the replica applies it. */
-export interface TailOptions extends ReadStart, ReadBound, CallOptions {
+export interface TailOptions extends ReadStart, ReadBound, ResumeOptions {
   /** Bounds each message of the server, as in a read. */
   readonly maxBytes?: number | undefined;
-  /** How long to try to resume after a lost connection; without it until the signal aborts. */
-  readonly resumeForMs?: number | undefined;
-  /** Called when the connection is lost, and is now being resumed. */
-  readonly onInterruption?: ((error: Error) => void) | undefined;
-  /** Called when records flow again after an interruption. */
-  readonly onResumption?: (() => void) | undefined;
 }
 
 /** What one message of a tail brought. */
@@ -38,9 +34,6 @@ export interface TailPage extends Iterable<LogRecord> {
   readonly streamEpoch: number;
   readonly appliedLsn: number;
 }
-
-/** A tail waits for appends most of the time: that alone says little. */
-const silenceMs = 5000;
 
 type Position =
   { readonly fromSeq: number; readonly expectedEpoch: number } | { readonly pageToken: string } | ReadStart;
@@ -58,48 +51,16 @@ type Position =
  */
 export async function* tailPages(setup: ReaderSetup, source: Source, options: TailOptions): AsyncGenerator<TailPage> {
   checkStart(options);
-  const stream = source.name;
   const { connection } = setup;
-  const { retry, random, logger } = connection.options;
-  const { signal } = options;
-  expectListeners(signal);
-  const target = leaderNeeded(stream, options);
+  const stream = leaderNeeded(source.name, options);
   // It stays where it goes: the leader is to be known before.
-  const ready = target === undefined ? undefined : connection.ready(target);
+  const ready = stream === undefined ? undefined : connection.ready(stream);
+  expectListeners(options.signal);
   let position = (await Promise.all([resolveStart(setup, source, options), ready]))[0];
-  let failures = 0;
-  let reached = false;
-  let interruptedAtMs: number | undefined;
-  for (;;) {
-    const route = connection.route(target);
-    let lost: Error;
-    try {
-      for await (const page of tailAt(setup, source, position, options, route)) {
-        if (interruptedAtMs !== undefined) options.onResumption?.();
-        interruptedAtMs = undefined;
-        failures = 0;
-        reached = true;
-        connection.answered(route);
-        if (page.recordCount > 0) yield page;
-        position = { pageToken: page.nextPageToken };
-      }
-      lost = new ClientError('CONNECTION_LOST', 'the server ended the tail');
-    } catch (error) {
-      if (signal?.aborted) throw abortError(signal);
-      if (connection.closed) throw new ClientError('CLOSED', 'the client was closed', { cause: error });
-      if (!isRetryable(error, true)) throw error;
-      lost = error as Error;
-    }
-    failures += 1;
-    // Before it ever worked this is a call like any other, with an end to its attempts.
-    if (!reached && failures >= retry.attemptsMax) throw lost;
-    if (reached && interruptedAtMs === undefined) options.onInterruption?.(lost);
-    interruptedAtMs ??= connection.clock.wallMs();
-    if (connection.clock.wallMs() - interruptedAtMs > (options.resumeForMs ?? Number.POSITIVE_INFINITY)) throw lost;
-    connection.failed(route, lost);
-    const delayMs = retryDelayMs(retry, failures, lost, random);
-    logger.debug('tail interrupted, resuming', { stream, failures, delayMs, error: lost });
-    await pause(connection.clock, delayMs, signal);
+  const attempt = (route: Route): AsyncGenerator<TailPage> => tailAt(setup, source, position, options, route);
+  for await (const page of resuming(connection, stream, options, attempt)) {
+    if (page.recordCount > 0) yield page;
+    position = { pageToken: page.nextPageToken };
   }
 }
 
@@ -145,7 +106,7 @@ async function* tailOnce(
   const method = isTopic ? methods.TailTopic : methods.Tail;
   const call = setup.connection.serverStream(method, requestCodec.encode({ topic: name, ...request }), route);
   const onAbort = (): void => call.cancel();
-  const watch = new SilenceWatch(setup.connection, route, onAbort, silenceMs);
+  const watch = new SilenceWatch(setup.connection, route, onAbort, tailSilenceMs);
   signal?.addEventListener('abort', onAbort, { once: true });
   try {
     for await (const bytes of messages(setup.connection, call, route.address)) {

@@ -145,6 +145,11 @@ export class Connection {
     return route;
   }
 
+  /** Asks in the background for the other nodes, unless they are known: for requests that any node serves, and that last. */
+  learnNodes(): void {
+    this.#refresh.used(false);
+  }
+
   /** Whether the node at the other end is known to lead. */
   isDirect(route: Route): boolean {
     return this.#routes.isDirect(route);

@@ -1,0 +1,69 @@
+/** Calls of the query service. Any node serves them, and all are safe to repeat. */
+import { LogboomError } from '../../base/errors.js';
+import type { Init } from '../../proto/codec.js';
+import type { Method } from '../../proto/methods.js';
+import { decodeResponse, isUnknownMethod } from '../common/errors.js';
+import { abortError, expectListeners } from '../common/retry.js';
+import { messages } from '../read/tail.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import type { Route } from '../routing/routes.js';
+import { SilenceWatch } from '../routing/silence-watch.js';
+
+/** The responses of one attempt. It is given up when its node falls silent and does not answer a question either. */
+export async function* responses<Request, Response>(
+  connection: Connection,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+  route: Route,
+  { signal, deadlineMs, silenceMs }: CallOptions & { readonly silenceMs?: number },
+): AsyncGenerator<Response> {
+  if (signal?.aborted) throw abortError(signal);
+  expectListeners(signal);
+  connection.learnNodes();
+  // On the wire a unary call is a stream of one response, and only a stream can do without a deadline.
+  const call = connection.serverStream(method, method.request.encode(request), route, deadlineMs);
+  const onAbort = (): void => call.cancel();
+  let abandoned: Error | undefined;
+  const abandon = (error: Error): void => {
+    abandoned = error;
+    call.cancel();
+  };
+  const watch = new SilenceWatch(connection, route, abandon, silenceMs);
+  signal?.addEventListener('abort', onAbort, { once: true });
+  try {
+    for await (const bytes of messages(connection, call, route.address)) {
+      watch.heard();
+      yield decodeResponse(method.response, bytes);
+    }
+  } catch (error) {
+    if (signal?.aborted) throw abortError(signal);
+    if (!isUnknownMethod(error)) throw abandoned ?? error;
+    const message = `the server at ${route.address} cannot search (it has no method ${method.name}): upgrade it`;
+    throw new LogboomError('UNIMPLEMENTED', message, { facts: { address: route.address }, cause: error });
+  } finally {
+    watch.end();
+    signal?.removeEventListener('abort', onAbort);
+    call.cancel();
+  }
+}
+
+/**
+ * A whole answer. Nothing is handed out before it is complete, so a failed attempt can be repeated on another node. The client's
+ * default deadline does not apply: the server ends a query at its own limit.
+ *
+ * @param collect reads the responses of one attempt
+ */
+export function wholeAnswer<Request, Response, Answer>(
+  connection: Connection,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+  { signal, deadlineMs }: CallOptions,
+  collect: (responses: AsyncIterable<Response>) => Promise<Answer>,
+): Promise<Answer> {
+  const { clock } = connection;
+  const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
+  return connection.retrying({ what: method.path, idempotent: true }, { signal, deadlineAtMs }, (route) => {
+    const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
+    return collect(responses(connection, method, request, route, { signal, deadlineMs: leftMs }));
+  });
+}

@@ -1,0 +1,133 @@
+/** What searches answer. */
+import type * as wire from '../../proto/generated/logboom/v1/query.js';
+import type { Attribute } from '../../proto/generated/logboom/v1/streams.js';
+import { ClientError, errorOfReason } from '../common/errors.js';
+
+/** By the names of LogQL: `service.name` is `service_name`. */
+type Fields = Readonly<Record<string, string>>;
+
+export const fieldsOf = (attributes: readonly Attribute[]): Fields =>
+  Object.fromEntries(attributes.map(({ key, value }) => [key, value]));
+
+/** A record that a query found. `line` may share memory with its page: copy what is kept for long. */
+export class Hit {
+  readonly topic: string;
+  readonly shard: number;
+  readonly seq: number;
+  /** The record's own timestamp, or without one its append time; since the Unix epoch. */
+  readonly timeNanos: bigint;
+  /** The record's value, or what `line_format` made of it. */
+  readonly line: Buffer;
+  /** Of the source, with `topic`. */
+  readonly labels: Fields;
+  /** The record's own, with `detected_level`. */
+  readonly attributes: Fields;
+  /** What stages of the query added. */
+  readonly parsed: Fields;
+
+  constructor(message: wire.Hit) {
+    this.topic = message.topic;
+    this.shard = message.shard;
+    this.seq = message.seq;
+    this.timeNanos = BigInt(message.timeUnixNanos);
+    this.line = message.line;
+    this.labels = fieldsOf(message.labels);
+    this.attributes = fieldsOf(message.attributes);
+    this.parsed = fieldsOf(message.parsed);
+  }
+
+  /** The line as UTF-8. */
+  get text(): string {
+    return this.line.toString('utf8');
+  }
+}
+
+export const hitsOf = (messages: readonly wire.Hit[]): Hit[] => messages.map((message) => new Hit(message));
+
+/** Records that an answer lacks. */
+export type Gap = wire.Gap;
+
+/** The work of a query; of a paged one, that of one page. */
+export type QueryStats = wire.QueryStats;
+
+interface Answer {
+  readonly stats: QueryStats;
+  /** The answer is complete when there is none. */
+  readonly gaps: readonly Gap[];
+}
+
+export interface HitPage extends Answer {
+  readonly hits: readonly Hit[];
+  /** Undefined after the last page. */
+  readonly nextPageToken: string | undefined;
+  /** A tail goes on from it with exactly the records that the query did not see. */
+  readonly tailToken: string;
+}
+
+export interface QueryTailPage {
+  readonly hits: readonly Hit[];
+  /** Goes on behind this page. */
+  readonly tailToken: string;
+  readonly gaps: readonly Gap[];
+}
+
+export interface Series {
+  readonly labels: Fields;
+  /** Ascending, one for each value. A step without a value is left out. */
+  readonly timesMs: readonly number[];
+  readonly values: readonly number[];
+}
+
+export interface MetricResult extends Answer {
+  /** A matrix has a value for each step, a vector one for each series, a scalar one in all. */
+  readonly type: 'matrix' | 'vector' | 'scalar';
+  readonly series: readonly Series[];
+}
+
+export interface Source {
+  readonly labels: Fields;
+  readonly records: number;
+  /** Of their values. */
+  readonly bytes: number;
+}
+
+export interface SourceList extends Answer {
+  readonly sources: readonly Source[];
+  /** There are more than the limit. */
+  readonly truncated: boolean;
+}
+
+export interface LabelList extends Answer {
+  /** Ascending. */
+  readonly items: readonly string[];
+  /** There are more than the limit. */
+  readonly truncated: boolean;
+}
+
+export interface SourceContext {
+  readonly seq: number;
+  /** Ascending by seq, with the record itself. */
+  readonly hits: readonly Hit[];
+  /** The server stopped looking for neighbours at `query.contextBytes`: the source may have more. */
+  readonly truncated: boolean;
+}
+
+export interface GapOptions {
+  /** Called for records that the answer lacks. Without it, and without `allowPartial`, the first gap is thrown. */
+  readonly onGap?: ((gap: Gap) => void) | undefined;
+}
+
+/** @throws LogboomError with the reason of the first gap, unless the caller expects gaps */
+export function reportGaps(gaps: readonly Gap[], options: GapOptions & { allowPartial?: boolean | undefined }): void {
+  for (const gap of gaps) {
+    if (options.onGap) options.onGap(gap);
+    else if (options.allowPartial !== true) throw errorOfGap(gap);
+  }
+}
+
+function errorOfGap({ topic, shard, reason, message, fromSeq, toSeq }: Gap): Error {
+  const text = `the answer lacks records of topic ${topic}, shard ${shard}: ${message}`;
+  const positions = toSeq > fromSeq ? { from_seq: String(fromSeq), to_seq: String(toSeq) } : {};
+  const facts = { topic, shard: String(shard), ...positions };
+  return errorOfReason(reason, text, facts, undefined) ?? new ClientError('REFUSED', `${text} (${reason})`);
+}

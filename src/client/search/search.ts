@@ -1,0 +1,290 @@
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import type { Init } from '../../proto/codec.js';
+import { QueryStats as StatsMessage, ResultType } from '../../proto/generated/logboom/v1/query.js';
+import type * as wire from '../../proto/generated/logboom/v1/query.js';
+import { Direction } from '../../proto/generated/logboom/v1/streams.js';
+import { methods } from '../../proto/methods.js';
+import { ClientError } from '../common/errors.js';
+import { resuming, tailSilenceMs } from '../read/resuming.js';
+import type { ResumeOptions } from '../read/resuming.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { responses, wholeAnswer } from './calls.js';
+import { fieldsOf, hitsOf, reportGaps } from './results.js';
+import type {
+  GapOptions,
+  Hit,
+  HitPage,
+  LabelList,
+  MetricResult,
+  QueryStats,
+  QueryTailPage,
+  SourceContext,
+  SourceList,
+} from './results.js';
+
+/** Times are event times, in nanoseconds since the Unix epoch. There is no deadline unless `deadlineMs` sets one, for each page. */
+interface ScopeOptions extends CallOptions, GapOptions {
+  /** Only these, each of which must exist. Without any: all that the caller may read. */
+  readonly topics?: readonly string[] | undefined;
+  readonly startNanos?: bigint | undefined;
+  /** Hits and sources end before it; a metric query is evaluated up to and at it, by default now. */
+  readonly endNanos?: bigint | undefined;
+  /** A shard that cannot be searched is a gap in the answer, and no error. */
+  readonly allowPartial?: boolean | undefined;
+}
+
+export interface QueryOptions extends ScopeOptions {
+  /** Told the work so far. It begins anew with each page, and when a query is repeated. */
+  readonly onProgress?: ((stats: QueryStats) => void) | undefined;
+}
+
+export interface HitPageOptions extends QueryOptions {
+  /** Newest first. */
+  readonly reverse?: boolean | undefined;
+  /** Of a page, 100 by default; of `pages` and `hits`, all by default. */
+  readonly limit?: number | undefined;
+  /** With the same query, topics, times and direction as before. */
+  readonly pageToken?: string | undefined;
+}
+
+export interface HitOptions extends HitPageOptions {
+  /** Hits of each page. By default 1,000 for the first one, which is to come soon, and then 10,000. */
+  readonly pageSize?: number | undefined;
+}
+
+export interface MetricOptions extends QueryOptions {
+  /** Evaluates at `startNanos`, which is then required, and at every step after it. Without it: once, at `endNanos`. */
+  readonly stepMs?: number | undefined;
+}
+
+export interface QueryTailOptions extends Omit<ResumeOptions, 'deadlineMs'>, GapOptions {
+  readonly topics?: readonly string[] | undefined;
+  /** Of a page of a query or of a tail. Without it: what is appended from now on. */
+  readonly tailToken?: string | undefined;
+}
+
+export interface SourceOptions extends ScopeOptions {
+  /** Such as `{app="web"}`; all records by default. */
+  readonly selector?: string | undefined;
+  readonly limit?: number | undefined;
+}
+
+export interface SourceContextOptions extends CallOptions {
+  /** 0 to 5,000 records each; 5 by default. */
+  readonly before?: number | undefined;
+  readonly after?: number | undefined;
+}
+
+const metricTypes: Partial<Record<ResultType, MetricResult['type']>> = {
+  [ResultType.RESULT_TYPE_MATRIX]: 'matrix',
+  [ResultType.RESULT_TYPE_VECTOR]: 'vector',
+  [ResultType.RESULT_TYPE_SCALAR]: 'scalar',
+};
+
+const firstPageSize = 1000;
+const laterPageSize = 10_000;
+const contextSeqsMax = 1000;
+/** An answer is held whole, so the records of one call are bounded. */
+const contextHitsMax = 20_000;
+
+/** Queries in LogQL; `client.search`. */
+export class Search {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** One page of a log query, ordered by time, topic, shard and seq. */
+  async page(query: string, options: HitPageOptions = {}): Promise<HitPage> {
+    const page = await this.#page(query, options);
+    reportGaps(page.gaps, options);
+    return page;
+  }
+
+  /** Page after page; the next is fetched while one is being used. All of them see the records that the first one saw. */
+  async *pages(query: string, options: HitOptions = {}): AsyncIterableIterator<HitPage> {
+    const left = new AbortController();
+    const signal = options.signal ? AbortSignal.any([options.signal, left.signal]) : left.signal;
+    let wanted = options.limit ?? Number.POSITIVE_INFINITY;
+    let serverMax = Number.POSITIVE_INFINITY;
+    const fetch = async (pageToken: string | undefined, size: number): Promise<HitPage> => {
+      const limit = Math.min(wanted, options.pageSize ?? size, serverMax);
+      try {
+        return await this.#page(query, { ...options, signal, pageToken, limit });
+      } catch (error) {
+        // The server's pages may be set to be smaller.
+        const isTooMany = isLogboomError(error) && error.facts['limit'] === 'query.hits';
+        if (!isTooMany || !(Number(error.facts['max']) < limit)) throw error;
+        serverMax = Number(error.facts['max']);
+        return fetch(pageToken, size);
+      }
+    };
+    try {
+      let next: Promise<HitPage> | undefined = fetch(options.pageToken, firstPageSize);
+      while (next) {
+        const page: HitPage = await next;
+        reportGaps(page.gaps, options);
+        wanted -= page.hits.length;
+        next = page.nextPageToken !== undefined && wanted > 0 ? fetch(page.nextPageToken, laterPageSize) : undefined;
+        // Its failure is told when it is awaited, which it may never be.
+        next?.catch(() => {});
+        yield page;
+      }
+    } finally {
+      left.abort();
+    }
+  }
+
+  /** The same, hit by hit. */
+  async *hits(query: string, options: HitOptions = {}): AsyncIterableIterator<Hit> {
+    for await (const page of this.pages(query, options)) yield* page.hits;
+  }
+
+  /** A metric query. */
+  async metrics(query: string, options: MetricOptions = {}): Promise<MetricResult> {
+    const answer = await this.#query({ query, stepMs: options.stepMs }, options);
+    const type = metricTypes[answer.type];
+    if (type === undefined) throw new LogboomError('INVALID_ARGUMENT', 'this is a log query: use hits() or page()');
+    reportGaps(answer.gaps, options);
+    const series = answer.series.map(({ labels, timesUnixMs, values }) => ({
+      labels: fieldsOf(labels),
+      timesMs: timesUnixMs,
+      values,
+    }));
+    return { type, series, stats: statsOf(answer), gaps: answer.gaps };
+  }
+
+  /**
+   * What is appended and passes a log query, each shard's hits in the order of their seq. It never ends by itself, and resumes
+   * after a lost connection without a gap or a repeat.
+   *
+   * @throws LogboomError RECORD_TRIMMED when retention overtook it, STREAM_NOT_FOUND when a topic was deleted; not with `onGap`
+   */
+  async *tail(query: string, options: QueryTailOptions = {}): AsyncIterableIterator<Hit> {
+    for await (const page of this.tailPages(query, options)) yield* page.hits;
+  }
+
+  /** The same in the portions in which it arrives. Pages without hits come too, the first at once: they move the token on. */
+  async *tailPages(query: string, options: QueryTailOptions = {}): AsyncIterableIterator<QueryTailPage> {
+    const { topics, signal } = options;
+    const connection = this.#connection;
+    let { tailToken } = options;
+    const tail = resuming(connection, undefined, options, (route) =>
+      responses(connection, methods.TailQuery, { query, topics, tailToken }, route, {
+        signal,
+        silenceMs: tailSilenceMs,
+      }),
+    );
+    for await (const response of tail) {
+      reportGaps(response.gaps, options);
+      tailToken = response.tailToken;
+      yield { hits: hitsOf(response.hits), tailToken, gaps: response.gaps };
+    }
+  }
+
+  /** The label sets that have records, with counts. With `by`, those that agree in these labels count as one. */
+  async sources(options: SourceOptions & { readonly by?: readonly string[] | undefined } = {}): Promise<SourceList> {
+    const answer = await this.#listSources({ by: options.by }, options);
+    const sources = answer.sources.map((source) => ({ ...source, labels: fieldsOf(source.labels) }));
+    return { sources, truncated: answer.truncated, stats: statsOf(answer), gaps: answer.gaps };
+  }
+
+  async labelNames(options: SourceOptions = {}): Promise<LabelList> {
+    const answer = await this.#listSources({ namesOnly: true }, options);
+    return { items: answer.labelNames, truncated: answer.truncated, stats: statsOf(answer), gaps: answer.gaps };
+  }
+
+  async labelValues(name: string, options: SourceOptions = {}): Promise<LabelList> {
+    const { sources, ...rest } = await this.sources({ ...options, by: [name] });
+    return { items: sources.flatMap(({ labels }) => Object.values(labels)), ...rest };
+  }
+
+  /**
+   * For each of some records of one shard, in the order given, the records before and after it that have the same source: the same
+   * labels, or without labels the same producer.
+   */
+  async *context(
+    records: { readonly topic: string; readonly shard: number; readonly seqs: readonly number[] },
+    options: SourceContextOptions = {},
+  ): AsyncIterableIterator<SourceContext> {
+    const { topic, shard } = records;
+    const { before = 5, after = 5 } = options;
+    const seqs = [...new Set(records.seqs)];
+    const size = Math.max(1, Math.min(contextSeqsMax, Math.floor(contextHitsMax / (before + after + 1))));
+    for (let at = 0; at < seqs.length; at += size) {
+      const request = { topic, shard, seqs: seqs.slice(at, at + size), before, after };
+      yield* await wholeAnswer(this.#connection, methods.GetSourceContext, request, options, collectContexts);
+    }
+  }
+
+  async #page(query: string, options: HitPageOptions): Promise<HitPage> {
+    const { limit, pageToken, reverse } = options;
+    const direction = reverse === true ? Direction.DIRECTION_BACKWARD : Direction.DIRECTION_FORWARD;
+    const answer = await this.#query({ query, limit, pageToken, direction }, options);
+    if (answer.type in metricTypes) throw new LogboomError('INVALID_ARGUMENT', 'this is a metric query: use metrics()');
+    const { hits, nextPageToken, tailToken, gaps } = answer;
+    return { hits: hitsOf(hits), nextPageToken: nextPageToken || undefined, tailToken, stats: statsOf(answer), gaps };
+  }
+
+  /** The last message of the answer, with the hits and series of all of them. */
+  #query(request: Init<wire.QueryRequest>, options: QueryOptions): Promise<wire.QueryResponse> {
+    const whole = { ...request, ...scopeOf(options) };
+    return wholeAnswer(this.#connection, methods.Query, whole, options, async (answers) => {
+      const parts: wire.QueryResponse[] = [];
+      for await (const part of answers) {
+        parts.push(part);
+        if (part.stats) options.onProgress?.(part.stats);
+      }
+      const last = parts.at(-1);
+      if (!last?.done) throw endedEarly();
+      return {
+        ...last,
+        type: parts.findLast(({ type }) => type !== ResultType.RESULT_TYPE_UNSPECIFIED)?.type ?? last.type,
+        hits: parts.flatMap(({ hits }) => hits),
+        series: parts.flatMap(({ series }) => series),
+      };
+    });
+  }
+
+  async #listSources(
+    request: Init<wire.ListSourcesRequest>,
+    options: SourceOptions,
+  ): Promise<wire.ListSourcesResponse> {
+    const whole = { ...request, selector: options.selector, limit: options.limit, ...scopeOf(options) };
+    const answer = await wholeAnswer(this.#connection, methods.ListSources, whole, options, async (answers) => {
+      let only: wire.ListSourcesResponse | undefined;
+      for await (const response of answers) only = response;
+      if (!only) throw endedEarly();
+      return only;
+    });
+    reportGaps(answer.gaps, options);
+    return answer;
+  }
+}
+
+const endedEarly = (): Error => new ClientError('CONNECTION_LOST', 'the server ended the query without its answer');
+
+const statsOf = ({ stats }: { readonly stats: QueryStats | undefined }): QueryStats => stats ?? StatsMessage.create();
+
+function scopeOf({ topics, startNanos, endNanos, allowPartial }: ScopeOptions): Init<wire.ListSourcesRequest> {
+  return { topics, allowPartial, startUnixNanos: nanosField(startNanos), endUnixNanos: nanosField(endNanos) };
+}
+
+/** Event times have 64 bits (1677 to 2262); a bound beyond them means the same as the last one that fits. */
+function nanosField(nanos: bigint | undefined): string | undefined {
+  if (nanos === undefined) return undefined;
+  if (typeof nanos !== 'bigint') throw new RangeError(`a time is a bigint of nanoseconds, not ${String(nanos)}`);
+  const max = 2n ** 63n - 1n;
+  return String(nanos > max ? max : nanos < -max ? -max - 1n : nanos);
+}
+
+async function collectContexts(answers: AsyncIterable<wire.GetSourceContextResponse>): Promise<SourceContext[]> {
+  const contexts = new Map<number, SourceContext>();
+  for await (const { seq, hits, truncated } of answers) {
+    const earlier = contexts.get(seq);
+    const all = [...(earlier?.hits ?? []), ...hitsOf(hits)];
+    contexts.set(seq, { seq, hits: all, truncated: truncated || earlier?.truncated === true });
+  }
+  return [...contexts.values()];
+}
