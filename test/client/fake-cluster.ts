@@ -30,8 +30,10 @@ export class FakeCluster {
     }
   }
 
-  static async start(count = 3): Promise<FakeCluster> {
-    return new FakeCluster(await Promise.all(Array.from({ length: count }, () => new FakeServer().start())));
+  static async start(count = 3, prepare?: (node: FakeServer, index: number) => void): Promise<FakeCluster> {
+    const nodes = Array.from({ length: count }, () => new FakeServer());
+    for (const [index, node] of nodes.entries()) prepare?.(node, index);
+    return new FakeCluster(await Promise.all(nodes.map((node) => node.start())));
   }
 
   async stop(): Promise<void> {

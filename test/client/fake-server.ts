@@ -87,6 +87,8 @@ export class FakeServer {
     throw new Refusal('REPOSITORY_NOT_CONFIGURED');
   };
   onVerification: (call: ServerWritableStream<Json, Json>) => void = (call) => call.end();
+  /** The messages that answer a call of the query service. Not set at the start: the server lacks the service. */
+  onSearch: ((method: string, request: Json) => Iterable<Json> | AsyncIterable<Json>) | undefined;
   readonly requests: { method: string; request: Json; atMs: number }[] = [];
   /** Runs before a request is carried out; what it throws is the answer. */
   before: (method: string, request: Json, count: number) => void | Promise<void> = () => {};
@@ -123,7 +125,7 @@ export class FakeServer {
 
   async start(): Promise<this> {
     const server = new Server({ 'grpc.max_receive_message_length': -1, 'grpc.max_send_message_length': -1 });
-    const { StreamService, ClusterService } = (loadPackageDefinition(definition) as Json).logboom.v1;
+    const { StreamService, ClusterService, QueryService } = (loadPackageDefinition(definition) as Json).logboom.v1;
     server.addService(StreamService.service, {
       CreateStream: this.#unary('CreateStream', (request) => this.#create(request)),
       GetStream: this.#unary('GetStream', (request) => ({ stream: this.#info(this.stream(request.name)) })),
@@ -151,6 +153,15 @@ export class FakeServer {
       Trim: this.#unary('Trim', (request) => this.onSnapshots('Trim', request)),
       VerifyPartition: (call: ServerWritableStream<Json, Json>) => this.onVerification(call),
     });
+    if (this.onSearch)
+      server.addService(QueryService.service, {
+        Query: this.#search('Query'),
+        TailQuery: this.#search('TailQuery'),
+        GetSourceContext: this.#search('GetSourceContext'),
+        ListSources: this.#unary('ListSources', async (request) => {
+          for await (const message of this.onSearch?.('ListSources', request) ?? []) return message;
+        }),
+      });
     this.port = await new Promise<number>((resolve, reject) => {
       server.bindAsync(`127.0.0.1:${this.port}`, ServerCredentials.createInsecure(), (error, port) =>
         error ? reject(error) : resolve(port),
@@ -324,6 +335,18 @@ export class FakeServer {
     } catch (error) {
       call.emit('error', serviceError(error));
     }
+  }
+
+  #search(method: string) {
+    return async (call: ServerWritableStream<Json, Json>): Promise<void> => {
+      try {
+        await this.#began(method, call.request);
+        for await (const message of this.onSearch?.(method, call.request) ?? []) call.write(message);
+        call.end();
+      } catch (error) {
+        call.emit('error', serviceError(error));
+      }
+    };
   }
 
   async #session(call: ServerDuplexStream<Json, Json>): Promise<void> {
