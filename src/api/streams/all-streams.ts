@@ -1,6 +1,6 @@
 /** ListStreams over all partitions of the cluster: of those that have no replica here, nodes that lead them are asked. */
 import { readLimits } from '../../streams/index.js';
-import { streamsPageToken } from './list-streams.js';
+import { isListed, streamsPageToken } from './list-streams.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
@@ -25,7 +25,7 @@ export interface AllStreamsParts {
 export function allStreams(parts: AllStreamsParts): ListStreams {
   return async (request, context) => {
     const own = await parts.local(request, context);
-    const elsewhere = context.isForwarded ? [] : parts.elsewhere();
+    const elsewhere = context.isForwarded ? [] : parts.elsewhere().filter((id) => isListed(id, request));
     if (elsewhere.length === 0) return own;
     const asked = new Map<number, Promise<ListStreamsResponse>>();
     const others = await Promise.all(elsewhere.map((id) => askLeader(parts, { id, request, context, asked })));

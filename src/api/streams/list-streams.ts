@@ -12,6 +12,9 @@ export interface ListedStreams {
   readonly nextPageToken: string;
 }
 
+export const isListed = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
+  partition === partitionId;
+
 /** @throws LogboomError INVALID_ARGUMENT, PAGE_TOKEN_INVALID */
 export function listAllStreams(
   replicas: readonly StreamsReplica[],

@@ -24,7 +24,7 @@ import type {
   StreamsResult,
 } from '../../streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
-import { listAllStreams } from './list-streams.js';
+import { isListed, listAllStreams } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
@@ -89,7 +89,7 @@ export class StreamMethods {
     request: messages.ListStreamsRequest,
     { signal, caller }: CallContext,
   ): Promise<messages.ListStreamsResponse> {
-    const replicas = [...this.#parts.router.replicas()];
+    const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) => isListed(partitionId, request));
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
     const isVisible = caller.isUnlimited ? undefined : (name: string): boolean => caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);

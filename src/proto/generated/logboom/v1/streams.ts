@@ -215,6 +215,8 @@ export interface ListStreamsRequest {
   /** 1 to 1,000; 100 when it is not set. */
   readonly limit?: number | undefined;
   readonly pageToken: string;
+  /** Only streams of this partition. Then no other partition needs a leader. */
+  readonly partition?: number | undefined;
 }
 
 export interface ListStreamsResponse {
@@ -1617,7 +1619,7 @@ export const GetStreamResponse: MessageFns<GetStreamResponse> = {
 };
 
 function createBaseListStreamsRequest(): ListStreamsRequest {
-  return { prefix: "", limit: undefined, pageToken: "" };
+  return { prefix: "", limit: undefined, pageToken: "", partition: undefined };
 }
 
 export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
@@ -1630,6 +1632,9 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
     }
     if (message.pageToken !== "") {
       writer.uint32(26).string(message.pageToken);
+    }
+    if (message.partition !== undefined) {
+      writer.uint32(32).uint32(message.partition);
     }
     return writer;
   },
@@ -1671,6 +1676,14 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
             message.pageToken = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.partition = reader.uint32();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1691,6 +1704,7 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
     message.prefix = object.prefix ?? "";
     message.limit = object.limit ?? undefined;
     message.pageToken = object.pageToken ?? "";
+    message.partition = object.partition ?? undefined;
     return message;
   },
 };

@@ -1,0 +1,27 @@
+/** Where a filtered tail goes on: for each shard its name, epoch and seq. */
+import { TokenReader, TokenWriter } from './token-bytes.js';
+
+export interface TailPosition {
+  readonly stream: string;
+  readonly epoch: number;
+  /** Of the first record that has not been seen. */
+  readonly seq: number;
+}
+
+/** Never empty, also without positions. It is shortest when the shards of a topic follow each other. */
+export function encodeTailToken(positions: readonly TailPosition[]): string {
+  const writer = new TokenWriter('tail');
+  for (const { stream, epoch, seq } of positions) {
+    writer.name(stream);
+    writer.numbers(epoch, seq);
+  }
+  return writer.finish();
+}
+
+/** The caller's right on the streams is still to be checked. @throws LogboomError PAGE_TOKEN_INVALID */
+export function decodeTailToken(token: string): TailPosition[] {
+  const reader = new TokenReader('tail', token);
+  const positions: TailPosition[] = [];
+  while (reader.hasMore) positions.push({ stream: reader.name(), epoch: reader.number(), seq: reader.number() });
+  return positions;
+}
