@@ -37,7 +37,7 @@ export interface RecordView {
   attributes(): Labels;
 }
 
-/** A record that has passed a pipeline. Valid as long as its RecordView. */
+/** A record that has passed a pipeline. Valid until its RecordView moves on, or the pipeline runs again. */
 export interface Entry {
   readonly record: RecordView;
   /** The value, or what a stage made of it. */

@@ -1,0 +1,76 @@
+/** `| drop a, b="x"` and `| keep a, b="x"`. */
+import type { Stage } from '../common/syntax.js';
+import { compileMatcher } from './matcher.js';
+import type { CompiledStage, Fields, Known, Place, View } from './stage.js';
+import { errorDetailsLabel, errorLabel, isErrorLabel, Layer } from './stage.js';
+
+type Label = (name: string) => string;
+
+export function compileDropOrKeep(
+  { type, labels }: Stage & { readonly type: 'drop' | 'keep' },
+  place: Place,
+  input: View,
+): CompiledStage {
+  const names = new Set(labels.filter((label) => typeof label === 'string'));
+  const matchers = labels.filter((label) => typeof label !== 'string').map((label) => compileMatcher(label, place));
+  const conditional = new Set(matchers.map(({ name }) => name));
+  const isListed = (name: string, value: string): boolean =>
+    names.has(name) || (conditional.has(name) && matchers.some((it) => it.name === name && it.matches(value)));
+  const removes = (name: string, value: string): boolean =>
+    type === 'drop' ? isListed(name, value) : !isListed(name, value) && !isErrorLabel(name);
+  /** Whatever its value, which then need not be computed. */
+  const alwaysRemoves = (name: string): boolean => (names.has(name) || !conditional.has(name)) && removes(name, '');
+  const mayRemoveError = type === 'drop' && (names.has(errorLabel) || conditional.has(errorLabel));
+
+  const labelAfter = <T extends string | undefined>(before: (name: string) => T, name: string): T | '' => {
+    if (alwaysRemoves(name)) return '';
+    if (name === errorDetailsLabel && mayRemoveError) {
+      // The details go with their error.
+      const error = labelAfter(before, errorLabel);
+      if (error === '' || error === undefined) return error;
+    }
+    const value = before(name);
+    return value !== undefined && removes(name, value) ? '' : value;
+  };
+  const isUnchanged = (known: Known, name: string): boolean =>
+    known(name) !== undefined && labelAfter(known, name) === known(name);
+  const inputLabel: Label = (name) => input.label(name);
+
+  return {
+    output: new RemovingLayer(
+      input,
+      (name) => labelAfter(inputLabel, name),
+      (fields) => {
+        for (const kind of [fields.labels, fields.attributes, fields.parsed])
+          for (const [name, value] of kind) if (removes(name, value)) kind.delete(name);
+        if (mayRemoveError && !fields.parsed.has(errorLabel)) fields.parsed.delete(errorDetailsLabel);
+      },
+    ),
+    enter: () => true,
+    // `keep` may remove attributes, whose names are not known here.
+    judge: (known) =>
+      type === 'drop' && [...names, ...conditional].every((name) => isUnchanged(known, name)) ? 'all' : 'some',
+    knownAfter: (known) => (name) => labelAfter(known, name),
+  };
+}
+
+class RemovingLayer extends Layer {
+  readonly #label: Label;
+  readonly #remove: (fields: Fields) => void;
+
+  constructor(input: View, label: Label, remove: (fields: Fields) => void) {
+    super(input);
+    this.#label = label;
+    this.#remove = remove;
+  }
+
+  override label(name: string): string {
+    return this.#label(name);
+  }
+
+  override fields(): Fields {
+    const fields = this.input.fields();
+    this.#remove(fields);
+    return fields;
+  }
+}

@@ -1,0 +1,147 @@
+/** `| status >= 500 and method = "GET"`. */
+import type { Requirements } from '../common/records.js';
+import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
+import { both, compileMatcher, equalitiesOf } from './matcher.js';
+import type { CompiledStage, Failure, Fields, Known, Place, Verdict, View } from './stage.js';
+import { addFailure, errorLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
+import { parseBytes, parseDurationSeconds, parseNumber } from './units.js';
+
+const conversions = {
+  number: { parse: parseNumber, what: 'a number' },
+  duration: { parse: parseDurationSeconds, what: 'a duration such as 1.5s' },
+  bytes: { parse: parseBytes, what: 'a size such as 20KB' },
+};
+
+const comparisons: Readonly<Record<Comparison, (left: number, right: number) => boolean>> = {
+  '==': (left, right) => left === right,
+  '!=': (left, right) => left !== right,
+  '>': (left, right) => left > right,
+  '>=': (left, right) => left >= right,
+  '<': (left, right) => left < right,
+  '<=': (left, right) => left <= right,
+};
+
+/** What a condition reads, and where it reports a value that it cannot convert. */
+interface Subject {
+  label(name: string): string;
+  fail(failure: Failure): void;
+}
+
+interface Condition {
+  holds(subject: Subject): boolean;
+  judge(known: Known): Verdict;
+  readonly canFail: boolean;
+}
+
+class FilterLayer extends Layer implements Subject {
+  failure: Failure | undefined;
+  readonly #failure = (): Failure | undefined => this.failure;
+
+  fail(failure: Failure): void {
+    this.failure ??= failure;
+  }
+
+  override label(name: string): string {
+    return isErrorLabel(name) ? failureLabel(this.input, name, this.#failure) : this.input.label(name);
+  }
+
+  override fields(): Fields {
+    return addFailure(this.input.fields(), this.failure);
+  }
+}
+
+export function compileLabelFilterStage(filter: LabelFilter, place: Place, input: View): CompiledStage {
+  const condition = compileCondition(filter, place);
+  const layer = new FilterLayer(input);
+  const knownAfter = (known: Known): Known =>
+    condition.canFail && condition.judge(known) !== 'all' ? withUnknownFailure(known) : known;
+  return {
+    output: condition.canFail ? layer : input,
+    enter() {
+      layer.failure = undefined;
+      return condition.holds(layer);
+    },
+    judge: (known) => condition.judge(known),
+    knownAfter,
+    // A failure that a part of this filter sets is seen by the parts after it.
+    equalities: equalitiesIn(filter).filter(({ name }) => !isErrorLabel(name)),
+  };
+}
+
+/** For the filters behind `unwrap`. A value that cannot be converted passes. */
+export function compileLabelFilter(
+  text: string,
+  stage: Stage & { readonly type: 'label-filter' },
+): (label: (name: string) => string) => boolean {
+  const condition = compileCondition(stage.filter, { text, position: stage.position });
+  return (label) => condition.holds({ label, fail: () => undefined });
+}
+
+function withUnknownFailure(known: Known): Known {
+  return (name) => (isErrorLabel(name) ? undefined : known(name));
+}
+
+function compileCondition(filter: LabelFilter, place: Place): Condition {
+  switch (filter.type) {
+    case 'text': {
+      const matcher = compileMatcher(filter, place);
+      return {
+        holds: (subject) => matcher.matches(subject.label(matcher.name)),
+        judge: (known) => matcher.judge(known),
+        canFail: false,
+      };
+    }
+    case 'and':
+    case 'or':
+      return combine(filter.type, compileCondition(filter.left, place), compileCondition(filter.right, place));
+    default:
+      return compileComparison(filter);
+  }
+}
+
+function combine(operator: 'and' | 'or', left: Condition, right: Condition): Condition {
+  return {
+    holds:
+      operator === 'and'
+        ? (subject) => left.holds(subject) && right.holds(subject)
+        : (subject) => left.holds(subject) || right.holds(subject),
+    judge(known) {
+      const first = left.judge(known);
+      const mayHaveFailed = left.canFail && first !== 'all';
+      const second = right.judge(mayHaveFailed ? withUnknownFailure(known) : known);
+      if (operator === 'and') return both(first, second);
+      if (first === 'all' || (second === 'all' && !mayHaveFailed)) return 'all';
+      return first === 'none' && second === 'none' ? 'none' : 'some';
+    },
+    canFail: left.canFail || right.canFail,
+  };
+}
+
+/** A record that has failed passes every comparison: only a text filter can remove it. */
+function compileComparison(filter: LabelFilter & { readonly type: 'number' | 'duration' | 'bytes' }): Condition {
+  const { name, value } = filter;
+  const { parse, what } = conversions[filter.type];
+  const compare = comparisons[filter.operator];
+  return {
+    holds(subject) {
+      const text = subject.label(name);
+      const number = text === '' ? undefined : parse(text);
+      if (number !== undefined && compare(number, value)) return true;
+      if (number !== undefined || text === '') return subject.label(errorLabel) !== '';
+      subject.fail({ error: 'LabelFilterErr', details: `the value of ${name} is not ${what}` });
+      return true;
+    },
+    judge(known) {
+      const text = known(name);
+      const number = text === undefined ? undefined : parse(text);
+      if (number !== undefined && compare(number, value)) return 'all';
+      return (number !== undefined || text === '') && known(errorLabel) === '' ? 'none' : 'some';
+    },
+    canFail: true,
+  };
+}
+
+function equalitiesIn(filter: LabelFilter): Requirements['fields'] {
+  if (filter.type === 'and') return [...equalitiesIn(filter.left), ...equalitiesIn(filter.right)];
+  return filter.type === 'text' ? equalitiesOf(filter) : [];
+}

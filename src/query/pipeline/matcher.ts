@@ -1,0 +1,60 @@
+/** Comparing the value of a label with a text or a regular expression. */
+import type { Requirements } from '../common/records.js';
+import type { Matcher } from '../common/syntax.js';
+import { detectedLevelLabel } from './detected-level.js';
+import { compileRegexp } from './regexp.js';
+import type { Known, Place, Verdict } from './stage.js';
+
+/** Labels have few values, and to look one up is much cheaper than to match it. */
+const rememberedValuesMax = 1024;
+const rememberedLengthMax = 128;
+
+export interface CompiledMatcher {
+  readonly name: string;
+  matches(value: string): boolean;
+  judge(known: Known): Verdict;
+}
+
+export function compileMatcher({ name, operator, value }: Matcher, place: Place): CompiledMatcher {
+  const isRegexp = operator === '=~' || operator === '!~';
+  const isPositive = operator === '=' || operator === '=~';
+  const test = isRegexp ? wholeMatch(value, place) : (text: string): boolean => text === value;
+  const matches = isPositive ? test : (text: string): boolean => !test(text);
+  return {
+    name,
+    matches,
+    judge(known) {
+      const text = isRegexp && value === '.*' ? '' : known(name);
+      if (text === undefined) return 'some';
+      return matches(text) ? 'all' : 'none';
+    },
+  };
+}
+
+function wholeMatch(source: string, { text, position }: Place): (value: string) => boolean {
+  if (source === '.*') return () => true;
+  if (source === '.+') return (value) => value !== '';
+  const regexp = compileRegexp(source, text, position, 'whole');
+  const results = new Map<string, boolean>();
+  return (value) => {
+    if (value.length > rememberedLengthMax) return regexp.test(value);
+    let result = results.get(value);
+    if (result === undefined) {
+      if (results.size >= rememberedValuesMax) results.clear();
+      result = regexp.test(value);
+      results.set(value, result);
+    }
+    return result;
+  };
+}
+
+/** What a record that it matches has stored. */
+export function equalitiesOf({ name, operator, value }: Matcher): Requirements['fields'] {
+  const isEquality = operator === '=' || (operator === '=~' && /^[\w -]*$/.test(value));
+  return isEquality && value !== '' && name !== detectedLevelLabel ? [{ name, value }] : [];
+}
+
+export function both(first: Verdict, second: Verdict): Verdict {
+  if (first === 'none' || second === 'none') return 'none';
+  return first === 'all' && second === 'all' ? 'all' : 'some';
+}

@@ -1,0 +1,136 @@
+/** What the stages that take labels from the line have in common. */
+import { labelName } from '../common/records.js';
+import { detectedLevelLabel } from './detected-level.js';
+import type { Line } from './needle.js';
+import type { CompiledStage, Failure, Fields, View } from './stage.js';
+import { addFailure, failureLabel, isErrorLabel, Layer } from './stage.js';
+
+const suffix = '_extracted';
+
+/** Reads one line at a time into numbered fields. A name may occur twice. */
+export interface Parser {
+  /** All names that it can give, if the query decides them. */
+  readonly names?: readonly string[];
+  readonly canFail: boolean;
+  read(line: Line): Failure | undefined;
+  count(): number;
+  name(index: number): string;
+  /** As `name(index) === name`, but faster. */
+  hasName?(index: number, name: string): boolean;
+  value(index: number): string;
+  /** The line that takes the place of the one that was read, if any. */
+  newLine?(): Line | undefined;
+}
+
+export function parserStage(parser: Parser, input: View): CompiledStage {
+  const output = new ParserLayer(parser, input);
+  const maySet = (name: string): boolean => (isErrorLabel(name) ? parser.canFail : mayGive(parser, name));
+  return {
+    output,
+    enter: () => output.forget(),
+    judge: () => 'some',
+    // A parser never replaces a value.
+    knownAfter: (known) => (name) => {
+      const value = known(name);
+      return maySet(name) && (value === '' || isErrorLabel(name)) ? undefined : value;
+    },
+    changesLine: parser.newLine !== undefined,
+    setsLabels: true,
+  };
+}
+
+function mayGive(parser: Parser, name: string): boolean {
+  return parser.names === undefined || parser.names.includes(name) || name.endsWith(suffix);
+}
+
+class ParserLayer extends Layer {
+  readonly #parser: Parser;
+  #isRead = false;
+  #failure: Failure | undefined;
+
+  constructor(parser: Parser, input: View) {
+    super(input);
+    this.#parser = parser;
+  }
+
+  forget(): true {
+    this.#isRead = false;
+    return true;
+  }
+
+  readonly #read = (): Failure | undefined => {
+    if (!this.#isRead) this.#failure = this.#parser.read(this.input.line());
+    this.#isRead = true;
+    return this.#failure;
+  };
+
+  override line(): Line {
+    if (this.#parser.newLine === undefined) return this.input.line();
+    this.#read();
+    return this.#parser.newLine() ?? this.input.line();
+  }
+
+  override label(name: string): string {
+    const parser = this.#parser;
+    if (isErrorLabel(name)) return parser.canFail ? failureLabel(this.input, name, this.#read) : this.input.label(name);
+    const before = this.input.label(name);
+    if (before !== '' || !mayGive(parser, name)) return before;
+    const isPlain = !name.endsWith(suffix);
+    if (isPlain && this.#isTaken(name)) return '';
+    this.#read();
+    for (let index = 0, count = parser.count(); index < count; index += 1) {
+      const isIt = isPlain && parser.hasName !== undefined ? parser.hasName(index, name) : this.#nameOf(index) === name;
+      const value = isIt ? parser.value(index) : '';
+      if (value !== '') return value;
+    }
+    return '';
+  }
+
+  override fields(): Fields {
+    const fields = addFailure(this.input.fields(), this.#read());
+    const { labels, attributes, parsed } = fields;
+    for (let index = 0, count = this.#parser.count(); index < count; index += 1) {
+      const name = this.#nameOf(index);
+      if (parsed.has(name) || labels.has(name) || attributes.has(name)) continue;
+      const value = this.#parser.value(index);
+      if (value !== '') parsed.set(name, value);
+    }
+    return fields;
+  }
+
+  #nameOf(index: number): string {
+    const name = this.#parser.name(index);
+    return this.#isTaken(name) ? name + suffix : name;
+  }
+
+  /** By the stored record, even where a stage has dropped the label. */
+  #isTaken(name: string): boolean {
+    const record = this.record();
+    return (
+      name === detectedLevelLabel || isErrorLabel(name) || record.labels.has(name) || record.attributes().has(name)
+    );
+  }
+}
+
+/** What `labelName` makes of each ASCII character that is not the first. */
+const nameCharacters = Uint8Array.from({ length: 128 }, (_, byte) =>
+  labelName(`a${String.fromCharCode(byte)}`).charCodeAt(1),
+);
+
+export function nameOfKey(bytes: Buffer, start: number, end: number): string {
+  const key = bytes.toString('utf8', start, end);
+  return /^[a-zA-Z_]\w*$/.test(key) ? key : labelName(key);
+}
+
+/** As `nameOfKey(...) === name`. It makes no string of an ordinary key. */
+export function isKeyOf(name: string, bytes: Buffer, start: number, end: number): boolean {
+  // An empty key and one that begins with a digit get a `_` in front.
+  if (name.charCodeAt(0) === 0x5f) return nameOfKey(bytes, start, end) === name;
+  if (end - start < name.length) return false;
+  for (let at = start; at < end; at += 1) {
+    const byte = bytes[at] as number;
+    if (byte >= 0x80) return nameOfKey(bytes, start, end) === name;
+    if (nameCharacters[byte] !== name.charCodeAt(at - start)) return false;
+  }
+  return true;
+}

@@ -1,0 +1,103 @@
+/** Compiles the selector and the stages of a log query. */
+import { invalidQuery } from '../common/errors.js';
+import type { Entry, Labels, Pipeline, RecordView, Requirements } from '../common/records.js';
+import type { LogQuery, Stage } from '../common/syntax.js';
+import { compileDecolorize } from './decolorize.js';
+import { detectedLevelLabel } from './detected-level.js';
+import { compileDropOrKeep } from './drop-keep.js';
+import { jsonExtractor, jsonParser, unpackParser } from './json.js';
+import { compileLabelFilterStage } from './label-filter.js';
+import { compileLineFilter } from './line-filter.js';
+import { logfmtParser } from './logfmt.js';
+import { both } from './matcher.js';
+import { parserStage } from './parser.js';
+import { patternParser } from './pattern.js';
+import { StoredView, ViewEntry } from './plain-entry.js';
+import { regexpParser } from './regexp-parser.js';
+import { compileSelector } from './selector.js';
+import type { CompiledStage, Known, Place, Verdict, View } from './stage.js';
+import { isErrorLabel } from './stage.js';
+
+export { compileLabelFilter } from './label-filter.js';
+
+/**
+ * @param text the query, for the places of errors
+ * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
+ */
+export function compilePipeline(text: string, log: LogQuery): Pipeline {
+  return new CompiledPipeline(text, log);
+}
+
+class CompiledPipeline implements Pipeline {
+  readonly requirements: Requirements;
+  readonly #stored = new StoredView();
+  readonly #stages: CompiledStage[];
+  readonly #entry: Entry;
+
+  constructor(text: string, { selector, stages }: LogQuery) {
+    let view: View = this.#stored;
+    this.#stages = [compileSelector(selector, text, view)];
+    for (const stage of stages) {
+      const compiled = compileStage(stage, { text, position: stage.position }, view);
+      this.#stages.push(compiled);
+      view = compiled.output ?? view;
+    }
+    this.#entry = new ViewEntry(view);
+    this.requirements = {
+      literals: before(this.#stages, (stage) => stage.changesLine).flatMap(({ literals = [] }) => literals),
+      fields: before(this.#stages, (stage) => stage.setsLabels).flatMap(({ equalities = [] }) => equalities),
+    };
+  }
+
+  judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): Verdict {
+    let known: Known = (name) => {
+      if (isErrorLabel(name)) return '';
+      return labels.get(name) ?? (name === detectedLevelLabel || mayHaveAttribute(name) ? undefined : '');
+    };
+    let verdict: Verdict = 'all';
+    for (const stage of this.#stages) {
+      verdict = both(verdict, stage.judge(known));
+      if (verdict === 'none') break;
+      known = stage.knownAfter?.(known) ?? known;
+    }
+    return verdict;
+  }
+
+  run(record: RecordView): Entry | undefined {
+    this.#stored.show(record);
+    for (const stage of this.#stages) if (!stage.enter()) return undefined;
+    return this.#entry;
+  }
+}
+
+function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolean | undefined): CompiledStage[] {
+  const end = stages.findIndex(isEnd);
+  return end < 0 ? stages : stages.slice(0, end);
+}
+
+function compileStage(stage: Stage, place: Place, input: View): CompiledStage {
+  switch (stage.type) {
+    case 'line-filter':
+      return compileLineFilter(stage, place, input);
+    case 'label-filter':
+      return compileLabelFilterStage(stage.filter, place, input);
+    case 'json':
+      return parserStage(stage.extractions.length > 0 ? jsonExtractor(stage.extractions, place) : jsonParser(), input);
+    case 'logfmt':
+      return parserStage(logfmtParser(stage), input);
+    case 'regexp':
+      return parserStage(regexpParser(stage.expression, place), input);
+    case 'pattern':
+      return parserStage(patternParser(stage.expression, place), input);
+    case 'unpack':
+      return parserStage(unpackParser(), input);
+    case 'decolorize':
+      return compileDecolorize(input);
+    case 'drop':
+    case 'keep':
+      return compileDropOrKeep(stage, place, input);
+    case 'line-format':
+    case 'label-format':
+      throw invalidQuery(place.text, place.position, 'templates are not supported.', 'QUERY_NOT_SUPPORTED');
+  }
+}

@@ -1,0 +1,81 @@
+/** A record as it is stored, and the entry that shows a view to the pipeline's callers. */
+import { assert } from '../../base/assert.js';
+import type { Entry, RecordView } from '../common/records.js';
+import { detectedLevelLabel, detectLevel } from './detected-level.js';
+import type { Line } from './needle.js';
+import { bytesOf } from './needle.js';
+import type { Fields, View } from './stage.js';
+import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
+
+/** A record with no stage applied. */
+export function plainEntry(record: RecordView): Entry {
+  const view = new StoredView();
+  view.show(record);
+  return new ViewEntry(view);
+}
+
+/** Stored labels named `__error__` or `__error_details__` are hidden: a sender must not be able to fail a query. */
+export class StoredView implements View {
+  #record: RecordView | undefined;
+  #level = '';
+
+  show(record: RecordView): void {
+    this.#record = record;
+    this.#level = '';
+  }
+
+  record(): RecordView {
+    assert(this.#record !== undefined, () => 'a view is read before it has a record');
+    return this.#record;
+  }
+
+  line(): Line {
+    return this.record();
+  }
+
+  label(name: string): string {
+    if (isErrorLabel(name)) return '';
+    const record = this.record();
+    const value = record.labels.get(name) ?? record.attributes().get(name);
+    return value ?? (name === detectedLevelLabel ? (this.#level ||= detectLevel(record)) : '');
+  }
+
+  fields(): Fields {
+    const record = this.record();
+    const fields = { labels: new Map(record.labels), attributes: new Map(record.attributes()), parsed: new Map() };
+    removeField(fields, errorLabel);
+    removeField(fields, errorDetailsLabel);
+    if (!fields.labels.has(detectedLevelLabel))
+      fields.attributes.set(detectedLevelLabel, this.label(detectedLevelLabel));
+    return fields;
+  }
+}
+
+export class ViewEntry implements Entry {
+  readonly #view: View;
+
+  constructor(view: View) {
+    this.#view = view;
+  }
+
+  get record(): RecordView {
+    return this.#view.record();
+  }
+
+  line(): Uint8Array {
+    return bytesOf(this.#view.line());
+  }
+
+  lineBytes(): number {
+    const { start, end } = this.#view.line();
+    return end - start;
+  }
+
+  label(name: string): string {
+    return this.#view.label(name);
+  }
+
+  fields(): Fields {
+    return this.#view.fields();
+  }
+}

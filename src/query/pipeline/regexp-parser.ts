@@ -1,0 +1,29 @@
+/** `| regexp "(?P<name>...)"`. */
+import { invalidQuery } from '../common/errors.js';
+import { labelName } from '../common/records.js';
+import type { Parser } from './parser.js';
+import type { Groups } from './regexp.js';
+import { compileRegexp } from './regexp.js';
+import type { Place } from './stage.js';
+
+export function regexpParser(expression: string, { text, position }: Place): Parser {
+  const regexp = compileRegexp(expression, text, position);
+  const named = [...regexp.groupNumbers].sort(([, a], [, b]) => a - b);
+  if (named.length === 0)
+    throw invalidQuery(text, position, 'the regexp parser needs a named group, such as (?P<status>\\d+).');
+  const names = named.map(([name]) => labelName(name));
+  const numbers = named.map(([, number]) => number);
+  let groups: Groups | undefined;
+  return {
+    names,
+    canFail: false,
+    read({ bytes, start, end }) {
+      groups = regexp.exec(bytes.toString('utf8', start, end));
+      return undefined;
+    },
+    count: () => (groups === undefined ? 0 : names.length),
+    name: (index) => names[index] as string,
+    hasName: (index, name) => names[index] === name,
+    value: (index) => groups?.[numbers[index] as number] ?? '',
+  };
+}

@@ -1,0 +1,130 @@
+/** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
+import { RE2JS, RE2JSSyntaxException } from 're2js';
+import { invalidQuery } from '../common/errors.js';
+import type { Literal } from '../common/records.js';
+import type { Line } from './needle.js';
+import { bytesOf, Needle } from './needle.js';
+import { literalsOfRegexp } from './regexp-literals.js';
+import type { RegexpNode } from './regexp-tree.js';
+import { isLargerThan, parseRegexp } from './regexp-tree.js';
+
+/** The time for one character can grow with the program's size. */
+const instructionsMax = 10_000;
+
+/** The whole match, then the groups. One that took no part is ''. */
+export type Groups = readonly string[];
+
+/** `part`: it matches anywhere in a text. `whole`: it must match all of the text, and `.` also matches a newline. */
+type Extent = 'part' | 'whole';
+
+/**
+ * @param text the query, for the place of an error
+ * @throws LogboomError QUERY_INVALID
+ */
+export function compileRegexp(source: string, text: string, position: number, extent: Extent = 'part'): Regexp {
+  const shown = source.length > 60 ? `${source.slice(0, 60)}...` : source;
+  const invalid = (problem: string): Error =>
+    invalidQuery(text, position, `the regular expression \`${shown}\` ${problem}`);
+  const tooLarge = `is too large: it has more than ${instructionsMax} steps with its repetitions written out. Shorten it, or repeat less.`;
+  let tree: RegexpNode;
+  try {
+    tree = parseRegexp(source);
+  } catch (error) {
+    if (!(error instanceof RE2JSSyntaxException)) throw error;
+    throw invalid(problemOf(error));
+  }
+  if (isLargerThan(tree, instructionsMax)) throw invalid(tooLarge);
+  return new Regexp(source, tree, extent);
+}
+
+function problemOf(error: RE2JSSyntaxException): string {
+  const part = error.getPattern() ?? '';
+  if (/^\(\?<?[=!]/.test(part))
+    return 'has a look-around, which RE2 syntax does not have. Use a second filter instead.';
+  if (/^\\[1-9kg]/.test(part)) return 'has a back-reference, which RE2 syntax does not have.';
+  return `is invalid: ${error.getDescription()}${part === '' ? '' : ` in \`${part.slice(0, 60)}\``}.`;
+}
+
+export class Regexp {
+  /** The numbers of the named groups. */
+  readonly groupNumbers: ReadonlyMap<string, number>;
+  /** A text with a match contains one of each group. */
+  readonly required: readonly (readonly Literal[])[];
+  readonly matchesEverything: boolean;
+  readonly #engine: RE2JS;
+  readonly #isWhole: boolean;
+  /** Where the expression is no more than a search for one of them. */
+  readonly #needles: readonly Needle[] | undefined;
+  /** A needle has a `k` or an `s` that ignores case, and so also matches U+212A or U+017F. */
+  readonly #hasWideForms: boolean;
+
+  constructor(source: string, tree: RegexpNode, extent: Extent) {
+    this.#isWhole = extent === 'whole';
+    this.#engine = RE2JS.compile(source, this.#isWhole ? RE2JS.DOTALL : 0);
+    this.groupNumbers = new Map(Object.entries(this.#engine.namedGroups()));
+    const { required, equivalent } = literalsOfRegexp(tree);
+    const literals = this.#isWhole ? undefined : equivalent;
+    this.required = required;
+    this.matchesEverything = source === '.*' || (literals ?? []).some(({ bytes }) => bytes.length === 0);
+    this.#needles = literals?.map((literal) => new Needle(literal));
+    this.#hasWideForms = (literals ?? []).some(
+      ({ bytes, ignoresCase }) => ignoresCase && (bytes.includes(0x6b) || bytes.includes(0x73)),
+    );
+  }
+
+  test(text: string): boolean {
+    return this.#isWhole ? this.#engine.testExact(text) : this.#engine.test(text);
+  }
+
+  /** Each byte that is not UTF-8 counts as U+FFFD. */
+  testLine(line: Line): boolean {
+    if (this.#needles !== undefined) {
+      const { bytes, start, end } = line;
+      for (const needle of this.#needles) if (needle.find(bytes, start, end) >= 0) return true;
+      if (!this.#hasWideForms || !mayHaveWideForm(bytes, start, end)) return false;
+    }
+    return this.#isWhole ? this.#engine.testExact(bytesOf(line)) : this.#engine.test(bytesOf(line));
+  }
+
+  /** The first match. */
+  exec(text: string): Groups | undefined {
+    if (this.#isWhole) {
+      const matcher = this.#engine.matcher(text);
+      if (!matcher.matches()) return undefined;
+      return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? '');
+    }
+    const places = this.#engine.re2().findSubmatchIndex(text) as Places | null;
+    return places === null ? undefined : groupsAt(text, places);
+  }
+
+  /** All matches that do not overlap, from the left. As in Go, an empty one right behind another does not count. */
+  *matches(text: string): Generator<{ readonly start: number; readonly end: number; readonly groups: Groups }> {
+    for (const places of (this.#engine.re2().findAllSubmatchIndex(text, -1) ?? []) as Places[])
+      yield { start: places[0] as number, end: places[1] as number, groups: groupsAt(text, places) };
+  }
+
+  /** Puts groups in place of `$1`, `${1}`, `$name` and `${name}`, and `$` in place of `$$`. An unknown group is ''. */
+  expand(replacement: string, groups: Groups, onPart?: (part: string) => void): string {
+    return replacement.replaceAll(/\$(?:\$|(\w+)|\{(\w+)\})/g, (_, bare?: string, braced?: string) => {
+      const name = bare ?? braced;
+      if (name === undefined) return '$';
+      const part = groups[/^\d+$/.test(name) ? Number(name) : (this.groupNumbers.get(name) ?? -1)] ?? '';
+      onPart?.(part);
+      return part;
+    });
+  }
+}
+
+/** The start and the end of each group; -1 for one that took no part. */
+type Places = ArrayLike<number>;
+
+function groupsAt(text: string, places: Places): Groups {
+  const groups: string[] = [];
+  for (let at = 0; at < places.length; at += 2) groups.push(text.slice(places[at], places[at + 1]));
+  return groups;
+}
+
+function mayHaveWideForm(bytes: Buffer, start: number, end: number): boolean {
+  for (let at = start; at < end; at += 1) if (bytes[at] === 0xe2 || bytes[at] === 0xc5) return true;
+  return false;
+}

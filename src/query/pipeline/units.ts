@@ -1,0 +1,49 @@
+/** Numbers, durations and sizes as LogQL reads them from labels. Each function answers undefined for other text. */
+
+const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
+const infinity = /^[+-]?inf(?:inity)?$/i;
+
+/** Decimal, with an optional exponent; also `Inf` and `NaN`. */
+export function parseNumber(text: string): number | undefined {
+  if (decimal.test(text)) {
+    const value = Number(text);
+    return Number.isFinite(value) ? value : undefined;
+  }
+  if (infinity.test(text)) return text.startsWith('-') ? -Infinity : Infinity;
+  return text.toLowerCase() === 'nan' ? NaN : undefined;
+}
+
+const unitNanos: ReadonlyMap<string, number> = new Map(
+  Object.entries({ ns: 1, us: 1e3, '\u00b5s': 1e3, '\u03bcs': 1e3, ms: 1e6, s: 1e9, m: 60e9, h: 3600e9 }),
+);
+const durationPart = /(\d+(?:\.\d*)?|\.\d+)([^\d.]+)/y;
+
+/** As Go writes durations: `300ms`, `-1.5h`, `2h45m`. Only `0` needs no unit. */
+export function parseDurationSeconds(text: string): number | undefined {
+  const start = text.startsWith('-') || text.startsWith('+') ? 1 : 0;
+  if (text.length === start + 1 && text.endsWith('0')) return 0;
+  // Summed in whole nanoseconds, so that `100ms` and `0.1s` are equal.
+  let nanos = 0;
+  durationPart.lastIndex = start;
+  do {
+    const [, amount, unit = ''] = durationPart.exec(text) ?? [];
+    const factor = unitNanos.get(unit);
+    if (factor === undefined) return undefined;
+    nanos += Math.round(Number(amount) * factor);
+  } while (durationPart.lastIndex < text.length);
+  if (nanos > 2 ** 63) return undefined;
+  return (text.startsWith('-') ? 0 - nanos : nanos) / 1e9;
+}
+
+const size = /^(\d[\d,]*(?:\.\d*)?|\.\d+) *(?:([kmgtpe])(i?))?b?$/i;
+
+/** `20B`, `42 MB`, `1.5KiB`, in either case, rounded down to whole bytes. A number alone is bytes. */
+export function parseBytes(text: string): number | undefined {
+  const [, amount, prefix, binary] = size.exec(text) ?? [];
+  if (amount === undefined) return undefined;
+  const power = prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix.toLowerCase()) + 1;
+  const digits = amount.replaceAll(',', '');
+  // With an exponent, because 1.001 * 1000 is a little less than 1001.
+  const bytes = Math.floor(binary ? Number(digits) * 1024 ** power : Number(`${digits}e${3 * power}`));
+  return bytes < 2 ** 64 ? bytes : undefined;
+}
