@@ -1,4 +1,5 @@
 /** The module of the query pool's threads: all that they can do. */
 import { serveTasks } from '../platform/worker-pool.js';
+import { evaluateTask, mergeSamplesTask } from '../query/metrics/tasks.js';
 
-serveTasks([]);
+serveTasks([mergeSamplesTask, evaluateTask]);

@@ -68,13 +68,13 @@ export function compileLabelFilterStage(filter: LabelFilter, place: Place, input
   };
 }
 
-/** For the filters behind `unwrap`. A value that cannot be converted passes. */
+/** For the filters behind `unwrap`. A value that cannot be converted passes, and is reported to `fail`. */
 export function compileLabelFilter(
   text: string,
   stage: Stage & { readonly type: 'label-filter' },
-): (label: (name: string) => string) => boolean {
+): (label: Subject['label'], fail?: Subject['fail']) => boolean {
   const condition = compileCondition(stage.filter, { text, position: stage.position });
-  return (label) => condition.holds({ label, fail: () => undefined });
+  return (label, fail = () => undefined) => condition.holds({ label, fail });
 }
 
 function withUnknownFailure(known: Known): Known {

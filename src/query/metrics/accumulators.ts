@@ -1,0 +1,228 @@
+/** What each range aggregation keeps of the samples of one series in one interval. */
+import type { RecordView } from '../common/records.js';
+import { topicLabel } from '../common/records.js';
+import type { RangeAggregation } from '../common/syntax.js';
+import { exactOf, plus, rounded, times } from './exact.js';
+import type { Exact } from './exact.js';
+import { slidingMerge, slidingQuantile } from './sliding.js';
+import type { Slider } from './sliding.js';
+
+/** The order and the grouping of merges never change the value of a window. */
+export interface Accumulator<State = unknown> {
+  /** What a state counts for against query.resultBytes. */
+  bytes(state: State): number;
+  of(value: number, record: RecordView, shard: number): State;
+  /** May change and return `a`. */
+  merge(a: State, b: State): State;
+  /** To and from what JSON can hold. */
+  save(state: State): unknown;
+  load(saved: never): State;
+  /** @param states of one series, ascending by time */
+  slider(states: readonly State[]): Slider;
+}
+
+/** JSON has no infinities and no NaN. */
+type SavedNumber = number | string;
+const saveNumber = (value: number): SavedNumber => (Number.isFinite(value) ? value : String(value));
+
+/** For states that `merge` does not change. */
+function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (state: State) => number): Accumulator {
+  const slider = (states: readonly State[]): Slider => {
+    const window = slidingMerge(states, (a, b) => parts.merge(a, b));
+    return (from, to) => valueOf(window(from, to));
+  };
+  return { ...parts, slider };
+}
+
+function numbers(merge: (a: number, b: number) => number, divisor = 1): Accumulator {
+  return merging<number>(
+    { bytes: () => 16, of: (value) => value, merge, save: saveNumber, load: Number },
+    (value) => value / divisor,
+  );
+}
+
+/** NaN only if both are. */
+export const lesser = (a: number, b: number): number => (b < a || Number.isNaN(a) ? b : a);
+export const greater = (a: number, b: number): number => (b > a || Number.isNaN(a) ? b : a);
+
+interface Moments {
+  readonly count: number;
+  readonly sum: Exact;
+  /** Zero where no variance is asked for. */
+  readonly squares: Exact;
+}
+
+type SavedExact = [string, number, SavedNumber];
+const saveExact = (value: Exact): SavedExact => [String(value.mantissa), value.exponent, saveNumber(value.nonFinite)];
+const loadExact = ([mantissa, exponent, nonFinite]: SavedExact): Exact => ({
+  mantissa: BigInt(mantissa),
+  exponent,
+  nonFinite: Number(nonFinite),
+});
+const zero = exactOf(0);
+
+function moments(valueOf: (state: Moments) => number, hasSquares = false): Accumulator {
+  return merging<Moments>(
+    {
+      bytes: () => (hasSquares ? 96 : 64),
+      of(value) {
+        const sum = exactOf(value);
+        return { count: 1, sum, squares: hasSquares ? times(sum, sum) : zero };
+      },
+      merge: (a, b) => ({
+        count: a.count + b.count,
+        sum: plus(a.sum, b.sum),
+        squares: hasSquares ? plus(a.squares, b.squares) : zero,
+      }),
+      save: ({ count, sum, squares }) => [count, saveExact(sum), ...(hasSquares ? [saveExact(squares)] : [])],
+      load: ([count, sum, squares]: [number, SavedExact, SavedExact?]) => ({
+        count,
+        sum: loadExact(sum),
+        squares: squares === undefined ? zero : loadExact(squares),
+      }),
+    },
+    valueOf,
+  );
+}
+
+/** (n Σx² - (Σx)²) / n². With doubles the subtraction would cancel the digits that matter. */
+function variance({ count, sum, squares }: Moments): number {
+  return rounded(plus(times(exactOf(count), squares), times(exactOf(-1), times(sum, sum))), BigInt(count) ** 2n);
+}
+
+/** A sample with its record's place in the order of hits. */
+interface Point {
+  readonly nanos: bigint;
+  readonly topic: string;
+  readonly shard: number;
+  readonly seq: number;
+  readonly value: number;
+}
+
+const pointBytes = 64;
+
+function pointOf(value: number, record: RecordView, shard: number): Point {
+  return { nanos: record.timeNanos(), topic: record.labels.get(topicLabel) ?? '', shard, seq: record.seq, value };
+}
+
+function comparePoints(a: Point, b: Point): number {
+  if (a.nanos !== b.nanos) return a.nanos < b.nanos ? -1 : 1;
+  if (a.topic !== b.topic) return Buffer.compare(Buffer.from(a.topic), Buffer.from(b.topic));
+  return a.shard - b.shard || a.seq - b.seq;
+}
+
+type SavedPoint = [string, string, number, number, SavedNumber];
+const savePoint = ({ nanos, topic, shard, seq, value }: Point): SavedPoint => [
+  String(nanos),
+  topic,
+  shard,
+  seq,
+  saveNumber(value),
+];
+const loadPoint = ([nanos, topic, shard, seq, value]: SavedPoint): Point => ({
+  nanos: BigInt(nanos),
+  topic,
+  shard,
+  seq,
+  value: Number(value),
+});
+
+function edge(sign: 1 | -1): Accumulator {
+  return merging<Point>(
+    {
+      bytes: () => pointBytes,
+      of: pointOf,
+      merge: (a, b) => (sign * comparePoints(a, b) >= 0 ? a : b),
+      save: savePoint,
+      load: loadPoint,
+    },
+    (point) => point.value,
+  );
+}
+
+function append<Item>(a: Item[], b: readonly Item[]): Item[] {
+  for (const item of b) a.push(item);
+  return a;
+}
+
+function quantile(parameter: number): Accumulator<number[]> {
+  return {
+    bytes: (values) => 32 + 8 * values.length,
+    of: (value) => [value],
+    merge: append,
+    save: (values) => values.map(saveNumber),
+    load: (saved: SavedNumber[]) => saved.map(Number),
+    slider: (states) => slidingQuantile(states, parameter),
+  };
+}
+
+/** Consecutive samples of a counter. */
+interface Run {
+  readonly first: number;
+  readonly last: number;
+  /** The sum of the values that it had before it was reset. */
+  readonly lost: number;
+}
+
+function joinRuns(a: Run, b: Run): Run {
+  return { first: a.first, last: b.last, lost: a.lost + (b.first < a.last ? a.last : 0) + b.lost };
+}
+
+/** Keeps every sample: a reset shows only between neighbours, and those may come from different partial results. */
+function counter(seconds: number): Accumulator<Point[]> {
+  const runOf = (points: readonly Point[]): Run =>
+    points
+      .toSorted(comparePoints)
+      .map(({ value }) => ({ first: value, last: value, lost: 0 }))
+      .reduce(joinRuns);
+  return {
+    bytes: (points) => pointBytes * points.length,
+    of: (value, record, shard) => [pointOf(value, record, shard)],
+    merge: append,
+    save: (points) => points.map(savePoint),
+    load: (saved: SavedPoint[]) => saved.map(loadPoint),
+    slider(states) {
+      const window = slidingMerge(states.map(runOf), joinRuns);
+      return (from, to) => {
+        const { first, last, lost } = window(from, to);
+        return (last - first + lost) / seconds;
+      };
+    },
+  };
+}
+
+/** Without `unwrap` a state is a number: records, or bytes. */
+export function accumulatorOf(leaf: RangeAggregation): Accumulator {
+  const seconds = Number(leaf.rangeNanos) / 1e9;
+  const add = (a: number, b: number): number => a + b;
+  switch (leaf.operation) {
+    case 'count_over_time':
+    case 'bytes_over_time':
+    case 'absent_over_time':
+      return numbers(add);
+    case 'bytes_rate':
+      return numbers(add, seconds);
+    case 'rate':
+      return leaf.unwrap === undefined ? numbers(add, seconds) : moments(({ sum }) => rounded(sum) / seconds);
+    case 'sum_over_time':
+      return moments(({ sum }) => rounded(sum));
+    case 'avg_over_time':
+      return moments(({ sum, count }) => rounded(sum, BigInt(count)));
+    case 'stdvar_over_time':
+      return moments(variance, true);
+    case 'stddev_over_time':
+      return moments((state) => Math.sqrt(variance(state)), true);
+    case 'min_over_time':
+      return numbers(lesser);
+    case 'max_over_time':
+      return numbers(greater);
+    case 'first_over_time':
+      return edge(-1);
+    case 'last_over_time':
+      return edge(1);
+    case 'quantile_over_time':
+      return quantile(leaf.parameter ?? NaN);
+    case 'rate_counter':
+      return counter(seconds);
+  }
+}

@@ -1,0 +1,62 @@
+/** Aggregations over the series of one step. */
+import type { VectorAggregation, VectorOperation } from '../common/syntax.js';
+import { greater, lesser } from './accumulators.js';
+import { compareLabelSets, grouped, remembered } from './label-sets.js';
+import type { LabelSet } from './label-sets.js';
+import { oneGroup } from './push-down.js';
+import type { Sample, Vector } from './range-vector.js';
+
+const sum = (samples: Vector): number => samples.reduce((total, { value }) => total + value, 0);
+const mean = (samples: Vector): number => sum(samples) / samples.length;
+
+function variance(samples: Vector): number {
+  // Measured from one of the values, so that equal values give exactly 0.
+  const origin = samples[0]?.value ?? 0;
+  const middle = samples.reduce((total, { value }) => total + (value - origin), 0) / samples.length;
+  return samples.reduce((total, { value }) => total + (value - origin - middle) ** 2, 0) / samples.length;
+}
+
+type Reduction = Exclude<VectorOperation, 'topk' | 'bottomk' | 'sort' | 'sort_desc'>;
+
+const reductions: Record<Reduction, (samples: Vector) => number> = {
+  sum,
+  avg: mean,
+  min: (samples) => samples.reduce((least, { value }) => lesser(least, value), NaN),
+  max: (samples) => samples.reduce((greatest, { value }) => greater(greatest, value), NaN),
+  count: (samples) => samples.length,
+  stdvar: variance,
+  stddev: (samples) => Math.sqrt(variance(samples)),
+};
+
+/** NaN comes last in both directions; labels decide between equal values. */
+function byValue(sign: 1 | -1): (a: Sample, b: Sample) => number {
+  return (a, b) =>
+    sign * (a.value - b.value) ||
+    Number(Number.isNaN(a.value)) - Number(Number.isNaN(b.value)) ||
+    compareLabelSets(a.labels, b.labels);
+}
+
+/** @param intern gives one object for equal sets */
+export function compileAggregation(
+  { operation, parameter = 0, grouping = oneGroup }: VectorAggregation,
+  intern: (labels: LabelSet) => LabelSet,
+): (vector: Vector) => Vector {
+  const groupOf = remembered((labels) => intern(grouped(labels, grouping)));
+  const groupsOf = (vector: Vector): [LabelSet, Sample[]][] => {
+    const groups = new Map<LabelSet, Sample[]>();
+    for (const sample of vector) {
+      const labels = groupOf(sample.labels);
+      const group = groups.get(labels);
+      if (group === undefined) groups.set(labels, [sample]);
+      else group.push(sample);
+    }
+    return [...groups];
+  };
+  const order = byValue(operation === 'topk' || operation === 'sort_desc' ? -1 : 1);
+  if (operation === 'sort' || operation === 'sort_desc') return (vector) => vector.toSorted(order);
+  if (operation === 'topk' || operation === 'bottomk') {
+    return (vector) => groupsOf(vector).flatMap(([, samples]) => samples.sort(order).slice(0, parameter));
+  }
+  const reduce = reductions[operation];
+  return (vector) => groupsOf(vector).map(([labels, samples]) => ({ labels, value: reduce(samples) }));
+}

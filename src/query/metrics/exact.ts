@@ -1,0 +1,54 @@
+/**
+ * Sums and products of doubles without rounding. A sum of doubles depends on the order of its terms, and so would depend on how
+ * the records are spread over blocks, threads and nodes. These are rounded once, at the end.
+ */
+
+/** `mantissa * 2^exponent + nonFinite`. */
+export interface Exact {
+  readonly mantissa: bigint;
+  readonly exponent: number;
+  /** 0, an infinity or NaN. */
+  readonly nonFinite: number;
+}
+
+const bits = new DataView(new ArrayBuffer(8));
+
+export function exactOf(value: number): Exact {
+  if (!Number.isFinite(value)) return { mantissa: 0n, exponent: 0, nonFinite: value };
+  if (Number.isSafeInteger(value)) return { mantissa: BigInt(value), exponent: 0, nonFinite: 0 };
+  bits.setFloat64(0, value);
+  const high = bits.getUint32(0);
+  const biased = (high >>> 20) & 0x7ff;
+  const magnitude = ((high & 0xf_ffff) + (biased === 0 ? 0 : 2 ** 20)) * 2 ** 32 + bits.getUint32(4);
+  return { mantissa: BigInt(value < 0 ? -magnitude : magnitude), exponent: Math.max(biased, 1) - 1075, nonFinite: 0 };
+}
+
+export function plus(a: Exact, b: Exact): Exact {
+  if (a.exponent > b.exponent) return plus(b, a);
+  const aligned = a.exponent === b.exponent ? b.mantissa : b.mantissa << BigInt(b.exponent - a.exponent);
+  return { mantissa: a.mantissa + aligned, exponent: a.exponent, nonFinite: a.nonFinite + b.nonFinite };
+}
+
+/** NaN unless both are finite. */
+export function times(a: Exact, b: Exact): Exact {
+  const nonFinite = a.nonFinite === 0 && b.nonFinite === 0 ? 0 : NaN;
+  return { mantissa: a.mantissa * b.mantissa, exponent: a.exponent + b.exponent, nonFinite };
+}
+
+/** Up to three more than it has. */
+const bitLength = (value: bigint): number => value.toString(16).length * 4;
+
+/** The double nearest to `value / divisor`, for a positive divisor. */
+export function rounded({ mantissa, exponent, nonFinite }: Exact, divisor = 1n): number {
+  if (nonFinite !== 0) return nonFinite;
+  if (mantissa === 0n) return 0;
+  const magnitude = mantissa < 0n ? -mantissa : mantissa;
+  // A quotient of about 64 bits, whose lowest bit says whether anything was cut off, rounds as the true one does.
+  const shift = 64 + bitLength(divisor) - bitLength(magnitude);
+  const dividend = shift > 0 ? magnitude << BigInt(shift) : magnitude;
+  const scaledDivisor = shift > 0 ? divisor : divisor << BigInt(-shift);
+  const quotient = Number((dividend / scaledDivisor) | (dividend % scaledDivisor === 0n ? 0n : 1n));
+  // In two factors, because the power alone may be no double while the product is one.
+  const half = Math.trunc((exponent - shift) / 2);
+  return (mantissa < 0n ? -quotient : quotient) * 2 ** half * 2 ** (exponent - shift - half);
+}

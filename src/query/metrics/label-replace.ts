@@ -1,0 +1,43 @@
+import type { LabelReplace } from '../common/syntax.js';
+import { compileRegexp } from '../pipeline/regexp.js';
+import { remembered, valueOfLabel, withLabels } from './label-sets.js';
+import type { LabelSet } from './label-sets.js';
+import { sameLabels } from './operators.js';
+import type { Vector } from './range-vector.js';
+import { tooManySamples } from './sample-table.js';
+import type { SampleLimits } from './sample-table.js';
+
+/**
+ * A series whose source label the expression does not match stays as it is.
+ *
+ * @param intern gives one object for equal sets
+ * @throws LogboomError QUERY_INVALID; the function that it returns QUERY_FAILED, QUERY_LIMIT_EXCEEDED
+ */
+export function compileLabelReplace(
+  text: string,
+  query: LabelReplace,
+  limits: SampleLimits,
+  intern: (labels: LabelSet) => LabelSet,
+): (vector: Vector) => Vector {
+  const regexp = compileRegexp(query.regexp, text, query.position, 'whole');
+  const replaced = remembered((labels) => {
+    const groups = regexp.exec(valueOfLabel(labels, query.source));
+    if (groups === undefined) return intern(labels);
+    // Each level of nesting can multiply the length of a value.
+    let length = 0;
+    const value = regexp.expand(query.replacement, groups, (part) => {
+      length += part.length;
+      if (length > limits.resultBytes) throw tooManySamples(limits);
+    });
+    return intern(withLabels(labels, [[query.target, value]]));
+  });
+  return (vector) => {
+    const seen = new Set<LabelSet>();
+    return vector.map((sample) => {
+      const labels = replaced(sample.labels);
+      if (seen.has(labels)) throw sameLabels('label_replace', labels);
+      seen.add(labels);
+      return { labels, value: sample.value };
+    });
+  };
+}

@@ -1,0 +1,64 @@
+/** The labels of series. */
+import type { Grouping } from '../common/syntax.js';
+
+export type Pair = readonly [name: string, value: string];
+
+export interface LabelSet {
+  /** Ascending by name, without empty values. */
+  readonly pairs: readonly Pair[];
+  /** Equal for equal sets only. */
+  readonly key: string;
+}
+
+const compareText = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
+
+/** @param pairs with different names */
+export function labelSetOf(pairs: Iterable<Pair>): LabelSet {
+  const sorted = [...pairs].filter(([, value]) => value !== '').sort(([a], [b]) => compareText(a, b));
+  return { pairs: sorted, key: JSON.stringify(sorted) };
+}
+
+export const noLabels = labelSetOf([]);
+
+export function valueOfLabel(labels: LabelSet, name: string): string {
+  return labels.pairs.find((pair) => pair[0] === name)?.[1] ?? '';
+}
+
+export function grouped(labels: LabelSet, { mode, names }: Grouping): LabelSet {
+  return labelSetOf(labels.pairs.filter(([name]) => names.includes(name) === (mode === 'by')));
+}
+
+/** An empty value removes the label. */
+export function withLabels(labels: LabelSet, changes: readonly Pair[]): LabelSet {
+  return labelSetOf(new Map([...labels.pairs, ...changes]));
+}
+
+export function compareLabelSets(a: LabelSet, b: LabelSet): number {
+  for (const [index, [name, value]] of a.pairs.entries()) {
+    const other = b.pairs[index];
+    if (other === undefined) return 1;
+    const order = compareText(name, other[0]) || compareText(value, other[1]);
+    if (order !== 0) return order;
+  }
+  return a.pairs.length - b.pairs.length;
+}
+
+/** For messages: long values are cut. */
+export function formatLabels(labels: LabelSet): string {
+  const shown = labels.pairs.slice(0, 12).map(([name, value]) => `${excerpt(name)}=${JSON.stringify(excerpt(value))}`);
+  return `{${[...shown, ...(labels.pairs.length > shown.length ? ['...'] : [])].join(', ')}}`;
+}
+
+export function excerpt(text: string): string {
+  return text.length > 120 ? `${text.slice(0, 120)}...` : text;
+}
+
+/** A series is one object at all steps, so what follows from its labels is worked out once. */
+export function remembered<Value>(derive: (labels: LabelSet) => Value): (labels: LabelSet) => Value {
+  const known = new Map<LabelSet, Value>();
+  return (labels) => {
+    let value = known.get(labels);
+    if (value === undefined) known.set(labels, (value = derive(labels)));
+    return value;
+  };
+}

@@ -1,0 +1,96 @@
+/** The values of a range aggregation at each step, from its partial result. */
+import type { Steps } from '../common/shard-search.js';
+import type { RangeAggregation } from '../common/syntax.js';
+import { compareLabelSets, labelSetOf } from './label-sets.js';
+import type { LabelSet, Pair } from './label-sets.js';
+import { SampleTable, tooManySamples } from './sample-table.js';
+import type { SampleLimits } from './sample-table.js';
+import type { Slider } from './sliding.js';
+import { firstStepOf, lastStepOf } from './windows.js';
+
+export interface Sample {
+  readonly labels: LabelSet;
+  readonly value: number;
+}
+
+/** No two samples have the same labels. */
+export type Vector = readonly Sample[];
+
+/** Is called for each step in turn, from 0, so that only one step's samples are in memory. */
+export type Evaluator = (step: number) => Vector;
+
+interface Cursor {
+  readonly labels: LabelSet;
+  /** Of its intervals, ascending. */
+  readonly keys: readonly number[];
+  readonly slider: Slider;
+  /** The intervals in the window. */
+  from: number;
+  to: number;
+}
+
+/** @throws LogboomError QUERY_LIMIT_EXCEEDED */
+export function rangeEvaluator(
+  leaf: RangeAggregation,
+  partial: Uint8Array,
+  steps: Steps,
+  limits: SampleLimits,
+): Evaluator {
+  const table = new SampleTable(leaf, limits);
+  table.addPartial(partial);
+  /** By the next step at which they have a value. A step then costs nothing for a series that has none. */
+  const due = new Map<number, Cursor[]>();
+  const schedule = (cursor: Cursor, step: number): void => {
+    const cursors = due.get(step);
+    if (cursors === undefined) due.set(step, [cursor]);
+    else cursors.push(cursor);
+  };
+
+  let samples = 0;
+  // Sorted, so that sums over series add in the same order however the partial results were merged.
+  for (const { labels, states } of table.rows().sort((a, b) => compareLabelSets(a.labels, b.labels))) {
+    const keys = [...states.keys()].sort((a, b) => a - b);
+    // These take time and no memory, so each counts as one byte only.
+    samples += stepsWithValues(keys, steps);
+    if (samples > limits.resultBytes) throw tooManySamples(limits);
+    const slider = table.accumulator.slider(keys.map((key) => states.get(key)));
+    schedule({ labels, keys, slider, from: 0, to: 0 }, firstStepOf(keys[0] ?? 0, steps));
+  }
+
+  const evaluate: Evaluator = (step) => {
+    const cursors = due.get(step) ?? [];
+    due.delete(step);
+    return cursors.map((cursor) => {
+      const { keys } = cursor;
+      while (cursor.to < keys.length && firstStepOf(keys[cursor.to] ?? 0, steps) <= step) cursor.to += 1;
+      const value = cursor.slider(cursor.from, cursor.to);
+      while (cursor.from < keys.length && lastStepOf(keys[cursor.from] ?? 0, steps) <= step) cursor.from += 1;
+      const next = keys[cursor.from];
+      if (next !== undefined) schedule(cursor, Math.max(step + 1, firstStepOf(next, steps)));
+      return { labels: cursor.labels, value };
+    });
+  };
+  if (leaf.operation !== 'absent_over_time') return evaluate;
+  const absent = [{ labels: labelsOfSelector(leaf), value: 1 }];
+  return (step) => (evaluate(step).length === 0 ? absent : []);
+}
+
+function stepsWithValues(keys: readonly number[], steps: Steps): number {
+  let count = 0;
+  let next = 0;
+  for (const key of keys) {
+    const first = Math.max(next, firstStepOf(key, steps));
+    next = lastStepOf(key, steps) + 1;
+    count += next - first;
+  }
+  return count;
+}
+
+/** Those that the selector gives one value and says nothing else about. */
+function labelsOfSelector({ log: { selector } }: RangeAggregation): LabelSet {
+  return labelSetOf(
+    selector
+      .filter(({ name, operator }) => operator === '=' && selector.filter((other) => other.name === name).length === 1)
+      .map(({ name, value }): Pair => [name, value]),
+  );
+}
