@@ -44,7 +44,7 @@ const layers = {
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster'],
   ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
-  query: ['base', 'streams', 'parsers', 'proto', 'config', 'platform', 'auth', 'cluster', 'api'],
+  query: ['base', 'streams', 'transport/common/log-rate.ts', 'parsers', 'proto', 'config', 'platform', 'auth', 'cluster', 'api'],
   protocols: [
     'base',
     'proto',

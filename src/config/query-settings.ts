@@ -65,5 +65,17 @@ export const querySettings = {
       description:
         "How far, in uncompressed bytes on each side of a record, a shard is searched for its source's lines.",
     }),
+    blockBytes: bytes({
+      default: 896 * kib,
+      min: kib,
+      max: 16 * mib,
+      description: 'A block of the search index ends with the batch that brings it to so many uncompressed bytes.',
+    }),
+    indexIntervalMs: durationMs({
+      default: 1000,
+      min: 10,
+      max: 24 * 60 * minuteMs,
+      description: 'How often the node looks for streams that have records to be indexed.',
+    }),
   },
 } as const;

@@ -49,6 +49,7 @@ export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
 export { encodePageToken, parsePageToken, requireDirection } from './read/page-token.js';
 export { pageBytes, pageLimit } from './read/read-options.js';
 export { recordOffsets, sliceRecords } from './format/record-walk.js';
+export { batchHolding } from './state/batch-index.js';
 export { listStreams } from './read/list.js';
 export { getProducer } from './state/producer-table.js';
 

@@ -48,6 +48,17 @@ export async function scanBatchesBackward(
   return (await reader.scanIndex({ ...batchRange(streamId, from, to), reverse: true, limit })).map(batchEntry);
 }
 
+/** The batch that holds a retained record, with the append time that readers see. */
+export async function batchHolding(
+  reader: StateReader,
+  stream: StreamView,
+  seq: number,
+): Promise<BatchEntry | undefined> {
+  const [batch] = await scanBatchesBackward(reader, stream.id, 0, seq + 1, 1);
+  if (batch === undefined || batch.endSeq <= seq) return undefined;
+  return { ...batch, appendTimeMs: appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) };
+}
+
 function batchEntry({ key, value }: IndexEntry): BatchEntry {
   const batch = decodeBatchValue(value);
   const firstSeq = keyFirstSeq(key);

@@ -1,0 +1,47 @@
+/** What filters are asked, for the requirements of a query. */
+import type { Literal, Requirements } from '../common/records.js';
+import { KeySet, viewOf } from './keys.js';
+
+/** Of each group, a filter must hold all keys of one member. */
+export type Needles = readonly (readonly Int32Array[])[];
+
+const known = new WeakMap<Requirements, readonly [plain: Needles, folding: Needles]>();
+
+export function needlesOf(requirements: Requirements, hasFoldingLetters: boolean): Needles {
+  let both = known.get(requirements);
+  if (both === undefined) {
+    both = [makeNeedles(requirements, false), makeNeedles(requirements, true)];
+    known.set(requirements, both);
+  }
+  return both[hasFoldingLetters ? 1 : 0];
+}
+
+function makeNeedles({ literals, fields }: Requirements, hasFoldingLetters: boolean): Needles {
+  return [
+    ...literals.map((group) => group.map((literal) => keysOf((keys) => addLiteral(keys, literal, hasFoldingLetters)))),
+    ...fields.map(({ name, value }) => [keysOf((keys) => keys.addField(name, value))]),
+  ];
+}
+
+function keysOf(add: (keys: KeySet) => void): Int32Array {
+  const keys = new KeySet(16);
+  add(keys);
+  return keys.keys() ?? new Int32Array(0);
+}
+
+const letterK = 0x6b;
+const letterS = 0x73;
+
+/** Where a `k` or an `s` may be another letter in the block, only the pieces between them are certain to be there. */
+function addLiteral(keys: KeySet, { bytes, ignoresCase }: Literal, hasFoldingLetters: boolean): void {
+  const view = viewOf(bytes);
+  let start = 0;
+  if (ignoresCase && hasFoldingLetters) {
+    for (const [at, byte] of bytes.entries()) {
+      if (byte !== letterK && byte !== letterS) continue;
+      keys.addGrams(view, start, at);
+      start = at + 1;
+    }
+  }
+  keys.addGrams(view, start, bytes.length);
+}
