@@ -1,5 +1,6 @@
 /** The module of the query pool's threads: all that they can do. */
 import { serveTasks } from '../platform/worker-pool.js';
 import { evaluateTask, mergeSamplesTask } from '../query/metrics/tasks.js';
+import { writeSegmentTask } from '../query/index/tasks.js';
 
-serveTasks([mergeSamplesTask, evaluateTask]);
+serveTasks([writeSegmentTask, mergeSamplesTask, evaluateTask]);

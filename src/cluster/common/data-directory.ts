@@ -10,6 +10,7 @@
  * DIR/holder.json   which process that is, for messages only; may be stale
  * DIR/wal/          write-ahead log
  * DIR/partitions/   state stores
+ * DIR/search-index/ made from the state stores; may be deleted at any time (query/index)
  * ```
  *
  * Invariant: whatever else is in the directory was written by the identity in node.json. The first start writes it through

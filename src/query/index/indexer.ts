@@ -60,8 +60,8 @@ export class Indexer implements BlockIndex {
   readonly #followed = new Map<string, Followed>();
   /** Taken from the front and put back at the end, so that streams take turns. */
   readonly #queue = new Set<Followed>();
-  /** They had a block in the last interval, and are not left waiting for the next survey. */
-  readonly #busy = new Set<Followed>();
+  /** They had a block in the last interval, and until then are not left waiting for the next survey. */
+  readonly #busy = new Map<Followed, number>();
   /** As of the last walk over all streams of a replica. */
   readonly #walked = new WeakMap<StreamsReplica, { readonly lsn: number; readonly records: number }>();
   #surveyAtMs = 0;
@@ -129,7 +129,9 @@ export class Indexer implements BlockIndex {
   }
 
   #inTurn(looksAtAll: boolean): Promise<void> {
-    this.#underWay = this.#underWay.then(() => this.#round(looksAtAll));
+    this.#underWay = this.#underWay
+      .then(() => this.#round(looksAtAll))
+      .catch((error: unknown) => this.#warn('a round of the search index failed', { error }));
     return this.#underWay;
   }
 
@@ -138,7 +140,7 @@ export class Indexer implements BlockIndex {
     if (looksAtAll) this.#surveyAtMs = this.#sweepAtMs = 0;
     const isWhole = this.#busy.size === 0 || this.#surveyAtMs <= clock.monotonicMs();
     if (isWhole) await this.#survey();
-    else for (const followed of this.#busy) this.#enqueueIfDue(followed, clock.monotonicMs());
+    else for (const followed of this.#busy.keys()) this.#enqueueIfDue(followed, clock.monotonicMs());
     for (const followed of this.#queue) {
       if (this.#isStopped) return;
       const hasMore = await this.#step(followed);
@@ -154,7 +156,7 @@ export class Indexer implements BlockIndex {
   async #survey(): Promise<void> {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#surveyAtMs = nowMs + this.#intervalMs;
-    this.#busy.clear();
+    for (const [followed, untilMs] of this.#busy) if (untilMs <= nowMs) this.#busy.delete(followed);
     const replicas = new Set(this.#parts.router.replicas());
     for (const replica of replicas) unlessUnavailable(() => this.#walk(replica));
     for (const [folder, followed] of this.#followed) {
@@ -250,7 +252,7 @@ export class Indexer implements BlockIndex {
       followed.settled = undefined;
       const hasMore = await followed.index.step(stream);
       followed.failures = 0;
-      if (hasMore) this.#busy.add(followed);
+      if (hasMore) this.#busy.set(followed, this.#parts.environment.clock.monotonicMs() + this.#intervalMs);
       else followed.settled = stream;
       return hasMore;
     } catch (error) {

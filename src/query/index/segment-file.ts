@@ -39,7 +39,9 @@ export function encodeSegment(name: string, blocks: readonly BlockContent[]): Bu
   );
   const stripes = Array.from({ length: stripeCount }, (_, stripe) =>
     Buffer.concat(
-      blocks.map(({ filter: { bits, stripeBytes } }) => bits.subarray(stripe * stripeBytes, (stripe + 1) * stripeBytes)),
+      blocks.map(({ filter: { bits, stripeBytes } }) =>
+        bits.subarray(stripe * stripeBytes, (stripe + 1) * stripeBytes),
+      ),
     ),
   );
   const parts = [...stripes, summaries];
