@@ -12,7 +12,7 @@ const metric = async (node: TestNode, name: string): Promise<number> =>
 it('indexes behind the appends, again when the folder is lost, and not after the stream is deleted', async () => {
   const node = await startTestNode({ flags });
   const root = path.join(node.directory, 'search-index');
-  await node.call('createStream', { stream: 'web' });
+  await node.call('createStream', { name: 'web' });
   for (let batch = 0; batch < 5; batch += 1) await node.append('web', [`${batch}`.repeat(1000), 'second']);
   await node.append('web', ['too little for a block']);
   await expect.poll(() => metric(node, 'blocks'), patiently).toBe(5);
@@ -23,7 +23,7 @@ it('indexes behind the appends, again when the folder is lost, and not after the
   await expect.poll(() => readdirSync(root, { recursive: true }).length, patiently).toBe(2);
   expect(await metric(node, 'rebuilds_total')).toBe(1);
 
-  await node.call('deleteStream', { stream: 'web' });
+  await node.call('deleteStream', { name: 'web' });
   await expect.poll(() => readdirSync(root), patiently).toEqual([]);
   await expect.poll(() => metric(node, 'blocks'), patiently).toBe(0);
 });
