@@ -19,6 +19,12 @@ const noFields: Labels = new Map();
 /** Two words become a bigint without arithmetic on bigints. */
 const int64 = new DataView(new ArrayBuffer(8));
 
+export interface RecordPlace {
+  readonly seq: number;
+  readonly start: number;
+  readonly end: number;
+}
+
 /** `bytes` is overwritten by the next `open`: copy what is to last longer. */
 export class BatchReader implements RecordView {
   seq = -1;
@@ -113,6 +119,16 @@ export class BatchReader implements RecordView {
       throw this.#corrupt(`it does not hold the ${this.#recordCount} records that its header says`);
     }
     return false;
+  }
+
+  place(): RecordPlace {
+    return { seq: this.seq, start: this.#recordStart, end: this.recordEnd };
+  }
+
+  /** To a record of the open batch, after the walk through it has ended. */
+  returnTo({ seq, start, end }: RecordPlace): void {
+    this.seq = seq;
+    this.#enter(start, end);
   }
 
   get labels(): Labels {

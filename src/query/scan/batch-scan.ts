@@ -1,0 +1,122 @@
+/** Runs a pipeline on the records of stored batches. */
+import type { Batch, EncodedHit, Entry, SeqRange } from '../common/records.js';
+import type { HitKey, HitsSearch } from '../common/shard-search.js';
+import { BatchReader } from '../records/batch-reader.js';
+import type { RecordPlace } from '../records/batch-reader.js';
+import { encodeHit } from '../records/hit.js';
+import { Candidates } from './candidates.js';
+import { pipelineOf } from './compiled.js';
+import { goalOf } from './goal.js';
+import type { Goal, Subject } from './goal.js';
+import { HitPage, keyOrder } from './hit-page.js';
+import { unpackBatches } from './packed-batches.js';
+import type { PackedBatches } from './packed-batches.js';
+import { isIn } from './spans.js';
+
+export interface ScanInput extends Subject {
+  readonly batches: PackedBatches;
+  readonly range: SeqRange;
+  /** As `HitPage.bound`. */
+  readonly bound?: HitKey | undefined;
+}
+
+export interface ScanOutput {
+  readonly hits: readonly EncodedHit[];
+  /** As `HitPage.isCut`. */
+  readonly isCut: boolean;
+  readonly partial: Uint8Array;
+  readonly elapsedMs: number;
+}
+
+export function scanBatches(input: ScanInput): ScanOutput {
+  const goal = goalOf(input);
+  const startMs = performance.now();
+  const found = input.search.type === 'hits' ? findHits(input, input.search, goal) : collect(input, goal);
+  return { hits: [], isCut: false, partial: new Uint8Array(0), ...found, elapsedMs: performance.now() - startMs };
+}
+
+function collect({ topic, batches, range }: ScanInput, { pipeline, time, collector }: Goal): Partial<ScanOutput> {
+  if (collector === undefined) return {};
+  const reader = new BatchReader(topic);
+  const candidates = new Candidates(reader, pipeline.requirements, range);
+  for (const batch of unpackBatches(batches)) {
+    for (candidates.open(batch); candidates.next();) {
+      const entry = isIn(reader.timeNanos(), time) ? pipeline.run(reader) : undefined;
+      if (entry !== undefined) collector.add(entry);
+    }
+  }
+  return { partial: collector.finish() };
+}
+
+function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal): Partial<ScanOutput> {
+  const { after, direction, limit, bytesMax } = search;
+  const order = keyOrder(direction);
+  const page = new HitPage(search, input.bound);
+  const reader = new BatchReader(input.topic);
+  const candidates = new Candidates(reader, pipeline.requirements, input.range);
+  const batches = unpackBatches(input.batches);
+  // Times mostly rise with seq: in this order the first batches fill the page, and its bound rules out the others' records.
+  if (direction === 'backward') batches.reverse();
+  const key = { timeNanos: 0n, seq: 0 };
+  for (const batch of batches) {
+    const matches: (HitKey & { readonly place: RecordPlace })[] = [];
+    for (candidates.open(batch); candidates.next();) {
+      key.timeNanos = reader.timeNanos();
+      key.seq = reader.seq;
+      if (!isIn(key.timeNanos, time) || (after !== undefined && order(key, after) <= 0)) continue;
+      if (page.bound !== undefined && order(key, page.bound) > 0) page.isCut = true;
+      else if (pipeline.run(reader) !== undefined) matches.push({ ...key, place: reader.place() });
+    }
+    // Running the pipeline again on the few that can stay costs less than encoding every match.
+    const hits: EncodedHit[] = [];
+    let bytes = 0;
+    for (const { place } of matches.sort(order)) {
+      if (hits.length === limit || bytes >= bytesMax) break;
+      reader.returnTo(place);
+      const hit = encodeHit(pipeline.run(reader) as Entry, input.shard);
+      hits.push(hit);
+      bytes += hit.bytes.length;
+    }
+    page.isCut ||= hits.length < matches.length;
+    page.add(hits);
+  }
+  return { hits: page.settle(), isCut: page.isCut };
+}
+
+export interface FilterInput {
+  readonly query: string;
+  readonly topic: string;
+  readonly shard: number;
+  /** Consecutive. */
+  readonly batches: readonly Batch[];
+  readonly range: SeqRange;
+  readonly bytesMax: number;
+}
+
+export interface FilterOutput {
+  /** By seq: all, or as few as reach `bytesMax`. */
+  readonly hits: readonly EncodedHit[];
+  /** The first record of the range that was not looked at. */
+  readonly nextSeq: number;
+}
+
+export function filterBatches({ query, topic, shard, batches, range, bytesMax }: FilterInput): FilterOutput {
+  const pipeline = pipelineOf(query);
+  const reader = new BatchReader(topic);
+  const candidates = new Candidates(reader, pipeline.requirements, range);
+  const hits: EncodedHit[] = [];
+  let bytes = 0;
+  let nextSeq = range.fromSeq;
+  for (const batch of batches) {
+    for (candidates.open(batch); candidates.next();) {
+      const entry = pipeline.run(reader);
+      if (entry === undefined) continue;
+      const hit = encodeHit(entry, shard);
+      hits.push(hit);
+      bytes += hit.bytes.length;
+      if (bytes >= bytesMax) return { hits, nextSeq: hit.seq + 1 };
+    }
+    nextSeq = Math.max(nextSeq, Math.min(range.toSeq, batch.firstSeq + batch.recordCount));
+  }
+  return { hits, nextSeq };
+}

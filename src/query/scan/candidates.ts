@@ -1,0 +1,60 @@
+/** The records of a batch that are worth running a pipeline on. */
+import type { Batch, Requirements, SeqRange } from '../common/records.js';
+import type { BatchReader } from '../records/batch-reader.js';
+import { LiteralFinder } from './literal-finder.js';
+
+/** Of the groups of literals that a query requires, the longest so many are looked for. */
+const findersMax = 4;
+
+const known = new WeakMap<Requirements, readonly LiteralFinder[]>();
+
+function findersOf(requirements: Requirements): readonly LiteralFinder[] {
+  const finders =
+    known.get(requirements) ??
+    requirements.literals
+      .map((group) => new LiteralFinder(group))
+      .sort((a, b) => b.length - a.length)
+      .slice(0, findersMax);
+  known.set(requirements, finders);
+  return finders;
+}
+
+export class Candidates {
+  readonly #reader: BatchReader;
+  readonly #finders: readonly LiteralFinder[];
+  readonly #range: SeqRange;
+  #finder: LiteralFinder | undefined;
+  /** Where `#finder` found its literal last; -1 when the batch has no further candidate. */
+  #place = 0;
+
+  constructor(reader: BatchReader, requirements: Requirements, range: SeqRange) {
+    this.#reader = reader;
+    this.#finders = findersOf(requirements);
+    this.#range = range;
+  }
+
+  open(batch: Batch): void {
+    this.#reader.open(batch);
+    const { bytes } = this.#reader;
+    this.#finder = undefined;
+    this.#place = 0;
+    // The literal that comes last for the first time is likely the rarest in this batch.
+    for (const finder of this.#finders) {
+      if (!finder.open(bytes)) continue;
+      const place = finder.find(0);
+      if (place >= 0 && place < this.#place) continue;
+      this.#finder = finder;
+      this.#place = place;
+      if (place < 0) return;
+    }
+  }
+
+  /** Moves the reader to the next one. */
+  next(): boolean {
+    const reader = this.#reader;
+    if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.recordEnd) {
+      this.#place = this.#finder.find(reader.recordEnd);
+    }
+    return this.#place >= 0 && reader.nextFrom(this.#place, this.#range.fromSeq) && reader.seq < this.#range.toSeq;
+  }
+}

@@ -1,0 +1,56 @@
+/** The first hits of a search, of those seen so far. Workers keep one for a task, and the main thread one for the search. */
+import type { Direction } from '../../streams/index.js';
+import type { EncodedHit } from '../common/records.js';
+import type { HitKey, HitsSearch } from '../common/shard-search.js';
+
+/** Negative when `a` comes first. */
+export type KeyOrder = (a: HitKey, b: HitKey) => number;
+
+const forward: KeyOrder = (a, b) => (a.timeNanos === b.timeNanos ? a.seq - b.seq : a.timeNanos < b.timeNanos ? -1 : 1);
+const backward: KeyOrder = (a, b) => forward(b, a);
+
+export const keyOrder = (direction: Direction): KeyOrder => (direction === 'forward' ? forward : backward);
+
+/** Sorting waits until what was added since is this part of a page, so that small batches do not each pay for it. */
+const unsortedShare = 1 / 8;
+
+export class HitPage {
+  /** The last hit of a full page. Nothing that comes after it is needed. */
+  bound: HitKey | undefined;
+  /** A hit was left out, or something that may have been one. */
+  isCut = false;
+  readonly #search: HitsSearch;
+  readonly #hits: EncodedHit[] = [];
+  #unsorted = 0;
+
+  constructor(search: HitsSearch, bound?: HitKey) {
+    this.#search = search;
+    this.bound = bound;
+  }
+
+  add(hits: readonly EncodedHit[]): void {
+    const { limit, bytesMax } = this.#search;
+    for (const hit of hits) {
+      this.#hits.push(hit);
+      this.#unsorted += Math.max(1 / limit, hit.bytes.length / bytesMax);
+    }
+    if (this.#unsorted >= unsortedShare) this.settle();
+  }
+
+  /** The page, in order. */
+  settle(): readonly EncodedHit[] {
+    const hits = this.#hits;
+    if (this.#unsorted === 0) return hits;
+    this.#unsorted = 0;
+    const { limit, bytesMax, direction } = this.#search;
+    hits.sort(keyOrder(direction));
+    let bytes = 0;
+    const index = hits.findIndex((hit, at) => (bytes += hit.bytes.length) >= bytesMax || at + 1 >= limit);
+    const last = hits[index];
+    if (last === undefined) return hits;
+    this.bound = { timeNanos: last.timeNanos, seq: last.seq };
+    this.isCut ||= hits.length > index + 1;
+    hits.length = index + 1;
+    return hits;
+  }
+}

@@ -1,0 +1,68 @@
+/** Finds where one of some literals may stand. It never misses a match; the pipeline decides whether a place is one. */
+import type { Literal } from '../common/records.js';
+import { distanceMax, findProbe } from './byte-probe.js';
+import type { Probe } from './byte-probe.js';
+
+/** Setting this bit makes an ASCII letter lower case. What else it makes equal only adds places. */
+const caseBit = 0x20;
+/** What `k` and `s` also match when case is ignored. */
+const otherCases = [Buffer.from('\u212a'), Buffer.from('\u017f')];
+
+interface Needle extends Probe {
+  /** The beginning of the literal, folded. That it is short bounds the work for one place. */
+  readonly start: Uint8Array;
+  /** Where it was found last in the open bytes; -1 before the first look, and their length when it does not come again. */
+  place: number;
+}
+
+export class LiteralFinder {
+  /** Of the shortest literal, as far as it is looked for. */
+  readonly length: number;
+  readonly #needles: readonly Needle[];
+  readonly #hasOtherCases: boolean;
+  #bytes: Buffer = Buffer.alloc(0);
+
+  constructor(literals: readonly Literal[]) {
+    this.#needles = literals.map(({ bytes, ignoresCase }) => {
+      const fold = ignoresCase ? caseBit : 0;
+      const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1), (byte) => byte | fold);
+      const last = Math.max(0, start.length - 1);
+      const middle = last >> 1;
+      const probed = [start[0] ?? 0, start[middle] ?? 0, start[last] ?? 0] as const;
+      return { fold, bytes: probed, distances: [middle, last], start, place: -1 };
+    });
+    this.length = this.#needles.reduce((least, { start }) => Math.min(least, start.length), distanceMax + 1);
+    this.#hasOtherCases = this.#needles.some(
+      ({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)),
+    );
+  }
+
+  /** False if `find` could miss a match in these bytes. */
+  open(bytes: Buffer): boolean {
+    this.#bytes = bytes;
+    for (const needle of this.#needles) needle.place = -1;
+    return this.length > 0 && !(this.#hasOtherCases && otherCases.some((letter) => bytes.includes(letter)));
+  }
+
+  /** The first place at or after `from`, or -1. `from` never goes back. */
+  find(from: number): number {
+    const bytes = this.#bytes;
+    let first = bytes.length;
+    for (const needle of this.#needles) {
+      if (needle.place < from) needle.place = placeOf(needle, bytes, from);
+      if (needle.place < first) first = needle.place;
+    }
+    return first < bytes.length ? first : -1;
+  }
+}
+
+function placeOf(needle: Needle, bytes: Buffer, from: number): number {
+  const { start, fold } = needle;
+  const to = bytes.length - start.length + 1;
+  for (let place = findProbe(needle, bytes, from, to); place >= 0; place = findProbe(needle, bytes, place + 1, to)) {
+    let at = 1;
+    while (at < start.length && ((bytes[place + at] ?? 0) | fold) === start[at]) at++;
+    if (at === start.length) return place;
+  }
+  return bytes.length;
+}
