@@ -178,6 +178,10 @@ export const methodTable: MethodTable = {
     requires: onStream('read'),
     handle: ({ queries }, ...call) => queries().getSourceContext(...call),
   },
+  SearchShard: {
+    requires: onStream('read'),
+    handle: ({ queries }, ...call) => queries().searchShard(...call),
+  },
 
   DescribeCluster: {
     // Clients look for leaders and limits with it; the rest of the answer takes a right on the cluster.

@@ -1,7 +1,9 @@
 /** Puts search together. */
 import type { QueryMethods } from '../api/common/query-methods.js';
 import type { QueryParts } from './common/parts.js';
+import { fanOutMethods } from './fan-out/fan-out.js';
 import { Indexer } from './index/indexer.js';
+import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
   readonly methods: Partial<QueryMethods>;
@@ -11,8 +13,9 @@ export interface SearchService {
 export function startSearch(parts: QueryParts): SearchService {
   const index = new Indexer({ ...parts, router: parts.services.router });
   index.run();
+  const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
   return {
-    methods: {},
+    methods: { ...fanOutMethods(parts, searcher) },
     stop: () => index.stop(),
   };
 }

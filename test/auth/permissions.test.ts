@@ -52,6 +52,7 @@ const expected: Readonly<
   TailQuery: 'any token',
   ListSources: 'any token',
   GetSourceContext: { stream: ['read'] },
+  SearchShard: { stream: ['read'] },
   // With own_view any token will do; the request below is for all of it.
   DescribeCluster: { cluster: ['read', 'admin'] },
   ListPartitions: { cluster: ['read', 'admin'] },
@@ -95,6 +96,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   TailQuery: () => ({ query: '{}' }),
   ListSources: () => ({}),
   GetSourceContext: (topic) => ({ topic, seqs: [0] }),
+  SearchShard: (stream) => ({ stream, query: '{}', hits: {} }),
   DescribeCluster: () => ({}),
   ListPartitions: () => ({}),
   VerifyPartition: () => ({ partition: 1 }),

@@ -12,4 +12,5 @@ export interface QueryMethods {
   readonly listSources: UnaryMethod<RequestOf<'ListSources'>, Output<'ListSources'>>;
   readonly tailQuery: Streaming<'TailQuery'>;
   readonly getSourceContext: Streaming<'GetSourceContext'>;
+  readonly searchShard: Streaming<'SearchShard'>;
 }

@@ -200,6 +200,75 @@ export interface GetSourceContextResponse {
   readonly truncated: boolean;
 }
 
+/** Any replica answers that has applied the range. */
+export interface SearchShardRequest {
+  readonly stream: string;
+  readonly epoch: number;
+  /** The records from from_seq up to, but without, to_seq. */
+  readonly fromSeq: number;
+  readonly toSeq: number;
+  /** LogQL; for sources, a selector. */
+  readonly query: string;
+  /** As in a log query. For samples, start is the first step. */
+  readonly startUnixNanos?: string | undefined;
+  readonly endUnixNanos?: string | undefined;
+  readonly hits?: ShardHitsSearch | undefined;
+  readonly samples?: ShardSamplesSearch | undefined;
+  readonly sources?: ShardSourcesSearch | undefined;
+}
+
+export interface ShardHitsSearch {
+  readonly direction: Direction;
+  /** The node lowers these two to its own limits. */
+  readonly limit: number;
+  readonly maxBytes: number;
+  /** Only hits that come after this time and seq in the direction. */
+  readonly afterUnixNanos?: string | undefined;
+  readonly afterSeq: number;
+}
+
+export interface ShardSamplesSearch {
+  /** Which of the query's range aggregations, from the left, from 0. */
+  readonly leaf: number;
+  readonly stepMs: number;
+  readonly steps: number;
+}
+
+/** As in ListSourcesRequest. */
+export interface ShardSourcesSearch {
+  readonly by: readonly string[];
+  readonly namesOnly: boolean;
+  readonly limit: number;
+}
+
+/** A message comes several times a second, with stats when there is nothing else to send. */
+export interface SearchShardResponse {
+  readonly hits: readonly ShardHit[];
+  /** A piece of the shard's samples or sources, in an internal format. */
+  readonly partial: Buffer;
+  readonly stats:
+    | QueryStats
+    | undefined;
+  /** The fields from here on are set in the last message only. */
+  readonly done: boolean;
+  /** There may be further hits. */
+  readonly hasMore: boolean;
+  /** What retention deleted before it was searched. */
+  readonly trimmed: readonly ShardSeqRange[];
+}
+
+export interface ShardHit {
+  readonly timeUnixNanos: string;
+  readonly seq: number;
+  /** An encoded Hit. */
+  readonly hit: Buffer;
+}
+
+export interface ShardSeqRange {
+  readonly fromSeq: number;
+  readonly toSeq: number;
+}
+
 function createBaseHit(): Hit {
   return {
     topic: "",
@@ -1732,6 +1801,710 @@ export const GetSourceContextResponse: MessageFns<GetSourceContextResponse> = {
   },
 };
 
+function createBaseSearchShardRequest(): SearchShardRequest {
+  return {
+    stream: "",
+    epoch: 0,
+    fromSeq: 0,
+    toSeq: 0,
+    query: "",
+    startUnixNanos: undefined,
+    endUnixNanos: undefined,
+    hits: undefined,
+    samples: undefined,
+    sources: undefined,
+  };
+}
+
+export const SearchShardRequest: MessageFns<SearchShardRequest> = {
+  encode(message: SearchShardRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stream !== "") {
+      writer.uint32(10).string(message.stream);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(16).uint64(message.epoch);
+    }
+    if (message.fromSeq !== 0) {
+      writer.uint32(24).uint64(message.fromSeq);
+    }
+    if (message.toSeq !== 0) {
+      writer.uint32(32).uint64(message.toSeq);
+    }
+    if (message.query !== "") {
+      writer.uint32(42).string(message.query);
+    }
+    if (message.startUnixNanos !== undefined) {
+      writer.uint32(49).sfixed64(message.startUnixNanos);
+    }
+    if (message.endUnixNanos !== undefined) {
+      writer.uint32(57).sfixed64(message.endUnixNanos);
+    }
+    if (message.hits !== undefined) {
+      ShardHitsSearch.encode(message.hits, writer.uint32(66).fork()).join();
+    }
+    if (message.samples !== undefined) {
+      ShardSamplesSearch.encode(message.samples, writer.uint32(74).fork()).join();
+    }
+    if (message.sources !== undefined) {
+      ShardSourcesSearch.encode(message.sources, writer.uint32(82).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SearchShardRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSearchShardRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.toSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.query = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.startUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 7: {
+            if (tag !== 57) {
+              break;
+            }
+
+            message.endUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.hits = ShardHitsSearch.decode(reader, reader.uint32());
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.samples = ShardSamplesSearch.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.sources = ShardSourcesSearch.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SearchShardRequest>): SearchShardRequest {
+    return SearchShardRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SearchShardRequest>): SearchShardRequest {
+    const message = createBaseSearchShardRequest() as any;
+    message.stream = object.stream ?? "";
+    message.epoch = object.epoch ?? 0;
+    message.fromSeq = object.fromSeq ?? 0;
+    message.toSeq = object.toSeq ?? 0;
+    message.query = object.query ?? "";
+    message.startUnixNanos = object.startUnixNanos ?? undefined;
+    message.endUnixNanos = object.endUnixNanos ?? undefined;
+    message.hits = (object.hits !== undefined && object.hits !== null)
+      ? ShardHitsSearch.fromPartial(object.hits)
+      : undefined;
+    message.samples = (object.samples !== undefined && object.samples !== null)
+      ? ShardSamplesSearch.fromPartial(object.samples)
+      : undefined;
+    message.sources = (object.sources !== undefined && object.sources !== null)
+      ? ShardSourcesSearch.fromPartial(object.sources)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseShardHitsSearch(): ShardHitsSearch {
+  return { direction: 0, limit: 0, maxBytes: 0, afterUnixNanos: undefined, afterSeq: 0 };
+}
+
+export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
+  encode(message: ShardHitsSearch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.direction !== 0) {
+      writer.uint32(8).int32(message.direction);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(16).uint32(message.limit);
+    }
+    if (message.maxBytes !== 0) {
+      writer.uint32(24).uint64(message.maxBytes);
+    }
+    if (message.afterUnixNanos !== undefined) {
+      writer.uint32(33).sfixed64(message.afterUnixNanos);
+    }
+    if (message.afterSeq !== 0) {
+      writer.uint32(40).int64(message.afterSeq);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardHitsSearch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardHitsSearch() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.direction = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.maxBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 33) {
+              break;
+            }
+
+            message.afterUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.afterSeq = longToNumber(reader.int64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardHitsSearch>): ShardHitsSearch {
+    return ShardHitsSearch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardHitsSearch>): ShardHitsSearch {
+    const message = createBaseShardHitsSearch() as any;
+    message.direction = object.direction ?? 0;
+    message.limit = object.limit ?? 0;
+    message.maxBytes = object.maxBytes ?? 0;
+    message.afterUnixNanos = object.afterUnixNanos ?? undefined;
+    message.afterSeq = object.afterSeq ?? 0;
+    return message;
+  },
+};
+
+function createBaseShardSamplesSearch(): ShardSamplesSearch {
+  return { leaf: 0, stepMs: 0, steps: 0 };
+}
+
+export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
+  encode(message: ShardSamplesSearch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.leaf !== 0) {
+      writer.uint32(8).uint32(message.leaf);
+    }
+    if (message.stepMs !== 0) {
+      writer.uint32(16).uint64(message.stepMs);
+    }
+    if (message.steps !== 0) {
+      writer.uint32(24).uint32(message.steps);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardSamplesSearch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardSamplesSearch() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.leaf = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.stepMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.steps = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardSamplesSearch>): ShardSamplesSearch {
+    return ShardSamplesSearch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardSamplesSearch>): ShardSamplesSearch {
+    const message = createBaseShardSamplesSearch() as any;
+    message.leaf = object.leaf ?? 0;
+    message.stepMs = object.stepMs ?? 0;
+    message.steps = object.steps ?? 0;
+    return message;
+  },
+};
+
+function createBaseShardSourcesSearch(): ShardSourcesSearch {
+  return { by: [], namesOnly: false, limit: 0 };
+}
+
+export const ShardSourcesSearch: MessageFns<ShardSourcesSearch> = {
+  encode(message: ShardSourcesSearch, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.by) {
+      writer.uint32(10).string(v!);
+    }
+    if (message.namesOnly !== false) {
+      writer.uint32(16).bool(message.namesOnly);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(24).uint32(message.limit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardSourcesSearch {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardSourcesSearch() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.by.push(reader.string());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.namesOnly = reader.bool();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardSourcesSearch>): ShardSourcesSearch {
+    return ShardSourcesSearch.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardSourcesSearch>): ShardSourcesSearch {
+    const message = createBaseShardSourcesSearch() as any;
+    message.by = object.by?.map((e) => e) || [];
+    message.namesOnly = object.namesOnly ?? false;
+    message.limit = object.limit ?? 0;
+    return message;
+  },
+};
+
+function createBaseSearchShardResponse(): SearchShardResponse {
+  return { hits: [], partial: Buffer.alloc(0), stats: undefined, done: false, hasMore: false, trimmed: [] };
+}
+
+export const SearchShardResponse: MessageFns<SearchShardResponse> = {
+  encode(message: SearchShardResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.hits) {
+      ShardHit.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.partial.length !== 0) {
+      writer.uint32(18).bytes(message.partial);
+    }
+    if (message.stats !== undefined) {
+      QueryStats.encode(message.stats, writer.uint32(26).fork()).join();
+    }
+    if (message.done !== false) {
+      writer.uint32(32).bool(message.done);
+    }
+    if (message.hasMore !== false) {
+      writer.uint32(40).bool(message.hasMore);
+    }
+    for (const v of message.trimmed) {
+      ShardSeqRange.encode(v!, writer.uint32(50).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): SearchShardResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseSearchShardResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.hits.push(ShardHit.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.partial = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.stats = QueryStats.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.done = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.hasMore = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.trimmed.push(ShardSeqRange.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<SearchShardResponse>): SearchShardResponse {
+    return SearchShardResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<SearchShardResponse>): SearchShardResponse {
+    const message = createBaseSearchShardResponse() as any;
+    message.hits = object.hits?.map((e) => ShardHit.fromPartial(e)) || [];
+    message.partial = object.partial ?? Buffer.alloc(0);
+    message.stats = (object.stats !== undefined && object.stats !== null)
+      ? QueryStats.fromPartial(object.stats)
+      : undefined;
+    message.done = object.done ?? false;
+    message.hasMore = object.hasMore ?? false;
+    message.trimmed = object.trimmed?.map((e) => ShardSeqRange.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseShardHit(): ShardHit {
+  return { timeUnixNanos: "0", seq: 0, hit: Buffer.alloc(0) };
+}
+
+export const ShardHit: MessageFns<ShardHit> = {
+  encode(message: ShardHit, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.timeUnixNanos !== "0") {
+      writer.uint32(9).sfixed64(message.timeUnixNanos);
+    }
+    if (message.seq !== 0) {
+      writer.uint32(16).uint64(message.seq);
+    }
+    if (message.hit.length !== 0) {
+      writer.uint32(26).bytes(message.hit);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardHit {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardHit() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 9) {
+              break;
+            }
+
+            message.timeUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.seq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.hit = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardHit>): ShardHit {
+    return ShardHit.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardHit>): ShardHit {
+    const message = createBaseShardHit() as any;
+    message.timeUnixNanos = object.timeUnixNanos ?? "0";
+    message.seq = object.seq ?? 0;
+    message.hit = object.hit ?? Buffer.alloc(0);
+    return message;
+  },
+};
+
+function createBaseShardSeqRange(): ShardSeqRange {
+  return { fromSeq: 0, toSeq: 0 };
+}
+
+export const ShardSeqRange: MessageFns<ShardSeqRange> = {
+  encode(message: ShardSeqRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.fromSeq !== 0) {
+      writer.uint32(8).uint64(message.fromSeq);
+    }
+    if (message.toSeq !== 0) {
+      writer.uint32(16).uint64(message.toSeq);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ShardSeqRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseShardSeqRange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.toSeq = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ShardSeqRange>): ShardSeqRange {
+    return ShardSeqRange.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ShardSeqRange>): ShardSeqRange {
+    const message = createBaseShardSeqRange() as any;
+    message.fromSeq = object.fromSeq ?? 0;
+    message.toSeq = object.toSeq ?? 0;
+    return message;
+  },
+};
+
 /**
  * Searches topics with LogQL. A caller sees only the topics that it may read.
  *
@@ -1775,6 +2548,15 @@ export const QueryServiceDefinition = {
       requestType: GetSourceContextRequest as typeof GetSourceContextRequest,
       requestStream: false,
       responseType: GetSourceContextResponse as typeof GetSourceContextResponse,
+      responseStream: true,
+      options: {},
+    },
+    /** Nodes call this on each other to search one shard where a replica of it is. Programs do not need it. */
+    searchShard: {
+      name: "SearchShard",
+      requestType: SearchShardRequest as typeof SearchShardRequest,
+      requestStream: false,
+      responseType: SearchShardResponse as typeof SearchShardResponse,
       responseStream: true,
       options: {},
     },

@@ -1,0 +1,127 @@
+/** Searches of the replicas on this node, for its own queries and for those of other nodes (SearchShard). */
+import { Budget } from '../../api/common/budget.js';
+import type { CallContext, MessageSink } from '../../api/common/context.js';
+import { withTimeout } from '../../api/common/timeout.js';
+import { orAborted } from '../../base/abort.js';
+import { LogboomError } from '../../base/errors.js';
+import type { Gauge } from '../../base/ports/metrics.js';
+import type { SearchShardRequest } from '../../proto/generated/logboom/v1/query.js';
+import type { Init } from '../../proto/codec.js';
+import { methods, type ResponseOf } from '../../proto/methods.js';
+import type { StreamView } from '../../streams/index.js';
+import { localShard } from '../common/local-shard.js';
+import type { QueryParts } from '../common/parts.js';
+import type { ShardResult, ShardSearch, ShardSearcher, ShardSearchOptions } from '../common/shard-search.js';
+import { leavesOf } from '../logql/leaves.js';
+import { parseInWorker } from './plan.js';
+import { noWork, withProgress } from './progress.js';
+import { invalidField } from './requests.js';
+import { pinnedShardOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
+import type { PinnedShard } from './shards.js';
+import { withTimeLimit } from './time-limit.js';
+
+/** Of one query. */
+export const shardsAtOnce = 4;
+
+export class LocalSearches {
+  readonly #parts: QueryParts;
+  readonly #searcher: ShardSearcher;
+  /** Not the turns of queries: who holds one of these waits for no other node's, so nodes cannot wait for each other. */
+  readonly #turns: Budget;
+  readonly #runningGauge: Gauge;
+  #running = 0;
+
+  constructor(parts: QueryParts, searcher: ShardSearcher) {
+    const { concurrent, waiting } = parts.configuration.query;
+    this.#parts = parts;
+    this.#searcher = searcher;
+    this.#turns = new Budget(concurrent * shardsAtOnce, { max: waiting, setting: 'query.waiting', what: 'searches' });
+    this.#runningGauge = parts.environment.metrics.gauge(
+      'logboom_query_shards_running',
+      "Searches of a shard on this node, for its own queries and for other nodes'.",
+    );
+    this.#runningGauge.set(0);
+  }
+
+  /** Whether a replica here has applied the shard's range. Stored records never change, so it need not lead. */
+  holds(shard: PinnedShard): boolean {
+    return this.#streamOf(shard) !== undefined;
+  }
+
+  async search(shard: PinnedShard, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult> {
+    const release = await this.#turns.acquire(1, options.signal, { alwaysWaits: true });
+    return this.#search(shard, search, options).finally(release);
+  }
+
+  /** SearchShard. It reports progress while it waits for a turn, too: the other node takes silence for a failure. */
+  serve(request: SearchShardRequest, sink: MessageSink<Buffer>, outer: CallContext): Promise<void> {
+    const { environment, configuration } = this.#parts;
+    return withTimeLimit(this.#parts, outer, async ({ signal }) => {
+      const shard = pinnedShardOf(request);
+      const search = shardSearchOf(request, configuration.query);
+      const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
+        orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
+      let stats = noWork;
+      let release: (() => void) | undefined;
+      try {
+        const result = await withProgress(
+          { clock: environment.clock, signal },
+          () => write({ stats }),
+          async () => {
+            release = await this.#turns.acquire(1, signal);
+            await this.#check(search, signal);
+            return this.#search(shard, search, { signal, onProgress: (work) => (stats = work) });
+          },
+        );
+        for (const message of shardResponsesOf(result)) await write(message);
+      } finally {
+        release?.();
+      }
+    });
+  }
+
+  /** Anyone who may read the shard may call, not only nodes. */
+  async #check(search: ShardSearch, signal: AbortSignal): Promise<void> {
+    const query = await parseInWorker(this.#parts, search.type === 'sources' ? search.selector : search.query, signal);
+    const fits =
+      query.type === 'log'
+        ? search.type === 'hits' || (search.type === 'sources' && query.stages.length === 0)
+        : search.type === 'samples' && search.leaf < leavesOf(query).length;
+    if (!fits) throw invalidField('query', `does not fit a search for ${search.type}`);
+  }
+
+  async #search(shard: PinnedShard, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult> {
+    const stream = this.#streamOf(shard) ?? (await this.#confirmedStreamOf(shard, options.signal));
+    const replica = this.#parts.services.router.replicaOfStream(shard.stream);
+    const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
+    this.#runningGauge.set(++this.#running);
+    try {
+      return await this.#searcher.search(localShard(replica, stream.id), range, search, options);
+    } finally {
+      this.#runningGauge.set(--this.#running);
+    }
+  }
+
+  #streamOf({ stream: name, epoch, nextSeq }: PinnedShard): StreamView | undefined {
+    const { router, hasReplica } = this.#parts.services;
+    if (!hasReplica(router.partitionOf(name))) return undefined;
+    const stream = router.replicaOfStream(name).machine.streamByName(name);
+    const isThere = stream?.epoch === epoch && stream.nextSeq >= nextSeq && stream.sharding?.isDeleting !== true;
+    return isThere ? stream : undefined;
+  }
+
+  /** A replica that may lag never has the last word on what is missing. */
+  async #confirmedStreamOf(shard: PinnedShard, signal: AbortSignal): Promise<StreamView> {
+    const replica = this.#parts.services.router.replicaOfStream(shard.stream);
+    await withTimeout(
+      this.#parts.environment.clock,
+      { signal, deadlineUnixMs: Infinity },
+      () => new LogboomError('REPLICA_LAGGING', `the replica of partition ${replica.partitionId} is behind`),
+      (limited) => replica.awaitLinearizable(limited),
+    );
+    const stream = this.#streamOf(shard);
+    if (stream !== undefined) return stream;
+    const message = `Topic ${JSON.stringify(shard.topic)} was deleted or restored after the query began.`;
+    throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: shard.stream } });
+  }
+}

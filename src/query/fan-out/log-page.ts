@@ -1,0 +1,92 @@
+/** One page of a log query. */
+import { LogboomError } from '../../base/errors.js';
+import { ProtobufWriter } from '../../base/protobuf.js';
+import { ResultType, type QueryRequest } from '../../proto/generated/logboom/v1/query.js';
+import type { QueryParts } from '../common/parts.js';
+import type { LogQuery } from '../common/syntax.js';
+import { HitMerge, keyInShard, type RankedHit } from './hit-merge.js';
+import { decodeQueryPageToken, encodeQueryPageToken, type PagePosition, type PageScope } from './page-token.js';
+import { matchingShards } from './plan.js';
+import type { Answer, QueryRun, ShardJob } from './query-run.js';
+import { directionOf, limitOf, timeOf } from './requests.js';
+import { readRight } from './shard-listing.js';
+import { inMessages } from './shard-messages.js';
+import { gapOf, shardOf, type PinnedShard } from './shards.js';
+import { encodeTailToken } from './tail-token.js';
+
+const defaultLimit = 100;
+/** Of QueryResponse. */
+const hitsField = 2;
+
+type Start = Omit<PagePosition, 'last'> & Partial<PagePosition>;
+
+export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRequest, log: LogQuery): Promise<Answer> {
+  const { hits: hitsMax, resultBytes: bytesMax } = parts.configuration.query;
+  const { query, topics, pageToken } = request;
+  const limit = limitOf(request.limit ?? Math.min(defaultLimit, hitsMax), 'query.hits', hitsMax);
+  const [time, direction] = [timeOf(request), directionOf(request.direction)];
+  const scope = { query, topics, time, direction };
+  const { shards, isPartial, last } =
+    pageToken === '' ? await firstStart(parts, run, scope, log) : laterStart(run, scope, request);
+
+  const merge = new HitMerge({ direction, limit, bytesMax });
+  const retainedFrom = new Map<PinnedShard, number>();
+  const jobOf = (shard: PinnedShard, rank: number): ShardJob => {
+    let searched = time;
+    return {
+      shard,
+      search: () => {
+        searched = merge.narrowed(time);
+        const after = last && keyInShard(last, rank);
+        return { type: 'hits', query, time: searched, direction, after, limit, bytesMax };
+      },
+      take: (result) => {
+        merge.add(rank, result, searched !== time);
+        retainedFrom.set(shard, Math.max(shard.firstSeq, ...result.trimmed.map(({ toSeq }) => toSeq)));
+      },
+    };
+  };
+  await run.search(shards.map(jobOf));
+
+  // So that later pages neither search in vain nor report a gap again.
+  const rest = shards.map((shard, rank) => {
+    const isOver = merge.isExhausted(rank) || run.isDeleted(shard);
+    return { ...shard, firstSeq: isOver ? shard.nextSeq : (retainedFrom.get(shard) ?? shard.firstSeq) };
+  });
+  const { next } = merge;
+  return {
+    type: ResultType.RESULT_TYPE_HITS,
+    messages: messagesOf(merge.hits),
+    nextPageToken: next === undefined ? '' : encodeQueryPageToken(scope, { shards: rest, isPartial, last: next }),
+    tailToken: encodeTailToken(shards.map(({ stream, epoch, nextSeq }) => ({ stream, epoch, seq: nextSeq }))),
+  };
+}
+
+async function firstStart(parts: QueryParts, run: QueryRun, scope: PageScope, query: LogQuery): Promise<Start> {
+  const { shards, gaps } = await matchingShards(parts, { text: scope.query, query, topics: scope.topics }, run.context);
+  for (const gap of gaps) run.miss(gap);
+  return { shards, isPartial: gaps.length > 0 };
+}
+
+function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }: QueryRequest): Start {
+  const position = decodeQueryPageToken(scope, pageToken);
+  // The token may be another caller's.
+  for (const topic of new Set(position.shards.map((shard) => shard.topic)))
+    run.context.caller.require(readRight, topic);
+  if (!position.isPartial) return position;
+  if (!allowPartial) {
+    const message = 'The page token is of a partial result. Allow partial results, or begin without a token.';
+    throw new LogboomError('PAGE_TOKEN_INVALID', message);
+  }
+  const message = 'the shards that the first page could not reach are missing from every page';
+  run.miss(gapOf(shardOf(''), { reason: 'NODE_UNREACHABLE', message }));
+  return position;
+}
+
+function* messagesOf(hits: readonly RankedHit[]): Generator<Uint8Array> {
+  for (const run of inMessages(hits)) {
+    const writer = new ProtobufWriter();
+    for (const { bytes } of run) writer.bytes(hitsField, bytes);
+    yield writer.finish();
+  }
+}

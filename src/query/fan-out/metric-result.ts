@@ -1,0 +1,42 @@
+/** A metric query: each shard sums up each range aggregation, and a worker here evaluates the rest. */
+import type { QueryRequest } from '../../proto/generated/logboom/v1/query.js';
+import type { QueryParts } from '../common/parts.js';
+import type { MetricQuery } from '../common/syntax.js';
+import { evaluateTask, mergeSamplesTask } from '../metrics/tasks.js';
+import { Partials } from './partials.js';
+import { matchingShards } from './plan.js';
+import type { Answer, QueryRun, ShardJob } from './query-run.js';
+import { invalidField, stepsOf } from './requests.js';
+
+export async function metricResult(
+  parts: QueryParts,
+  run: QueryRun,
+  request: QueryRequest,
+  parsed: MetricQuery,
+): Promise<Answer> {
+  const { workers, configuration, environment } = parts;
+  const { query, topics } = request;
+  const { signal } = run.context;
+  if (request.pageToken !== '') throw invalidField('page_token', 'is for log queries; a metric query has no pages');
+  const steps = stepsOf(request, environment.clock.wallMs());
+  const limits = { series: configuration.query.series, resultBytes: configuration.query.resultBytes };
+  const { byLeaf, gaps } = await matchingShards(parts, { text: query, query: parsed, topics }, run.context);
+  for (const gap of gaps) run.miss(gap);
+
+  const leaves = byLeaf.map((shards, leaf) => {
+    const held = new Partials((partials) =>
+      workers.run(mergeSamplesTask, { query, leaf, steps, limits, partials }, [], signal),
+    );
+    const jobs = shards.map((shard, rank): ShardJob => ({
+      shard,
+      search: () => ({ type: 'samples', query, leaf, steps }),
+      take: ({ partial }) => held.add(rank, partial),
+    }));
+    return { held, jobs };
+  });
+  await run.search(leaves.flatMap(({ jobs }) => jobs));
+
+  const partials: Uint8Array[] = [];
+  for (const { held } of leaves) partials.push(await held.finish());
+  return workers.run(evaluateTask, { query, steps, isInstant: request.stepMs === 0, limits, partials }, [], signal);
+}

@@ -1,0 +1,42 @@
+/** What a query is, and which shards it needs. */
+import type { CallContext } from '../../api/common/context.js';
+import type { Gap } from '../../proto/generated/logboom/v1/query.js';
+import type { QueryParts } from '../common/parts.js';
+import type { Query } from '../common/syntax.js';
+import { planTask, type QueryPlan } from '../scan/tasks.js';
+import { listShards, type ListingParts, type ShardListing } from './shard-listing.js';
+import type { PinnedShard } from './shards.js';
+
+type PlanParts = Pick<QueryParts, 'workers'>;
+
+/** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
+export async function parseInWorker({ workers }: PlanParts, query: string, signal: AbortSignal): Promise<Query> {
+  const plan: QueryPlan = await workers.run(planTask, { query, topics: [] }, [], signal);
+  return plan.query;
+}
+
+export interface MatchingShards extends ShardListing {
+  /** Of `shards`, those of each range aggregation. A log query has one list. */
+  readonly byLeaf: readonly (readonly PinnedShard[])[];
+}
+
+/** As `listShards`, without the topics that the query cannot match. */
+export async function matchingShards(
+  parts: PlanParts & ListingParts,
+  { text, query, topics }: { readonly text: string; readonly query: Query; readonly topics: readonly string[] },
+  context: CallContext,
+): Promise<MatchingShards> {
+  const { shards, gaps } = await listShards(parts, { topics, query }, context);
+  const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
+  const plan: QueryPlan = await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal);
+  const of = <Item extends PinnedShard | Gap>(items: readonly Item[], names: readonly string[]): Item[] => {
+    const wanted = new Set(names);
+    return items.filter(({ topic }) => wanted.has(topic));
+  };
+  const matching = plan.topics.flat();
+  return {
+    shards: of(shards, matching),
+    gaps: of(gaps, [...matching, '']),
+    byLeaf: plan.topics.map((names) => of(shards, names)),
+  };
+}

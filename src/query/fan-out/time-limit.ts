@@ -1,0 +1,39 @@
+import { setMaxListeners } from 'node:events';
+import type { CallContext } from '../../api/common/context.js';
+import { shuttingDown } from '../../api/common/admission.js';
+import { linkAbort } from '../../base/abort.js';
+import { limitExceeded } from '../common/errors.js';
+import type { QueryParts } from '../common/parts.js';
+
+/**
+ * Runs `work` with a signal that also aborts at `query.timeoutMs` and when the node drains. The time includes waiting for a turn
+ * and for the caller to read.
+ */
+export async function withTimeLimit<Result>(
+  { environment, configuration, drain }: Pick<QueryParts, 'environment' | 'configuration' | 'drain'>,
+  context: CallContext,
+  work: (context: CallContext) => Promise<Result>,
+): Promise<Result> {
+  if (drain.aborted) throw shuttingDown();
+  const { timeoutMs } = configuration.query;
+  const controller = new AbortController();
+  const { signal } = controller;
+  // Node takes more than ten listeners for a leak.
+  setMaxListeners(0, signal, drain);
+  const unlink = linkAbort(controller, context.signal);
+  const onDrain = (): void => controller.abort(shuttingDown());
+  drain.addEventListener('abort', onDrain);
+  const timer = environment.clock.setTimer(timeoutMs, () => {
+    const advice = 'Narrow the time range, the topics or the labels, add a line filter, or raise the setting.';
+    controller.abort(limitExceeded('query.timeoutMs', timeoutMs, 'The query took too long', advice));
+  });
+  try {
+    return await work({ ...context, signal });
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error;
+  } finally {
+    timer.cancel();
+    unlink();
+    drain.removeEventListener('abort', onDrain);
+  }
+}
