@@ -26,7 +26,6 @@ import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../cluster/common/replicas.js';
 import type { MakeGrpcServer, ServesGrpc } from '../protocols/grpc/grpc-server.js';
 import type { NodeSecurity } from '../auth/node-security.js';
-import type { QueryMethods } from '../api/common/query-methods.js';
 import type { QueryParts } from '../query/common/parts.js';
 import type { SearchService } from '../query/search-service.js';
 import type { NodeFacts } from '../api/admin/cluster-service.js';
@@ -155,7 +154,7 @@ export class NodeServer {
       repository: this.#storage.repository?.connection,
       cluster: cluster.access,
       authenticator: security.authenticator,
-      queries: () => opened(this.#search).methods as QueryMethods,
+      queries: () => opened(this.#search).methods,
     });
     this.#services = services;
     const encodedApi = new EncodedApi(services);

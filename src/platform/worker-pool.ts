@@ -14,6 +14,9 @@ export interface Task<Input, Output> {
   moved?(output: Output): ArrayBuffer[];
 }
 
+/** The pool needs only the name; a whole task also gives the types. */
+type NamedTask<Input, Output> = Partial<Task<Input, Output>> & { readonly name: string };
+
 export interface Workers {
   /**
    * Callers bound what they queue, by the bytes that they were admitted with.
@@ -23,7 +26,7 @@ export interface Workers {
    * @throws LogboomError of the task; WORKER_FAILED, INTERNAL, DEADLINE_EXCEEDED, SHUTTING_DOWN; the signal's reason
    */
   run<Input, Output>(
-    task: Pick<Task<Input, Output>, 'name'>,
+    task: NamedTask<Input, Output>,
     input: Input,
     moved?: ArrayBuffer[],
     signal?: AbortSignal,
@@ -96,7 +99,7 @@ export class WorkerPool implements Workers {
   }
 
   async run<Input, Output>(
-    { name }: Pick<Task<Input, Output>, 'name'>,
+    { name }: NamedTask<Input, Output>,
     input: Input,
     moved: ArrayBuffer[] = [],
     signal?: AbortSignal,

@@ -2,11 +2,13 @@
 import type { QueryMethods } from '../api/common/query-methods.js';
 import type { QueryParts } from './common/parts.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
+import { filteredTails } from './follow/filtered-tail.js';
+import { sourceContexts } from './follow/source-context.js';
 import { Indexer } from './index/indexer.js';
 import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
-  readonly methods: Partial<QueryMethods>;
+  readonly methods: QueryMethods;
   stop(): Promise<void>;
 }
 
@@ -15,7 +17,11 @@ export function startSearch(parts: QueryParts): SearchService {
   index.run();
   const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
   return {
-    methods: { ...fanOutMethods(parts, searcher) },
+    methods: {
+      ...fanOutMethods(parts, searcher),
+      tailQuery: filteredTails(parts),
+      getSourceContext: sourceContexts(parts),
+    },
     stop: () => index.stop(),
   };
 }

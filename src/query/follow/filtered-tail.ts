@@ -1,0 +1,236 @@
+/**
+ * TailQuery: a Tail of each shard, filtered in the query pool. A shard's next page is taken when the hits of its last one have left,
+ * so a slow reader holds the tail back and costs one page a shard. Every message has the token that goes on behind it.
+ */
+import { setMaxListeners } from 'node:events';
+import { Budget } from '../../api/common/budget.js';
+import type { CallContext, MessageSink } from '../../api/common/context.js';
+import type { QueryMethods } from '../../api/common/query-methods.js';
+import { linkAbort, orAborted, withAnySignal } from '../../base/abort.js';
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { asSeq } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
+import type { Gap, TailQueryRequest } from '../../proto/generated/logboom/v1/query.js';
+import { methods } from '../../proto/methods.js';
+import { encodePageToken } from '../../streams/index.js';
+import type { QueryParts } from '../common/parts.js';
+import type { LogQuery } from '../common/syntax.js';
+import { listShards, type ShardListing } from '../fan-out/shard-listing.js';
+import { failureOf, gapOf, shardOf } from '../fan-out/shards.js';
+import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/tail-token.js';
+import { filterTask, planTask } from '../scan/tasks.js';
+import { acceptCodecs, messageBytes, onBehalfOf, sliceOf, withHits, type Slice } from './pages.js';
+
+/** How often a tail looks for new topics and shards, at most. They are followed from their first record, so it loses nothing. */
+const listEveryMs = 2000;
+/** Where listing takes long, a tail spends at most one part in so many on it. */
+const listingShare = 20;
+
+export function filteredTails(parts: QueryParts): QueryMethods['tailQuery'] {
+  const { tails: max } = parts.configuration.query;
+  const gauge = parts.environment.metrics.gauge('logboom_query_tails', 'Filtered tails that are open.');
+  let open = 0;
+  return async (request, sink, context) => {
+    if (open >= max) {
+      throw new LogboomError('QUEUE_FULL', `the node serves ${open} filtered tails already (query.tails)`, {
+        facts: { limit: 'query.tails', used: open, max },
+        retryAfterMs: 1000,
+      });
+    }
+    gauge.set(++open);
+    try {
+      await withAnySignal([context.signal, parts.drain], (signal) =>
+        new FilteredTail(parts, request, sink, context).run(signal),
+      );
+    } finally {
+      gauge.set(--open);
+    }
+  };
+}
+
+class FilteredTail {
+  readonly #parts: QueryParts;
+  readonly #request: TailQueryRequest;
+  readonly #sink: MessageSink<Buffer>;
+  readonly #context: CallContext;
+  /** Aborts with the first failure. */
+  readonly #ended = new AbortController();
+  /** By stream. A position moves only within a turn, together with the message that tells of it. */
+  readonly #positions = new Map<string, TailPosition>();
+  readonly #turn = new Budget(1);
+  /** Topics that the selector rules out. */
+  #ruledOut = new Set<string>();
+  #sentMs = 0;
+
+  constructor(parts: QueryParts, request: TailQueryRequest, sink: MessageSink<Buffer>, context: CallContext) {
+    this.#parts = parts;
+    this.#request = request;
+    this.#sink = sink;
+    this.#context = { ...context, signal: this.#ended.signal };
+    setMaxListeners(0, this.#ended.signal);
+  }
+
+  /** Rejects with the signal's reason, or with the first failure of a shard. */
+  async run(signal: AbortSignal): Promise<never> {
+    const unlink = linkAbort(this.#ended, signal);
+    try {
+      const { query } = await this.#plan([]);
+      if (query.type !== 'log') {
+        throw new LogboomError('QUERY_INVALID', 'Only a log query can be followed, and this is a metric query.');
+      }
+      for (const position of await this.#startsOf(query)) this.#positions.set(position.stream, position);
+      await this.#send([]);
+      for (const position of this.#positions.values()) this.#beside(this.#follow(position.stream));
+      this.#beside(this.#keepAlive());
+      return await this.#followNewShards(query);
+    } finally {
+      unlink();
+      this.#ended.abort();
+    }
+  }
+
+  async #startsOf(query: LogQuery): Promise<TailPosition[]> {
+    const { tailToken, topics } = this.#request;
+    const resumed = tailToken === '' ? undefined : decodeTailToken(tailToken);
+    const { shards, gaps } = await this.#list(query);
+    if (resumed === undefined) {
+      if (gaps[0] !== undefined) throw unknownEnd(gaps[0]);
+      return shards.map(({ stream, epoch, nextSeq }) => ({ stream, epoch, seq: nextSeq }));
+    }
+    // The token's positions come last, and so replace the others.
+    return [
+      ...shards.map(({ stream, epoch }) => ({ stream, epoch, seq: 0 })),
+      ...resumed.filter(({ stream }) => topics.length === 0 || topics.includes(shardOf(stream).topic)),
+    ];
+  }
+
+  async #followNewShards(query: LogQuery): Promise<never> {
+    const { clock } = this.#parts.environment;
+    const { signal } = this.#ended;
+    for (let tookMs = 0; ;) {
+      await sleep(clock, Math.max(listEveryMs, listingShare * tookMs), signal);
+      signal.throwIfAborted();
+      const startedMs = clock.monotonicMs();
+      const { shards, gaps } = await this.#list(query);
+      // The wait for a partition without a leader is no work.
+      tookMs = gaps.length > 0 ? 0 : clock.monotonicMs() - startedMs;
+      for (const { stream, epoch } of shards) {
+        if (this.#positions.has(stream)) continue;
+        this.#positions.set(stream, { stream, epoch, seq: 0 });
+        this.#beside(this.#follow(stream));
+      }
+    }
+  }
+
+  async #list(query: LogQuery): Promise<ShardListing> {
+    const { shards, gaps } = await listShards(this.#parts, { topics: this.#request.topics, query }, this.#context);
+    const topics = new Set(shards.filter(({ stream }) => !this.#positions.has(stream)).map(({ topic }) => topic));
+    const unjudged = [...topics].filter((topic) => !this.#ruledOut.has(topic));
+    const matching = new Set(unjudged.length === 0 ? [] : (await this.#plan(unjudged)).topics[0]);
+    this.#ruledOut = new Set([...topics].filter((topic) => !matching.has(topic)));
+    return { shards: shards.filter(({ topic }) => !this.#ruledOut.has(topic)), gaps };
+  }
+
+  #plan(topics: readonly string[]): Promise<Awaited<ReturnType<typeof planTask.run>>> {
+    return this.#parts.workers.run(planTask, { query: this.#request.query, topics }, [], this.#ended.signal);
+  }
+
+  /** Lasts until the stream is deleted. */
+  async #follow(stream: string): Promise<void> {
+    const { api, environment } = this.#parts;
+    const context = onBehalfOf(this.#context, this.#ended.signal);
+    for (let start = this.#positions.get(stream); start !== undefined; start = this.#positions.get(stream)) {
+      // Unlike a seq, a token holds through a restore for as long as its records are the same.
+      const position = { direction: 'forward', seq: asSeq(start.seq), boundSeq: asSeq(0) } as const;
+      const pageToken = encodePageToken({ name: stream, epoch: start.epoch }, position, environment.crc32);
+      try {
+        for await (const page of api.stream('Tail', { stream, pageToken, acceptCodecs }, context)) {
+          await this.#inTurn(() => this.#pass(stream, page.streamEpoch, page.batches.map(sliceOf)));
+        }
+        throw new LogboomError('NOT_LEADER', `the tail of ${JSON.stringify(stream)} was ended`, { retryAfterMs: 100 });
+      } catch (error) {
+        const hasEnded = await this.#inTurn(() => this.#skip(stream, error));
+        if (hasEnded) return;
+      }
+    }
+  }
+
+  async #pass(stream: string, epoch: number, slices: readonly Slice[]): Promise<void> {
+    const { topic, index: shard } = shardOf(stream);
+    const { query } = this.#request;
+    const toSeq = slices.at(-1)?.window.toSeq ?? 0;
+    for (let fromSeq = slices[0]?.window.fromSeq ?? 0; fromSeq < toSeq;) {
+      const batches = slices.filter(({ window }) => window.toSeq > fromSeq);
+      const input = { query, topic, shard, batches, range: { fromSeq, toSeq }, bytesMax: messageBytes };
+      const { hits, nextSeq } = await this.#parts.workers.run(filterTask, input, [], this.#ended.signal);
+      fromSeq = nextSeq;
+      this.#positions.set(stream, { stream, epoch, seq: nextSeq });
+      if (hits.length > 0) await this.#send(hits.map(({ bytes }) => bytes));
+    }
+  }
+
+  /** Tells the reader of records that are gone, and moves behind them. Answers whether the stream is gone too. */
+  async #skip(stream: string, error: unknown): Promise<boolean> {
+    const position = this.#positions.get(stream);
+    if (position === undefined || !isLogboomError(error)) throw error;
+    const { reason, message, facts } = error;
+    const shard = shardOf(stream);
+    const epoch = Number(facts['stream_epoch']);
+    let gap = gapOf(shard, error);
+    if (reason === 'RECORD_TRIMMED') {
+      const [fromSeq, toSeq] = [position.seq, Number(facts['first_seq'])];
+      const deleted = `retention deleted seq ${fromSeq} to ${toSeq - 1} before they were read`;
+      gap = { ...gap, message: deleted, fromSeq, toSeq };
+      this.#positions.set(stream, { stream, epoch, seq: toSeq });
+    } else if (reason === 'STREAM_EPOCH_MISMATCH') {
+      // Restored from a snapshot that ends before the position, or deleted and created again.
+      if (facts['fork_seq'] === undefined) gap = { ...gap, reason: 'STREAM_NOT_FOUND' };
+      this.#positions.set(stream, { stream, epoch, seq: Number(facts['fork_seq'] ?? 0) });
+    } else if (reason === 'STREAM_NOT_FOUND') {
+      this.#positions.delete(stream);
+    } else {
+      // Without the hint of this shard's leader: no other node is better to ask.
+      const where = { topic: shard.topic, shard: shard.index };
+      const retry = error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs };
+      const what = `Shard ${shard.index} of topic ${JSON.stringify(shard.topic)} cannot be followed`;
+      throw new LogboomError(reason, `${what}: ${message}`, { facts: where, cause: error, ...retry });
+    }
+    await this.#send([], gap);
+    return reason === 'STREAM_NOT_FOUND';
+  }
+
+  async #keepAlive(): Promise<never> {
+    const { clock } = this.#parts.environment;
+    const dueInMs = (): number => this.#sentMs + this.#parts.configuration.read.tailKeepaliveMs - clock.monotonicMs();
+    for (;;) {
+      await sleep(clock, Math.max(0, dueInMs()), this.#ended.signal);
+      await this.#inTurn(async () => (dueInMs() <= 0 ? this.#send([]) : undefined));
+    }
+  }
+
+  async #send(hits: readonly Uint8Array[], ...gaps: Gap[]): Promise<void> {
+    const tailToken = encodeTailToken([...this.#positions.values()]);
+    const message = withHits(hits, methods.TailQuery.response.encode({ tailToken, gaps }));
+    await orAborted(this.#sink.write(message), this.#ended.signal);
+    this.#sentMs = this.#parts.environment.clock.monotonicMs();
+  }
+
+  async #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const release = await this.#turn.acquire(1, this.#ended.signal);
+    try {
+      return await work();
+    } finally {
+      release();
+    }
+  }
+
+  #beside(work: Promise<unknown>): void {
+    work.catch((error: unknown) => this.#ended.abort(error));
+  }
+}
+
+/** A tail from now on needs to know where every shard ends. */
+function unknownEnd(gap: Gap): LogboomError {
+  const { reason, facts } = failureOf(gap);
+  return new LogboomError(reason, `The tail cannot begin: ${gap.message}`, { facts });
+}
