@@ -5,7 +5,7 @@ import { parseArgs } from 'node:util';
 import { freePorts } from '../../test/integration/support/free-ports.js';
 import { ClusterProcesses } from '../support/cluster-process.js';
 import { cpuSecondsOf, peakResidentBytesOf, anonymousBytesOf } from '../support/proc.js';
-import { loadOf, protocols } from './requests.js';
+import { loadOf, protocols, send } from './requests.js';
 import { countRecords, logboomUrl, startLogboom, startVictoriaLogs, topic } from './servers.js';
 import type { Load, Protocol } from './requests.js';
 import type { Server } from './servers.js';
@@ -14,7 +14,6 @@ const usage = `usage: npm run bench:ingest -- CORPUS [--protocol ${protocols.joi
          [--no-cluster] [--directory DIR] [--profile DIR]
 CORPUS is a directory of plain log files, one a source. Data goes under DIR; profiles of the node's threads to --profile.`;
 
-const connections = 4;
 /** A new cluster balances the metadata leader after `leader-return-delay-ms`, and the others as long again after that. */
 const settleMs = 25_000;
 
@@ -33,18 +32,6 @@ const [corpus] = positionals;
 if (corpus === undefined || !values.protocol.every((name) => protocols.includes(name as Protocol))) {
   console.error(usage);
   process.exit(2);
-}
-
-async function send({ bodies, headers }: Load, urls: readonly string[]): Promise<void> {
-  const queue = bodies.values();
-  const lane = async (url: string): Promise<void> => {
-    for (const body of queue) {
-      const answer = await fetch(url, { method: 'POST', headers, body });
-      const text = await answer.text();
-      if (!answer.ok) throw new Error(`${url} answered ${answer.status}: ${text}`);
-    }
-  };
-  await Promise.all(urls.flatMap((url) => Array.from({ length: connections }, () => lane(url))));
 }
 
 function requireAll(stored: number, { lines }: Load): void {

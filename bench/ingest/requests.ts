@@ -21,14 +21,16 @@ const requestTextBytes = 1_000_000;
 /** Between two lines. Near the present, because VictoriaLogs drops what is older than its retention. */
 const stepMicros = 100;
 
+const connections = 4;
+
 interface Chunk {
   readonly system: string;
   readonly lines: readonly string[];
   readonly firstMicros: number;
 }
 
-export function loadOf(protocol: Protocol, corpus: string): Load {
-  const firstMicros = (Date.now() - 6 * 3_600_000) * 1000;
+export function loadOf(protocol: Protocol, corpus: string, firstUnixMs = Date.now() - 6 * 3_600_000): Load {
+  const firstMicros = firstUnixMs * 1000;
   const perFile: Uint8Array[][] = [];
   let [lines, textBytes] = [0, 0];
   for (const name of readdirSync(corpus).toSorted()) {
@@ -91,4 +93,17 @@ function exportLogsRequest({ system, lines, firstMicros }: Chunk): Uint8Array {
     .message(1, keyValue('service.name', system))
     .message(1, keyValue('host.name', `${system}-1`));
   return new ProtobufWriter().message(1, new ProtobufWriter().message(1, resource).message(2, scope)).finish();
+}
+
+/** Over four connections to each URL. */
+export async function send({ bodies, headers }: Load, urls: readonly string[]): Promise<void> {
+  const queue = bodies.values();
+  const lane = async (url: string): Promise<void> => {
+    for (const body of queue) {
+      const answer = await fetch(url, { method: 'POST', headers, body });
+      const text = await answer.text();
+      if (!answer.ok) throw new Error(`${url} answered ${answer.status}: ${text}`);
+    }
+  };
+  await Promise.all(urls.flatMap((url) => Array.from({ length: connections }, () => lane(url))));
 }

@@ -6,13 +6,13 @@ import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { LogboomClient } from '../../src/client/index.js';
 import { freePorts } from '../../test/integration/support/free-ports.js';
-import { startNodeProcess } from '../support/node-process.js';
+import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
 import type { Protocol } from './requests.js';
 
 export interface Server {
   readonly pid: number;
   urlOf(protocol: Protocol): string;
-  /** Resolves when all that it has acknowledged can be read. */
+  /** Resolves when all that it has acknowledged can be read, and is indexed. */
   settle(): Promise<void>;
   countRecords(): Promise<number>;
   stop(): Promise<void>;
@@ -30,13 +30,23 @@ export async function countRecords(client: LogboomClient): Promise<number> {
   return shards.reduce((sum, { nextSeq }) => sum + nextSeq, 0);
 }
 
+export const apiPortOf = ({ address }: NodeProcess): number => Number(address.split(':')[1]) + 3;
+
+/** Resolves with the bytes of the search index when it has caught up. */
+export async function awaitIndex(node: NodeProcess): Promise<number> {
+  const metric = async (name: string): Promise<number> =>
+    Number(new RegExp(`^logboom_index_${name} (.*)$`, 'm').exec(await node.metrics())?.[1] ?? 0);
+  for (const before = await metric('rounds_total'); (await metric('rounds_total')) < before + 2;) await delay(100);
+  return metric('bytes');
+}
+
 export async function startLogboom(parentDirectory: string, nodeFlags: readonly string[]): Promise<Server> {
   const node = await startNodeProcess({ parentDirectory, nodeFlags });
   const client = new LogboomClient({ address: node.address });
   return {
     pid: node.pid,
-    urlOf: (protocol) => logboomUrl(Number(node.address.split(':')[1]) + 3, protocol),
-    settle: () => Promise.resolve(),
+    urlOf: (protocol) => logboomUrl(apiPortOf(node), protocol),
+    settle: async () => void (await awaitIndex(node)),
     countRecords: () => countRecords(client),
     async stop() {
       await client.close();
@@ -49,7 +59,7 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
   const directory = await mkdtemp(path.join(parentDirectory, 'victoria-logs-bench-'));
   const address = `127.0.0.1:${await freePorts(1)}`;
   const flags = [`-httpListenAddr=${address}`, `-storageDataPath=${directory}`, '-loggerLevel=ERROR'];
-  const child = spawn(victoriaLogsProgram(), flags, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const child = spawn(programOf('victoria-logs'), flags, { stdio: ['ignore', 'ignore', 'inherit'] });
   const exited = once(child, 'exit');
   const ask = async (route: string): Promise<string> =>
     (await fetch(`http://${address}${route}`, { method: 'POST' })).text();
@@ -74,9 +84,9 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
   };
 }
 
-function victoriaLogsProgram(): string {
+export function programOf(service: string): string {
   const services = path.resolve(import.meta.dirname, '../../scripts/ci-services.mjs');
-  const program = execFileSync(process.execPath, [services, '--where', 'victoria-logs'], { encoding: 'utf8' }).trim();
-  if (program === '') throw new Error('VictoriaLogs is missing: run `node scripts/ci-services.mjs victoria-logs`');
+  const program = execFileSync(process.execPath, [services, '--where', service], { encoding: 'utf8' }).trim();
+  if (program === '') throw new Error(`${service} is missing: run \`node scripts/ci-services.mjs ${service}\``);
   return program;
 }

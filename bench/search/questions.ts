@@ -1,0 +1,110 @@
+/** What both servers are asked, and the answers that ripgrep finds in the corpus. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import path from 'node:path';
+import { programOf, topic } from '../ingest/servers.js';
+
+export interface Question {
+  readonly logQl: string;
+  readonly logsQl: string;
+  /** Lines, or for a count its value; by `app` for a count by label. */
+  readonly expected: Answer;
+  /** Where VictoriaLogs is asked for whole words, which is its quickest way. */
+  readonly expectedOfPeer?: Answer;
+}
+
+export type Answer = Readonly<Record<string, number>>;
+
+export interface Workload {
+  readonly name: string;
+  /** Each is timed once, after one more that is not. */
+  readonly questions: readonly Question[];
+}
+
+export const newestWorkload = 'newest 100 of a common word';
+const timedRuns = 7;
+const word = 'error';
+const expression = '(?i)failed password for [a-z]+';
+const all = `{topic="${topic}"}`;
+const countOf = (filter: string): string => `sum(count_over_time(${all} ${filter} [7d]))`;
+
+export function workloadsOf(corpus: string): Workload[] {
+  const ripgrep = programOf('ripgrep');
+  const countsByFile = (...flags: string[]): Answer => {
+    const { stdout } = spawnSync(ripgrep, ['--count', '--text', ...flags, corpus], { encoding: 'utf8' });
+    const rows = [...stdout.matchAll(/^(.*):(\d+)$/gm)];
+    return Object.fromEntries(rows.map(([, file = '', count]) => [path.parse(file).name, Number(count)]));
+  };
+  const count = (...flags: string[]): Answer => ({
+    '': Object.values(countsByFile(...flags)).reduce((sum, each) => sum + each, 0),
+  });
+  const ids = rareIds(ripgrep, corpus);
+  const repeated = (question: Question): Question[] => Array<Question>(timedRuns + 1).fill(question);
+  return [
+    {
+      name: 'a rare id',
+      questions: ids.map((id) => ({
+        logQl: `${all} |= "${id}"`,
+        logsQl: id,
+        expected: count('-F', id),
+        expectedOfPeer: count('-wF', id),
+      })),
+    },
+    {
+      name: '16 bytes of that id',
+      questions: ids
+        .map((id) => id.slice(5, 21))
+        .map((part) => ({ logQl: `${all} |= "${part}"`, logsQl: `*${part}*`, expected: count('-F', part) })),
+    },
+    {
+      name: 'count of a common word',
+      questions: repeated({
+        logQl: countOf(`|= "${word}"`),
+        logsQl: `${word} | count() as n`,
+        expected: count('-F', word),
+        expectedOfPeer: count('-wF', word),
+      }),
+    },
+    {
+      name: 'count of a substring',
+      questions: repeated({
+        logQl: countOf(`|= "${word.slice(1)}"`),
+        logsQl: `*${word.slice(1)}* | count() as n`,
+        expected: count('-F', word.slice(1)),
+      }),
+    },
+    {
+      name: 'regular expression',
+      questions: repeated({
+        logQl: countOf(`|~ "${expression}"`),
+        logsQl: `~"${expression}" | count() as n`,
+        expected: count(expression),
+      }).slice(0, 4),
+    },
+    {
+      name: 'count by label',
+      questions: repeated({
+        logQl: `sum by (app) (count_over_time(${all} [7d]))`,
+        logsQl: '* | stats by (app) count() as n',
+        expected: countsByFile('.'),
+      }),
+    },
+    {
+      name: newestWorkload,
+      questions: repeated({
+        logQl: `${all} |= "${word}"`,
+        logsQl: `${word} | sort by (_time desc) limit 100`,
+        expected: { '': 100 },
+      }),
+    },
+  ];
+}
+
+/** Ids of HDFS blocks, from all over the corpus. */
+function rareIds(ripgrep: string, corpus: string): string[] {
+  const flags = ['--only-matching', '--no-filename', '--sort=path', String.raw`blk_\d{19}\b`, corpus];
+  const ids = execFileSync(ripgrep, flags, { encoding: 'utf8', maxBuffer: 2 ** 30 }).split('\n');
+  return Array.from(
+    { length: timedRuns + 1 },
+    (_, at) => ids[Math.floor(((at + 0.5) * ids.length) / (timedRuns + 1))] ?? '',
+  );
+}
