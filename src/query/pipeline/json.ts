@@ -137,7 +137,7 @@ function parsePath(expression: string, { text, position }: Place): (string | num
   do {
     const [whole, field, index, quoted] = step.exec(expression) ?? [];
     if (whole === undefined) {
-      const problem = `the JSON expression \`${expression}\` is invalid. Write fields and indexes as in a.b[0]["c d"].`;
+      const problem = `The JSON expression \`${expression}\` is invalid. Write fields and indexes as in a.b[0]["c d"].`;
       throw invalidQuery(text, position, problem);
     }
     path.push(field ?? quoted?.replaceAll(/\\(["\\])/g, '$1') ?? Number(index));

@@ -63,8 +63,7 @@ export function compileLabelFilterStage(filter: LabelFilter, place: Place, input
     },
     judge: (known) => condition.judge(known),
     knownAfter,
-    // A failure that a part of this filter sets is seen by the parts after it.
-    equalities: equalitiesIn(filter).filter(({ name }) => !isErrorLabel(name)),
+    equalities: equalitiesIn(filter),
   };
 }
 

@@ -4,6 +4,7 @@ import type { Matcher } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileRegexp } from './regexp.js';
 import type { Known, Place, Verdict } from './stage.js';
+import { isErrorLabel } from './stage.js';
 
 /** Labels have few values, and to look one up is much cheaper than to match it. */
 const rememberedValuesMax = 1024;
@@ -51,7 +52,8 @@ function wholeMatch(source: string, { text, position }: Place): (value: string) 
 /** What a record that it matches has stored. */
 export function equalitiesOf({ name, operator, value }: Matcher): Requirements['fields'] {
   const isEquality = operator === '=' || (operator === '=~' && /^[\w -]*$/.test(value));
-  return isEquality && value !== '' && name !== detectedLevelLabel ? [{ name, value }] : [];
+  const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name);
+  return isEquality && isStored ? [{ name, value }] : [];
 }
 
 export function both(first: Verdict, second: Verdict): Verdict {

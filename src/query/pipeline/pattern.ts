@@ -15,7 +15,7 @@ interface Pattern {
 }
 
 function invalidPattern({ text, position }: Place, problem: string): Error {
-  return invalidQuery(text, position, `the pattern ${problem}`);
+  return invalidQuery(text, position, `The pattern ${problem}`);
 }
 
 function parsePattern(expression: string, place: Place): Pattern {

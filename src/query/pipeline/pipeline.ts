@@ -1,10 +1,10 @@
 /** Compiles the selector and the stages of a log query. */
-import { invalidQuery } from '../common/errors.js';
 import type { Entry, Labels, Pipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';
+import { compileLabelFormat, compileLineFormat } from './format.js';
 import { jsonExtractor, jsonParser, unpackParser } from './json.js';
 import { compileLabelFilterStage } from './label-filter.js';
 import { compileLineFilter } from './line-filter.js';
@@ -97,7 +97,8 @@ function compileStage(stage: Stage, place: Place, input: View): CompiledStage {
     case 'keep':
       return compileDropOrKeep(stage, place, input);
     case 'line-format':
+      return compileLineFormat(stage.template, place, input);
     case 'label-format':
-      throw invalidQuery(place.text, place.position, 'templates are not supported.', 'QUERY_NOT_SUPPORTED');
+      return compileLabelFormat(stage.assignments, place, input);
   }
 }

@@ -10,7 +10,7 @@ export function regexpParser(expression: string, { text, position }: Place): Par
   const regexp = compileRegexp(expression, text, position);
   const named = [...regexp.groupNumbers].sort(([, a], [, b]) => a - b);
   if (named.length === 0)
-    throw invalidQuery(text, position, 'the regexp parser needs a named group, such as (?P<status>\\d+).');
+    throw invalidQuery(text, position, 'The regexp parser needs a named group, such as (?P<status>\\d+).');
   const names = named.map(([name]) => labelName(name));
   const numbers = named.map(([, number]) => number);
   let groups: Groups | undefined;

@@ -24,7 +24,7 @@ type Extent = 'part' | 'whole';
 export function compileRegexp(source: string, text: string, position: number, extent: Extent = 'part'): Regexp {
   const shown = source.length > 60 ? `${source.slice(0, 60)}...` : source;
   const invalid = (problem: string): Error =>
-    invalidQuery(text, position, `the regular expression \`${shown}\` ${problem}`);
+    invalidQuery(text, position, `The regular expression \`${shown}\` ${problem}`);
   const tooLarge = `is too large: it has more than ${instructionsMax} steps with its repetitions written out. Shorten it, or repeat less.`;
   let tree: RegexpNode;
   try {

@@ -1,0 +1,122 @@
+/** The values of a template, and how they are converted and printed. */
+import { parseNumber } from '../units.js';
+import { formatTime } from './time-layout.js';
+
+/** An integer is a bigint of 64 bits, a float a number. Lists and maps come from `fromJson`; `.` is a map too. */
+export type Value = string | bigint | number | boolean | null | Time | Value[] | Map<string, Value>;
+
+export class Time {
+  readonly nanos: bigint;
+
+  constructor(nanos: bigint) {
+    this.nanos = nanos;
+  }
+}
+
+/** A template cannot be filled in for a record. The message becomes a label of series, so it quotes no value. */
+export class TemplateError extends Error {
+  override readonly name = 'TemplateError';
+
+  constructor(message: string) {
+    // Every record of a scan may fail, and a stack trace costs more than the template.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    super(message);
+    Error.stackTraceLimit = stackTraceLimit;
+  }
+}
+
+/** Bounds the memory and the time that a template takes for one record. Lengths are in UTF-16 units. */
+export class Budget {
+  readonly #lengthMax: number;
+  #work: number;
+
+  /** By the stored line, so that a chain of stages that each double their input is bounded too. */
+  constructor(storedLineBytes: number) {
+    this.#lengthMax = 256 * 1024 + 4 * storedLineBytes;
+    this.#work = 16 * this.#lengthMax;
+  }
+
+  /** Before a text of this length is made. */
+  allow(length: number): void {
+    if (length > this.#lengthMax)
+      throw new TemplateError('the template makes a text longer than 256 KiB plus four times the line');
+  }
+
+  /** For one step, and the text that it reads. */
+  spend(length: number): void {
+    this.#work -= 32 + length;
+    if (this.#work < 0) throw new TemplateError('the template takes too many steps');
+  }
+}
+
+export function isTrue(value: Value): boolean {
+  if (Array.isArray(value)) return value.length > 0;
+  return value instanceof Map ? value.size > 0 : Boolean(value) || Number.isNaN(value);
+}
+
+/** As Go's `%v`. */
+export function textOf(value: Value): string {
+  if (typeof value === 'string') return value;
+  if (typeof value === 'number') return floatText(value);
+  if (value === null) return '<nil>';
+  if (value instanceof Time) return formatTime('2006-01-02 15:04:05.999999999 -0700 MST', value.nanos);
+  if (Array.isArray(value)) return `[${value.map(textOf).join(' ')}]`;
+  if (!(value instanceof Map)) return String(value);
+  const pairs = sortedEntries(value).map(([key, item]) => `${key}:${textOf(item)}`);
+  return `map[${pairs.join(' ')}]`;
+}
+
+export function sortedEntries(map: Map<string, Value>): [string, Value][] {
+  return [...map].sort(([a], [b]) => compareTexts(a, b));
+}
+
+export function compareTexts(a: string, b: string): number {
+  return Buffer.compare(Buffer.from(a), Buffer.from(b));
+}
+
+function floatText(value: number): string {
+  if (!Number.isFinite(value)) return Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf';
+  const size = Math.abs(value);
+  return size === 0 || (size >= 1e-4 && size < 1e6) ? String(value) : exponential(value);
+}
+
+/** With two digits of exponent at least. */
+export function exponential(value: number, digits?: number): string {
+  return value.toExponential(digits).replace(/(?<=e[+-])\d$/, '0$&');
+}
+
+/** What is not a number is 0. */
+export function floatOf(value: Value): number {
+  if (typeof value === 'string') return parseNumber(value) ?? 0;
+  return typeof value === 'object' ? 0 : Number(value);
+}
+
+/** What is not a number is 0, and a fraction is cut off. */
+export function integerOf(value: Value): bigint {
+  if (typeof value === 'bigint') return value;
+  const isWhole = typeof value === 'string' && /^[+-]?\d{1,19}$/.test(value);
+  const number = isWhole ? 0 : floatOf(value);
+  const integer = isWhole ? BigInt(value) : BigInt(Number.isFinite(number) ? Math.trunc(number) : 0);
+  return BigInt.asIntN(64, integer) === integer ? integer : 0n;
+}
+
+/** As Go names it in messages. */
+export function typeOf(value: Value): string {
+  if (typeof value === 'string') return 'string';
+  if (typeof value === 'bigint') return 'int';
+  if (typeof value === 'number') return 'float64';
+  if (typeof value === 'boolean') return 'bool';
+  if (value === null) return 'nil';
+  return value instanceof Time ? 'time' : Array.isArray(value) ? 'list' : 'map';
+}
+
+/** Characters, not UTF-16 units, so that no cut splits one. */
+export function charactersOf(text: string): string | string[] {
+  return /[\ud800-\udfff]/.test(text) ? [...text] : text;
+}
+
+export function sliceCharacters(text: string, start: number, end?: number): string {
+  const part = charactersOf(text).slice(start, end);
+  return typeof part === 'string' ? part : part.join('');
+}
