@@ -228,6 +228,7 @@ export class Indexer implements BlockIndex {
 
   #unfollow(folder: string, followed: Followed): void {
     this.#followed.delete(folder);
+    this.#walked.delete(followed.replica);
     this.#queue.delete(followed);
     this.#busy.delete(followed);
   }
