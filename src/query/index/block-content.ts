@@ -5,6 +5,7 @@ import type { Batch, Labels, SourceCount } from '../common/records.js';
 import type { BatchReader } from '../records/batch-reader.js';
 import { buildFilter, noFilter, type Filter } from './filter.js';
 import { KeySet, viewOf } from './keys.js';
+import { addNewGrams, beginBatch } from './repeats.js';
 
 export interface BlockFacts extends Span {
   readonly storedBytes: number;
@@ -83,7 +84,9 @@ class Collector {
     const { bytes } = reader;
     const view = viewOf(bytes);
     this.#hasFoldingLetters ||= foldingLetters.some((letter) => bytes.includes(letter));
+    beginBatch(bytes.length);
     let labels: Labels | undefined;
+    let attributes: Labels | undefined;
     let source: Counted | undefined;
     while (reader.next()) {
       const timeNanos = reader.timeNanos();
@@ -95,9 +98,10 @@ class Collector {
       source.bytes += reader.end - reader.start;
       if (timeNanos < source.minNanos) source.minNanos = timeNanos;
       if (timeNanos > source.maxNanos) source.maxNanos = timeNanos;
-      this.#keys.addGrams(view, reader.start, reader.end);
-      const attributes = reader.attributes();
-      if (attributes.size > 0) this.#addAttributes(attributes);
+      addNewGrams(this.#keys, view, reader.start, reader.end);
+      if (reader.attributes() === attributes) continue;
+      attributes = reader.attributes();
+      this.#addAttributes(attributes);
     }
   }
 

@@ -4,7 +4,7 @@ import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import { skipValue } from '../../base/protobuf.js';
 import { decompressZstdInto } from '../../platform/worker-zstd.js';
 import type { Batch, Labels, RecordView } from '../common/records.js';
-import { readAttributes, readLabels } from './fields.js';
+import { KnownAttributes, readLabels } from './fields.js';
 
 /** A record in a RecordSet, and the value in a Record. */
 const firstFieldTag = 0x0a;
@@ -49,6 +49,10 @@ export class BatchReader implements RecordView {
   #timestampAt = -1;
   #time: bigint | undefined;
   #attributes: Labels | undefined;
+  /** From the record's first attribute to the end of its last. */
+  #attributesStart = 0;
+  #attributesEnd = 0;
+  readonly #knownAttributes = new KnownAttributes();
   /** Behind the varint that was read last. */
   #at = 0;
 
@@ -73,6 +77,7 @@ export class BatchReader implements RecordView {
         : this.#decompress(batch);
     this.seq = batch.firstSeq - 1;
     this.recordEnd = 0;
+    this.#knownAttributes.clear();
     if (this.#sets.length > 1) {
       this.#sets.length = 1;
       this.#setBounds.length = 2;
@@ -142,7 +147,8 @@ export class BatchReader implements RecordView {
   }
 
   attributes(): Labels {
-    return (this.#attributes ??= readAttributes(this.labels, this.bytes, this.#recordStart, this.recordEnd));
+    this.#attributes ??= this.#knownAttributes.read(this.labels, this.bytes, this.#attributesStart, this.#attributesEnd);
+    return this.#attributes;
   }
 
   #decompress({ payload, uncompressedBytes }: Batch): Buffer {
@@ -165,6 +171,7 @@ export class BatchReader implements RecordView {
     this.#time = undefined;
     this.#attributes = noFields;
     for (let at = start; at < end;) {
+      const fieldStart = at;
       const tag = this.#varint(at);
       at = this.#at;
       if (tag === firstFieldTag) {
@@ -177,8 +184,9 @@ export class BatchReader implements RecordView {
         this.#set = this.#varint(at);
         at = this.#at;
       } else if (tag === attributeTag) {
+        if (this.#attributes !== undefined) this.#attributesStart = fieldStart;
         this.#attributes = undefined;
-        at = this.#varint(at) + this.#at;
+        at = this.#attributesEnd = this.#varint(at) + this.#at;
       } else at = skipValue(bytes, at, end, tag & 7);
     }
   }

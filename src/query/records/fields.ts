@@ -20,9 +20,48 @@ export function readLabels(topic: string, bytes: Buffer, start: number, end: num
   return remember(labelSets, key, readFields(new Map(own), own, bytes, start, end));
 }
 
-/** Of the Record in `bytes[start, end)`. */
-export function readAttributes(labels: Labels, bytes: Buffer, start: number, end: number): Labels {
-  return readFields(new Map(), labels, bytes, start, end);
+interface Known {
+  readonly labels: Labels;
+  readonly start: number;
+  readonly end: number;
+  readonly attributes: Labels;
+}
+
+const knownMax = 256;
+
+/** Many records of a batch have the same attributes, such as a level. Comparing bytes is far quicker than decoding them. */
+export class KnownAttributes {
+  /** By a hash of their bytes. */
+  readonly #known = new Map<number, Known>();
+  #last: Known | undefined;
+
+  /** Before another batch is read. */
+  clear(): void {
+    if (this.#last === undefined) return;
+    this.#known.clear();
+    this.#last = undefined;
+  }
+
+  /** Of the fields of a Record in `bytes[start, end)`. */
+  read(labels: Labels, bytes: Buffer, start: number, end: number): Labels {
+    if (isSame(this.#last, labels, bytes, start, end)) return this.#last.attributes;
+    if (this.#known.size === knownMax) return readFields(new Map(), labels, bytes, start, end);
+    let hash = 0;
+    for (let at = start; at < end; at += 1) hash = (Math.imul(hash, 31) + (bytes[at] ?? 0)) & 0x3fff_ffff;
+    let known = this.#known.get(hash);
+    if (!isSame(known, labels, bytes, start, end)) {
+      known = { labels, start, end, attributes: readFields(new Map(), labels, bytes, start, end) };
+      this.#known.set(hash, known);
+    }
+    this.#last = known;
+    return known.attributes;
+  }
+}
+
+function isSame(known: Known | undefined, labels: Labels, bytes: Buffer, start: number, end: number): known is Known {
+  if (known?.labels !== labels || known.end - known.start !== end - start) return false;
+  for (let at = start, other = known.start; at < end; at += 1, other += 1) if (bytes[at] !== bytes[other]) return false;
+  return true;
 }
 
 function readFields(fields: Map<string, string>, taken: Labels, bytes: Buffer, start: number, end: number): Labels {

@@ -225,3 +225,15 @@ describe('the size of a segment', () => {
     expect(blocks.map(shown)).toEqual([{ fromSeq: 0, toSeq: 1100, minNanos: 1n, maxNanos: 1100n }]);
   });
 });
+
+it('has the attributes of each record, where records and batches repeat them with other labels', async () => {
+  const line = (level: string, labels: Line['labels'] = {}): Line => ({ value: '', attributes: { level }, labels });
+  // `Aa` and `BB` have one hash where the reader remembers attributes.
+  const first = [line('Aa'), line('BB'), line('Aa'), line('Aa', { level: 'own' })];
+  const { blocks } = await writeSegment(await temporaryDirectory(), [first, [line('Cc')]]);
+  const asked = [having('level', 'Aa'), having('level', 'BB'), having('level_extracted', 'Aa'), having('level', 'Cc')];
+  expect(blocks.map((block) => asked.map((each) => block.mayMeet(each)))).toEqual([
+    [true, true, true, false],
+    [false, false, false, true],
+  ]);
+});
