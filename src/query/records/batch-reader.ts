@@ -147,7 +147,12 @@ export class BatchReader implements RecordView {
   }
 
   attributes(): Labels {
-    this.#attributes ??= this.#knownAttributes.read(this.labels, this.bytes, this.#attributesStart, this.#attributesEnd);
+    this.#attributes ??= this.#knownAttributes.read(
+      this.labels,
+      this.bytes,
+      this.#attributesStart,
+      this.#attributesEnd,
+    );
     return this.#attributes;
   }
 
