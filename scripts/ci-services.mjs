@@ -7,7 +7,7 @@
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
-//                   victoria-logs, containers or faults
+//                   ripgrep, victoria-logs, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import * as faultTools from './services/fault-tools.mjs';
@@ -19,6 +19,7 @@ import * as npmSenders from './services/npm-senders.mjs';
 import * as otelCollector from './services/otel-collector.mjs';
 import * as pythonSenders from './services/python-senders.mjs';
 import * as pythonClient from './services/python-client.mjs';
+import * as ripgrep from './services/ripgrep.mjs';
 import * as s3Server from './services/s3-server.mjs';
 import { rsyslog, syslogNg } from './services/syslog-daemons.mjs';
 import * as victoriaLogs from './services/victoria-logs.mjs';
@@ -33,6 +34,7 @@ const services = new Map([
   ['grpcurl', grpcurl],
   ['promtool', promtool],
   ['logrotate', logrotate],
+  ['ripgrep', ripgrep],
   ['rsyslog', rsyslog],
   ['syslogng', syslogNg],
   ['lumber', goLumber],

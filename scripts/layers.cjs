@@ -85,7 +85,7 @@ const layers = {
     'protocols',
     'restore',
   ],
-  cli: ['base', 'client', 'tailer', 'api/diagnosis', 'config', 'auth', 'node'],
+  cli: ['base', 'client', 'tailer', 'api/diagnosis', 'query/common/records.ts', 'config', 'auth', 'node'],
 };
 
 /**
@@ -108,7 +108,7 @@ const rooms = {
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack'],
-  cli: ['common', 'input', 'output', 'local-cluster', 'commands'],
+  cli: ['common', 'input', 'output', 'search', 'local-cluster', 'commands'],
 };
 
 /**

@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
-import { isLogboomError } from '../base/errors.js';
 import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
 import { addCompletionCommands } from './commands/completion.js';
@@ -8,6 +7,7 @@ import { addContextCommand } from './commands/context.js';
 import { addNodeCommands } from './commands/node.js';
 import { addPartitionCommands } from './commands/partition.js';
 import { addReadCommand } from './commands/read.js';
+import { addSearchCommands } from './commands/search.js';
 import { addSnapshotCommands } from './commands/snapshot.js';
 import { addStatusCommand } from './commands/status.js';
 import { addStreamCommands } from './commands/stream.js';
@@ -15,7 +15,15 @@ import { addTailCommand } from './commands/tail.js';
 import { addTokenCommands } from './commands/token.js';
 import { addTopicCommands } from './commands/topic.js';
 import { addTrimCommands } from './commands/trim.js';
-import { exitCode, failureJson, failureText, UsageError } from './common/failure.js';
+import {
+  exitCode,
+  failureJson,
+  failureText,
+  isWrongUsage,
+  NoMatch,
+  searchExitCode,
+  UsageError,
+} from './common/failure.js';
 import { expandHomeInOptions } from './common/home-paths.js';
 import { watchOutput } from './common/io.js';
 import type { CommandIo } from './common/io.js';
@@ -28,10 +36,11 @@ Examples:
   logboom append web access.log          append a file, a record a line
   logboom read web --last 20             print the newest records
   logboom tail web                       follow a stream
+  logboom search web timeout             print the lines that match, as grep does
   logboom ls                             list streams
   logboom status                         look at the node
 
-Exit codes: 0 done, 1 failed, 2 wrong usage.
+Exit codes: 0 done, 1 failed, 2 wrong usage; search has those of grep.
 \`logboom COMMAND --help\` has examples of each command.
 `;
 
@@ -54,6 +63,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   addReadCommand(program, io);
   addTailCommand(program, io);
   addContextCommand(program, io);
+  addSearchCommands(program, io);
   addStatusCommand(program, io);
   addPartitionCommands(program, io);
   addSnapshotCommands(program, io);
@@ -77,10 +87,12 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   } catch (error) {
     // A help text, which is printed by now; it is no failure when it was asked for.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCode.done : exitCode.usage;
+    if (error instanceof NoMatch) return searchExitCode.noMatch;
     const isUsage = error instanceof UsageError;
     const told = isUsage && error.hint === undefined ? new UsageError(error.message, helpHint(chosen)) : error;
     io.stderr.write(wantsJson(args, io) ? failureJson(told) : failureText(told));
-    return isUsage || isLogboomError(error, 'CONFIGURATION_INVALID') ? exitCode.usage : exitCode.failed;
+    if (chosen.name() === 'search') return searchExitCode.failed;
+    return isWrongUsage(error) ? exitCode.usage : exitCode.failed;
   }
 }
 

@@ -51,6 +51,10 @@ const namesByDescription: Readonly<Record<string, typeof someStreamNames>> = {
   'name of the stream': someStreamNames,
   'name of the topic': someTopicNames,
   'name of the topic or stream': someStreamNames,
+  'names of topics with commas between them, or a glob': async (client, word = '') => {
+    const earlier = word.slice(0, word.lastIndexOf(',') + 1);
+    return (await someTopicNames(client, word.slice(earlier.length))).map((name) => earlier + name);
+  },
 };
 
 export function addCompletionCommands(program: Command, io: CommandIo): void {
@@ -82,7 +86,7 @@ async function candidatesOf(command: Command, before: string[], word: string): P
   const optionNamed = (flag = ''): Option | undefined =>
     options.find(({ short, long }) => flag === short || flag === long);
   const open = optionNamed(before.at(-1));
-  if (open?.required) return open.argChoices ?? [];
+  if (open?.required || (open?.optional && !word.startsWith('-'))) return open.argChoices ?? [];
   const [, flag] = /^(--[^=]+)=/.exec(word) ?? [];
   if (flag !== undefined) return optionNamed(flag)?.argChoices?.map((choice) => `${flag}=${choice}`) ?? [];
   if (word.startsWith('-')) return options.flatMap(({ long }) => long ?? []);

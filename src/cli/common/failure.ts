@@ -2,6 +2,7 @@
 import { isLogboomError } from '../../base/errors.js';
 import type { LogboomError } from '../../base/errors.js';
 import { isClientError } from '../../client/common/errors.js';
+import { escapeControls } from './format.js';
 
 /** The command line itself is wrong: exit code 2. */
 export class UsageError extends Error {
@@ -27,7 +28,21 @@ export class CommandError extends Error {
   }
 }
 
+/** `search` found nothing, which only its exit code tells. */
+export class NoMatch extends Error {
+  override readonly name = 'NoMatch';
+}
+
 export const exitCode = { done: 0, failed: 1, usage: 2 } as const;
+
+/** `search` has those of grep: a script must be able to tell "not there" from "not known". */
+export const searchExitCode = { noMatch: 1, failed: 2 } as const;
+
+/** What the user wrote is wrong, whoever found that out. */
+export function isWrongUsage(error: unknown): boolean {
+  const reasons = ['CONFIGURATION_INVALID', 'QUERY_INVALID', 'QUERY_NOT_SUPPORTED'];
+  return error instanceof UsageError || (isLogboomError(error) && reasons.includes(error.reason));
+}
 
 /** What to do next, by reason. */
 const hints: Readonly<Record<string, string>> = {
@@ -175,7 +190,7 @@ export function describeFileProblem(error: unknown): string | undefined {
 /** `error: ... (REASON)`, on one line, and a second one with what to do next. */
 export function failureText(error: unknown): string {
   const { reason, message, hint } = describeFailure(error);
-  const oneLine = reason === 'CONFIGURATION_INVALID' ? message : message.replace(/\s*\n\s*/g, ' ');
+  const oneLine = reason === 'CONFIGURATION_INVALID' ? message : escapeControls(message.replace(/\s*\n\s*/g, ' '));
   const end = reason === 'USAGE' ? '' : ` (${reason})`;
   return `error: ${oneLine.replace(/\.$/, '')}${end}\n${hint === undefined ? '' : `${hint}\n`}`;
 }

@@ -67,16 +67,25 @@ export function escapeControls(text: string): string {
   });
 }
 
+/** The same for quoted text, such as JSON, whose only escape for any character is `\u001b`. */
+export function escapeQuotedControls(text: string): string {
+  return text.replace(controlCharacters, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
 /** Colours, or nothing where they do not belong. */
 export interface Palette {
+  readonly isOn: boolean;
   dim(text: string): string;
   bold(text: string): string;
   red(text: string): string;
   green(text: string): string;
   yellow(text: string): string;
+  /** What a search found. */
+  match(text: string): string;
 }
 
 export function makePalette(enabled: boolean): Palette {
-  const style = (code: number) => (text: string) => (enabled ? `\u001b[${code}m${text}\u001b[0m` : text);
-  return { dim: style(2), bold: style(1), red: style(31), green: style(32), yellow: style(33) };
+  const style = (code: number | string) => (text: string) => (enabled ? `\u001b[${code}m${text}\u001b[0m` : text);
+  const colours = { red: style(31), green: style(32), yellow: style(33), match: style('1;31') };
+  return { isOn: enabled, dim: style(2), bold: style(1), ...colours };
 }

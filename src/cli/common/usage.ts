@@ -16,6 +16,8 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   append: ['write', 'produce', 'send', 'push', 'put', 'ingest', 'import'],
   read: ['cat', 'get', 'log', 'logs', 'consume', 'export', 'head'],
   tail: ['follow', 'watch'],
+  search: ['grep', 'rg', 'find'],
+  query: ['logql'],
   dev: ['start', 'run', 'up'],
   'stream list': ['streams', 'topics'],
   '--version': ['version'],
@@ -43,5 +45,7 @@ export function usageErrorOf(error: CommanderError, command: Command): UsageErro
   const meant =
     (isUnknown ? commandMeant(command.args[0] ?? '', command) : undefined) ??
     /Did you mean (.*)\?/.exec(suggestion ?? '')?.[1];
-  return new UsageError(meant === undefined ? message : `${message}; did you mean ${meant}?`, helpHint(command));
+  const mayBePattern = error.code === 'commander.unknownOption' && command.name() === 'search';
+  const hint = `${mayBePattern ? 'Before a pattern that begins with -, put -e. ' : ''}${helpHint(command)}`;
+  return new UsageError(meant === undefined ? message : `${message}; did you mean ${meant}?`, hint);
 }

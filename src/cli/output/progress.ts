@@ -9,6 +9,8 @@ export interface ProgressState {
   readonly bytesBefore?: number;
   /** Undefined when it is not known how much will come: then there is no bar. */
   readonly totalBytes: number | undefined;
+  /** Of the whole, 0 to 1, where the bytes do not tell it. */
+  readonly share?: number | undefined;
 }
 
 const intervalMs = 100;
@@ -63,8 +65,9 @@ export function progressLine(state: ProgressState, elapsedMs: number, columns: n
   if (totalBytes !== undefined && bytesPerSecond > 0 && bytes < totalBytes)
     parts.push(`${formatDuration(Math.ceil((totalBytes - bytes) / bytesPerSecond) * 1000)} left`);
   const width = Math.max(10, columns - 1);
-  if (totalBytes !== undefined && totalBytes > 0) {
-    const share = Math.min(1, bytes / totalBytes);
+  const done = state.share ?? (totalBytes !== undefined && totalBytes > 0 ? bytes / totalBytes : undefined);
+  if (done !== undefined) {
+    const share = Math.min(1, done);
     parts.unshift(`${String(Math.floor(share * 100)).padStart(3)} %`);
     const cells = Math.min(barCellsMax, width - parts.join('  ').length - '[] '.length);
     const filled = Math.round(share * cells);

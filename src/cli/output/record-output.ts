@@ -66,10 +66,15 @@ export class RecordPrinter {
   }
 }
 
+/** `key=value`, or `key="two words"` */
+export function fieldText(key: string, value: string): string {
+  const quoted = (text: string): string => escapeControls(/^[^\s"={}]+$/.test(text) ? text : JSON.stringify(text));
+  return `${quoted(key)}=${quoted(value)}`;
+}
+
 /** `{key=value key="two words"}`, or nothing for a record without any. */
 function fieldsText({ timestampNanos, attributes }: LogRecord): string {
-  const quoted = (text: string): string => escapeControls(/^[^\s"={}]+$/.test(text) ? text : JSON.stringify(text));
-  const fields = attributes.map(({ key, value }) => `${quoted(key)}=${quoted(value)}`);
+  const fields = attributes.map(({ key, value }) => fieldText(key, value));
   if (timestampNanos !== undefined) fields.unshift(formatTime(Number(timestampNanos / 1_000_000n)));
   return fields.length === 0 ? '' : `{${fields.join(' ')}}`;
 }

@@ -1,0 +1,140 @@
+/** `search` and `query`. What they do is loaded when one of them runs. */
+import { InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
+import {
+  countArgument,
+  durationArgument,
+  positiveArgument,
+  timeArgument,
+  withCommonOptions,
+} from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import type { CommandIo } from '../common/io.js';
+import type { LogqlOptions } from '../search/run-query.js';
+import type { SearchOptions } from '../search/run-search.js';
+
+const aboutTimes = `TIME is ISO 8601 (2026-01-31T12:00:00Z), 18:00, yesterday, how long ago (10m) or
+Unix time. It is compared with a record's own timestamp, or without one with the
+time of its append.`;
+
+const searchExamples = `
+Prints the lines that contain PATTERN, oldest first. Before a pattern that
+begins with -, put -e. With -E the syntax is RE2's, and \\< and \\>.
+
+${aboutTimes}
+
+A terminal shows where each line is, and so does -n in a pipe: web#2:4711: is
+what \`logboom context web#2 4711\` takes.
+
+Exit codes are grep's: 0 a match, 1 none, 2 any failure.
+
+Examples:
+  logboom search web 'connection refused'
+  logboom search web,api -i timeout --since 1h
+  logboom search 'app-*' -w -e error -e fatal
+  logboom search web -E 'status=5[0-9]{2}' -c
+  logboom search web panic -B 2 -A 20 --label host=web-1
+  logboom search web error --reverse -m 20
+  logboom search web error -f --since 5m
+  logboom search web 4bf92f3577b34da6 --explain
+`;
+
+const queryExamples = `
+A log query prints all its hits, oldest first. A metric query prints a table: of
+its values now or at --until, or with --since at every --step from then on.
+Every record has the label topic.
+
+${aboutTimes}
+
+Examples:
+  logboom query '{topic="web"} |= "error"' --since 1h
+  logboom query '{topic="web"} | json | status >= 500' -r --limit 20 -a
+  logboom query '{host="web-1"} != "health"' -f --since now
+  logboom query 'sum by (host) (count_over_time({topic="web"} [1h]))'
+  logboom query 'sum(rate({topic="web"} [5m]))' --since 1h --step 5m
+  logboom query '{topic="web"} |= "error"' -o json | jq -r '.value // empty'
+`;
+
+const repeated =
+  <Value>(parse: (text: string) => Value) =>
+  (text: string, earlier: readonly Value[] = []): Value[] => [...earlier, parse(text)];
+
+function labelArgument(text: string): [string, string] {
+  const [, key, value = ''] = /^([^=]*[^=!])=(.*)$/s.exec(text) ?? [];
+  if (key === undefined) throw new InvalidArgumentError('it must be KEY=VALUE; `logboom query` has other comparisons');
+  return [key, value];
+}
+
+export function addSearchCommands(program: Command, io: CommandIo): void {
+  const lines = (flags: string, description: string): Option => new Option(flags, description).argParser(countArgument);
+  const withoutLines = ['follow', 'pageToken', 'tailToken'];
+  const search = program
+    .command('search')
+    .description('print the lines of topics that match a pattern, as grep does')
+    .argument('<topics>', 'names of topics with commas between them, or a glob')
+    .argument('[pattern]', 'text that a line must contain')
+    .option('-e, --regexp <pattern>', 'a pattern; repeat it for lines with any of them', repeated(String))
+    .addOption(new Option('-E, --extended-regexp', 'patterns are regular expressions').conflicts('fixedStrings'))
+    .option('-F, --fixed-strings', 'patterns are plain text, which is the default')
+    .option('-i, --ignore-case', 'upper and lower case are the same')
+    .option('-w, --word-regexp', 'only matches with no letter, digit or _ beside them')
+    .option('-x, --line-regexp', 'only matches of the whole line')
+    .option('-v, --invert-match', 'the lines that do not match')
+    .option('--label <key=value>', 'only records with this label or attribute; repeatable', repeated(labelArgument))
+    .addOption(new Option('-c, --count', 'print the number of lines').conflicts(withoutLines))
+    .addOption(new Option('-q, --quiet', 'print nothing: the exit code tells').conflicts(withoutLines))
+    .addOption(lines('-A, --after-context <n>', 'also so many later lines of the same source'))
+    .addOption(lines('-B, --before-context <n>', 'also so many earlier lines of the same source'))
+    .addOption(lines('-C, --context <n>', 'both'))
+    .addOption(new Option('-m, --limit <n>', 'at most so many matches').argParser(positiveArgument))
+    .addHelpText('after', searchExamples)
+    .action(async (topics: string, pattern: string | undefined) => {
+      const { runSearch } = await import('../search/run-search.js');
+      await runSearch(io, topics, pattern, optionsOf<SearchOptions>(search));
+    });
+  addQueryOptions(search, io);
+
+  const query = program
+    .command('query')
+    .description('run a log query or a metric query in LogQL')
+    .argument('<logql>', 'the query')
+    .addOption(new Option('--limit <n>', 'at most so many hits').argParser(positiveArgument))
+    .addOption(new Option('--step <duration>', 'between the values of a metric query').argParser(durationArgument))
+    .addOption(new Option('--forward', 'oldest first, which is the default').conflicts('reverse'))
+    .addHelpText('after', queryExamples)
+    .action(async (text: string) => {
+      const { runQuery } = await import('../search/run-query.js');
+      await runQuery(io, text, optionsOf<LogqlOptions>(query));
+    });
+  addQueryOptions(query, io);
+}
+
+function addQueryOptions(command: Command, io: CommandIo): void {
+  const color = new Option('--color [when]', 'use colours').choices(['auto', 'always', 'never']).preset('auto');
+  command
+    .addOption(new Option('--since <time>', 'only from this time on').argParser(timeArgument))
+    .addOption(new Option('--until <time>', 'only before this time').argParser(timeArgument))
+    .option('-r, --reverse', 'newest first')
+    .addOption(new Option('-f, --follow', 'go on with new records').conflicts(['reverse', 'until']))
+    .option('--page-token <token>', 'go on where --limit ended')
+    .addOption(
+      new Option('--tail-token <token>', 'follow from where --follow was stopped')
+        .implies({ follow: true })
+        .conflicts('pageToken'),
+    )
+    .option('--partial', 'go on without records that cannot be reached, and say which')
+    .option('--explain', 'show the LogQL and the work it took')
+    .option('-n, --line-number', 'in a pipe too, show topic, shard and seq')
+    .option('-t, --timestamps', 'in a pipe too, show the time')
+    .option('-a, --attributes', 'in text, also show labels and attributes')
+    .addOption(color);
+  const { options } = withCommonOptions(command, io, ['text', 'json', 'raw']);
+  const deadline = options.find(({ long }) => long === '--deadline');
+  if (deadline) deadline.defaultValueDescription = 'none for a query, else 10s';
+}
+
+function optionsOf<Options extends CommonOptions>(command: Command): Options {
+  const options = command.opts<Options>();
+  const isGiven = command.getOptionValueSource('deadline') !== 'default';
+  return { ...options, pageDeadlineMs: isGiven ? options.deadline : undefined };
+}

@@ -1,0 +1,132 @@
+/** Hits as text, JSON or bytes. */
+import { isUtf8 } from 'node:buffer';
+import type { Hit } from '../../client/index.js';
+import { asData, toJsonLine } from '../common/context.js';
+import type { CommandContext } from '../common/context.js';
+import { escapeControls, escapeQuotedControls, formatTime } from '../common/format.js';
+import { fieldText } from '../output/record-output.js';
+import type { Matcher } from './matcher.js';
+
+export interface HitStyle {
+  /** Where each hit is. */
+  readonly lineNumber?: boolean | undefined;
+  readonly timestamps?: boolean | undefined;
+  readonly attributes?: boolean | undefined;
+  /** Several topics are searched, so each line names its own. */
+  readonly withTopic?: boolean | undefined;
+  readonly highlight?: Matcher | undefined;
+}
+
+export interface Line {
+  readonly hit: Hit;
+  /** It is shown for a match near it. */
+  readonly isContext?: boolean;
+  /** It does not go on from the line before. */
+  readonly beginsGroup?: boolean;
+}
+
+const lineFeed = Buffer.from('\n');
+
+/** Rounded down, also before 1970. */
+export const timeMsOf = ({ timeNanos }: Hit): number =>
+  Number(timeNanos / 1_000_000n - (timeNanos % 1_000_000n < 0n ? 1n : 0n));
+
+/** JSON leaves some characters as they are that a terminal obeys. */
+export function jsonLine({ io }: CommandContext, value: unknown): string {
+  const line = toJsonLine(value);
+  if (io.stdout.isTTY !== true) return line;
+  return `${escapeQuotedControls(line.slice(0, -1))}\n`;
+}
+
+export class HitPrinter {
+  readonly #context: CommandContext;
+  readonly #style: HitStyle;
+  readonly #forTerminal: boolean;
+
+  constructor(context: CommandContext, style: HitStyle) {
+    this.#context = context;
+    this.#forTerminal = context.io.stdout.isTTY === true;
+    this.#style = this.#forTerminal ? { ...style, lineNumber: true, timestamps: true } : style;
+  }
+
+  /** In portions that fit what a pipe takes at once. */
+  async print(lines: Iterable<Line>): Promise<void> {
+    const { output } = this.#context;
+    let parts: Uint8Array[] = [];
+    let bytes = 0;
+    for (const line of lines) {
+      for (const part of this.#parts(line)) {
+        parts.push(part);
+        bytes += part.length;
+      }
+      if (bytes < 64 * 1024) continue;
+      await output.write(Buffer.concat(parts, bytes));
+      if (output.closed.aborted) return;
+      parts = [];
+      bytes = 0;
+    }
+    await output.write(Buffer.concat(parts, bytes));
+  }
+
+  #parts(line: Line): Uint8Array[] {
+    const { format } = this.#context;
+    if (format === 'json') return [Buffer.from(jsonLine(this.#context, hitJson(line)))];
+    const head = format === 'raw' ? '' : this.#head(line);
+    return head === '' ? [this.#value(line), lineFeed] : [Buffer.from(head), this.#value(line), lineFeed];
+  }
+
+  /** As grep: `:` after the place of a match, `-` after that of a line of context. */
+  #head({ hit, isContext, beginsGroup }: Line): string {
+    const { lineNumber, withTopic, timestamps, attributes } = this.#style;
+    const { palette } = this.#context;
+    const mark = isContext ? '-' : ':';
+    const place = lineNumber ? `${hit.topic}#${hit.shard}${mark}${hit.seq}${mark}` : withTopic ? hit.topic + mark : '';
+    const time = timestamps ? `${formatTime(timeMsOf(hit))} ` : '';
+    const head = place + (this.#forTerminal ? ' ' : '') + time + (attributes ? fieldsText(hit) : '');
+    return (beginsGroup ? `${palette.dim('--')}\n` : '') + (head === '' ? '' : palette.dim(head));
+  }
+
+  #value({ hit, isContext }: Line): Uint8Array {
+    const highlight = isContext ? undefined : this.#style.highlight;
+    // Decoding would change bytes that are no UTF-8, and in a pipe they are to stay.
+    if (!this.#forTerminal && !(highlight && isUtf8(hit.line))) return hit.line;
+    const { palette } = this.#context;
+    const whole = hit.text;
+    // The CR of a CRLF line end is stored, but is no part of the text.
+    const text = this.#forTerminal ? whole.replace(/\r$/, '') : whole;
+    const shown = (start: number, end?: number): string =>
+      this.#forTerminal ? escapeControls(text.slice(start, end)) : text.slice(start, end);
+    let result = '';
+    let at = 0;
+    for (const [start, end] of highlight?.spans(whole) ?? []) {
+      result += shown(at, start) + palette.match(shown(start, end));
+      at = end;
+    }
+    return Buffer.from(result + shown(at));
+  }
+}
+
+/** `{key=value key="two words"} ` */
+function fieldsText({ labels, attributes, parsed }: Hit): string {
+  const fields = [labels, attributes, parsed].flatMap((each) => Object.entries(each));
+  return `{${fields.map(([key, value]) => fieldText(key, value)).join(' ')}} `;
+}
+
+function hitJson({ hit, isContext }: Line): object {
+  const { topic, shard, seq, line } = hit;
+  const unlessEmpty = (fields: object): object | undefined =>
+    Object.keys(fields).length === 0 ? undefined : asData(fields);
+  return {
+    topic,
+    shard,
+    seq,
+    time: formatTime(timeMsOf(hit)),
+    // A string: JavaScript and jq would round it.
+    timestampUnixNanos: String(hit.timeNanos),
+    ...(isUtf8(line) ? { value: hit.text } : { valueBase64: line.toString('base64') }),
+    labels: asData(hit.labels),
+    attributes: unlessEmpty(hit.attributes),
+    parsed: unlessEmpty(hit.parsed),
+    context: isContext ? true : undefined,
+  };
+}

@@ -1,0 +1,162 @@
+/** Prints the hits of a log query, and with `--follow` those that come later. */
+import type { Hit, QueryTailPage } from '../../client/index.js';
+import { formatCount } from '../common/format.js';
+import type { ContextGroups } from './context-groups.js';
+import { Histogram } from './histogram.js';
+import { HitPrinter, jsonLine, timeMsOf } from './hit-output.js';
+import type { HitStyle } from './hit-output.js';
+import type { QueryRun } from './query-run.js';
+
+export interface LogQuery {
+  readonly query: string;
+  readonly topics?: readonly string[] | undefined;
+  readonly style: HitStyle;
+  readonly groups?: ContextGroups | undefined;
+  /** Says nothing on standard error that is not asked for, unless that is a terminal. */
+  readonly isTerse?: boolean;
+}
+
+/** How often lines after a followed hit are asked for. */
+const contextPollMs = 1000;
+
+/** @returns the number of hits */
+export async function printLogQuery(run: QueryRun, query: LogQuery): Promise<number> {
+  const printing = new Printing(run, query);
+  const { follow, tailToken } = run.options;
+  run.begin(query.query);
+  try {
+    if (tailToken === undefined) await printing.history();
+    if (tailToken === undefined) run.explain();
+    if (follow) await printing.tail();
+  } catch (error) {
+    // An interrupt is the ordinary end of following.
+    if (!follow || !run.context.signal.aborted) {
+      if (follow) printing.tellHowToGoOn();
+      throw error;
+    }
+  }
+  await printing.finish();
+  return printing.count;
+}
+
+class Printing {
+  count = 0;
+  readonly #run: QueryRun;
+  readonly #query: LogQuery;
+  readonly #printer: HitPrinter;
+  readonly #histogram: Histogram | undefined;
+  /** Where to go on behind what is printed: while there is history, with its token, and then with that of the tail. */
+  #pageToken: string | undefined;
+  #tailToken: string | undefined;
+
+  constructor(run: QueryRun, query: LogQuery) {
+    const { context, options } = run;
+    const { stdout, stderr } = context.io;
+    this.#run = run;
+    this.#query = query;
+    this.#printer = new HitPrinter(context, query.style);
+    const isWatched = stdout.isTTY === true && stderr.isTTY === true && !options.follow;
+    this.#histogram = isWatched ? new Histogram(stderr.columns || 80) : undefined;
+    this.#pageToken = options.pageToken;
+    this.#tailToken = options.tailToken;
+  }
+
+  get #left(): number {
+    return (this.#run.options.limit ?? Number.POSITIVE_INFINITY) - this.count;
+  }
+
+  async history(): Promise<void> {
+    const run = this.#run;
+    const { query, topics } = this.#query;
+    const { reverse, limit, pageToken } = run.options;
+    const pages = run.client.search.pages(query, { ...run.request, topics, reverse, limit, pageToken });
+    try {
+      for (;;) {
+        const next = await run.awaited(pages.next());
+        if (next.done) return;
+        const { hits, stats, nextPageToken, tailToken } = next.value;
+        run.count(stats);
+        await this.#print(hits, nextPageToken === undefined && !run.options.follow);
+        this.#pageToken = nextPageToken;
+        this.#tailToken = tailToken;
+        if (nextPageToken === undefined) return;
+        run.context.signal.throwIfAborted();
+      }
+    } finally {
+      await pages.return?.();
+    }
+  }
+
+  async tail(): Promise<void> {
+    if (this.#left === 0) return;
+    const { client, context, request } = this.#run;
+    const { query, topics, groups } = this.#query;
+    const pages = client.search.tailPages(query, {
+      topics,
+      tailToken: this.#tailToken,
+      signal: context.signal,
+      onGap: request.onGap,
+      onInterruption: (error) => context.note(context.messagePalette.yellow(`${error.message}; resuming`)),
+      onResumption: () => context.note(context.messagePalette.green('resumed')),
+    });
+    // Closing the client ends the call.
+    while (this.#left > 0) {
+      const next = pages.next();
+      while (groups?.isWaiting && !(await settlesWithin(next, contextPollMs))) await this.#print([], false);
+      const { hits, tailToken } = (await next).value as QueryTailPage;
+      const isWhole = hits.length <= this.#left;
+      await this.#print(hits.slice(0, this.#left), false);
+      this.#tailToken = isWhole ? tailToken : undefined;
+    }
+  }
+
+  async finish(): Promise<void> {
+    const run = this.#run;
+    const { context, options } = run;
+    if (context.output.closed.aborted) return;
+    if (context.format === 'json') {
+      const isCut = this.#pageToken !== undefined || this.#left === 0;
+      const end = options.follow && this.#left > 0 ? 'stopped' : isCut ? 'limit' : 'all';
+      const tokens = { nextPageToken: this.#pageToken, tailToken: this.#tailToken };
+      return context.output.write(jsonLine(context, { hits: this.count, end, ...tokens, ...run.summary() }));
+    }
+    if (this.#histogram && this.count > 0) {
+      const [bars, ...span] = this.#histogram.lines();
+      if (bars !== undefined && context.format === 'text') context.note(bars);
+      run.remark([`${formatCount(this.count)} ${this.count === 1 ? 'match' : 'matches'}`, ...span].join(', '));
+    }
+    if (this.#query.isTerse && !options.follow && context.io.stderr.isTTY !== true) return;
+    if (this.count === 0 && !options.follow) run.remark(`no matches${run.timeFlags && ` with${run.timeFlags}`}`);
+    this.tellHowToGoOn();
+  }
+
+  tellHowToGoOn(): void {
+    const run = this.#run;
+    const { reverse, follow } = run.options;
+    // With the times as instants: `10m` will mean another one.
+    if (this.#pageToken !== undefined)
+      run.remark(`more with --page-token ${this.#pageToken}${run.timeFlags}${reverse ? ' --reverse' : ''}`);
+    else if (follow && this.#tailToken !== undefined) run.remark(`what comes later: --tail-token ${this.#tailToken}`);
+    else if (follow && this.count > 0) run.remark('no token begins exactly here: --limit ended within a portion');
+  }
+
+  /** @param areLast no hit comes after these */
+  async #print(hits: readonly Hit[], areLast: boolean): Promise<void> {
+    const { groups } = this.#query;
+    this.count += hits.length;
+    for (const hit of hits) this.#histogram?.add(timeMsOf(hit));
+    if (!groups) return this.#printer.print(hits.map((hit) => ({ hit })));
+    for await (const lines of groups.linesOf(hits, areLast || this.#left === 0)) await this.#printer.print(lines);
+  }
+}
+
+function settlesWithin(promise: Promise<unknown>, waitMs: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => resolve(false), waitMs);
+    const settled = (): void => {
+      clearTimeout(timer);
+      resolve(true);
+    };
+    promise.then(settled, settled);
+  });
+}

@@ -1,0 +1,90 @@
+/** The arguments of `search` as LogQL. */
+import { labelName } from '../../query/common/records.js';
+import { UsageError } from '../common/failure.js';
+import { escapeControls, escapeQuotedControls } from '../common/format.js';
+import { areSubstrings, quoteRegexp, regexpOf } from './patterns.js';
+import type { Patterns } from './patterns.js';
+
+/** A string of LogQL. It has no control characters, so a query can be shown on a terminal and copied from there. */
+export function quote(text: string): string {
+  if (/["\\]/.test(text) && !text.includes('`') && escapeControls(text) === text) return `\`${text}\``;
+  // In LogQL \x85 would be a byte, and not the character.
+  return escapeQuotedControls(JSON.stringify(text));
+}
+
+export const isGlob = (name: string): boolean => /[*?[]/.test(name);
+
+/** `web,api-*` @throws UsageError */
+export function topicNames(list: string): string[] {
+  const names = [...new Set(list.split(',').map((name) => name.trim()))];
+  if (names.includes('')) throw new UsageError('the name of a topic is empty', 'For all topics, write "*".');
+  const shard = names.find((name) => name.includes('#'));
+  if (shard !== undefined)
+    throw new UsageError(`${shard} names a shard`, 'A search covers all shards: give the name of the topic.');
+  return names;
+}
+
+/** The same in RE2 and in JavaScript. `*` matches `/` too. */
+export function regexpOfGlob(glob: string): string {
+  return glob.replaceAll(/\[([!^]?)([\w./:-]+)\]|\*+|./gs, (token, not?: string, members?: string) => {
+    if (members !== undefined) return `[${not ? '^' : ''}${members.replace(/^:/, '\\:')}]`;
+    return token.startsWith('*') ? '.*' : token === '?' ? '.' : quoteRegexp(token);
+  });
+}
+
+/** The values that each label may have, by its name in LogQL. */
+export type LabelChoices = ReadonlyMap<string, readonly string[]>;
+
+export function labelChoices(pairs: readonly (readonly [key: string, value: string])[]): LabelChoices {
+  const choices = new Map<string, string[]>();
+  for (const [key, value] of pairs) choices.set(labelName(key), [...(choices.get(labelName(key)) ?? []), value]);
+  return choices;
+}
+
+function oneOf(name: string, values: readonly string[], asRegexp: (value: string) => string, isExact = true): string {
+  if (values.length === 1 && isExact) return `${name}=${quote(values[0] ?? '')}`;
+  return `${name}=~${quote(values.map(asRegexp).join('|'))}`;
+}
+
+function lineFilter(patterns: Patterns): string {
+  const { texts, isInverted } = patterns;
+  if (areSubstrings(patterns))
+    return isInverted ? texts.map((text) => ` != ${quote(text)}`).join('') : ` |= ${texts.map(quote).join(' or ')}`;
+  const regexp = regexpOf(patterns);
+  if (texts.includes('') && !isInverted && !patterns.isWholeWord && !patterns.isWholeLine) return '';
+  return ` ${isInverted ? '!~' : '|~'} ${quote(regexp)}`;
+}
+
+export function logQueryOf(topics: readonly string[], labels: LabelChoices, patterns: Patterns): string {
+  const matchers = [
+    oneOf('topic', topics, regexpOfGlob, !topics.some(isGlob)),
+    ...[...labels].map(([name, values]) => oneOf(name, values, quoteRegexp)),
+  ];
+  return `{${matchers.join(', ')}}${lineFilter(patterns)}`;
+}
+
+/** Event times are 64 bits of nanoseconds. */
+const timeMsMax = 9_223_372_036_854;
+
+/**
+ * The metric queries that count a log query's hits by topic from `sinceMs` up to `untilMs`, each with the time to evaluate it at. A
+ * range is at most 292 years, which is half of all event times.
+ */
+export function countQueriesOf(
+  logQuery: string,
+  sinceMs = -timeMsMax,
+  untilMs = timeMsMax,
+): { readonly query: string; readonly endNanos: bigint }[] {
+  const [fromMs, toMs] = [Math.max(sinceMs, -timeMsMax), Math.min(untilMs, timeMsMax)];
+  const windows: [number, number][] = [
+    [Math.max(fromMs, 0), toMs],
+    [fromMs, Math.min(toMs, 0)],
+  ];
+  return windows
+    .filter(([startMs, endMs]) => startMs < endMs)
+    .map(([startMs, endMs]) => ({
+      query: `sum by (topic) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,
+      // A range has its end and lacks its start; --since and --until are the other way round.
+      endNanos: BigInt(endMs) * 1_000_000n - 1n,
+    }));
+}

@@ -1,0 +1,226 @@
+/** What `search` and `query` do around any query: progress, gaps, `--explain`, and errors in the command line's words. */
+import { isLogboomError } from '../../base/errors.js';
+import type { LogboomError } from '../../base/errors.js';
+import type { Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/index.js';
+import { makeContext, withClient } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
+import { escapeControls, formatBytes, formatCount, formatDuration, formatTime, makePalette } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { suggestName } from '../common/stream-names.js';
+import { Progress } from '../output/progress.js';
+import type { HitStyle } from './hit-output.js';
+
+/** The options of both commands. */
+export interface QueryCommandOptions extends CommonOptions, HitStyle {
+  /** `--deadline`, when it was given: its default would cut long queries short. */
+  readonly pageDeadlineMs: number | undefined;
+  readonly since?: number;
+  readonly until?: number;
+  readonly limit?: number;
+  readonly pageToken?: string;
+  readonly tailToken?: string;
+  readonly reverse?: boolean;
+  readonly follow?: boolean;
+  readonly partial?: boolean;
+  readonly explain?: boolean;
+  readonly color?: 'auto' | 'always' | 'never';
+}
+
+export const nanosOf = (timeMs: number | undefined): bigint | undefined =>
+  timeMs === undefined ? undefined : BigInt(Math.floor(timeMs)) * 1_000_000n;
+
+const summed = [
+  'blocksSkipped',
+  'blocksCounted',
+  'blocksScanned',
+  'recordsScanned',
+  'recordsUnindexed',
+  'bytesScanned',
+] as const;
+
+const progressDelayMs = 100;
+
+export class QueryRun {
+  readonly context: CommandContext;
+  readonly client: LogboomClient;
+  readonly options: QueryCommandOptions;
+  readonly #startedMs = performance.now();
+  readonly #queries: string[] = [];
+  readonly #pages: QueryStats[] = [];
+  readonly #gaps = new Map<string, Gap>();
+  #progress: QueryStats | undefined;
+
+  constructor(context: CommandContext, client: LogboomClient, options: QueryCommandOptions) {
+    this.context = context;
+    this.client = client;
+    this.options = options;
+  }
+
+  /** What every request of this run is made with. */
+  get request(): QueryOptions {
+    const { since, until, partial, pageDeadlineMs } = this.options;
+    return {
+      startNanos: nanosOf(since),
+      endNanos: nanosOf(until),
+      allowPartial: partial,
+      onGap: partial ? (gap) => this.#tellGap(gap) : undefined,
+      onProgress: (stats) => (this.#progress = stats),
+      deadlineMs: pageDeadlineMs,
+      signal: this.context.signal,
+    };
+  }
+
+  /** The query that an error is about. */
+  get lastQuery(): string {
+    return this.#queries.at(-1) ?? '';
+  }
+
+  /** To be called before a query is sent. */
+  begin(query: string): void {
+    this.#queries.push(query);
+    if (this.options.explain) this.context.note(`query    ${query.split('\n').map(harmless).join('\n         ')}`);
+  }
+
+  /** To be called with each answer. */
+  count(stats: QueryStats): void {
+    this.#pages.push(stats);
+  }
+
+  /** Shows progress on a terminal while the answer is awaited. */
+  async awaited<Answer>(answer: Promise<Answer>): Promise<Answer> {
+    const progress = new Progress(this.context.io.stderr, () => {
+      const { recordsDone = 0, recordsTotal = 0, bytesScanned = 0 } = this.#progress ?? {};
+      const share = recordsTotal > 0 ? recordsDone / recordsTotal : undefined;
+      return { records: recordsDone, bytes: bytesScanned, totalBytes: undefined, share };
+    });
+    // A quick answer leaves the terminal alone, which the command after a pipe may be writing to.
+    const timer = setTimeout(() => progress.start(), progressDelayMs);
+    try {
+      return await answer;
+    } finally {
+      clearTimeout(timer);
+      progress.stop();
+    }
+  }
+
+  /** A remark for people, and for no program. */
+  remark(text: string): void {
+    if (this.context.format === 'text') this.context.note(this.context.messagePalette.dim(text));
+  }
+
+  /** A time that was understood otherwise than it was meant looks like an empty result, unless the instant is shown. */
+  get timeFlags(): string {
+    const { since, until } = this.options;
+    const flag = (name: string, timeMs?: number): string =>
+      timeMs === undefined ? '' : ` ${name} ${formatTime(timeMs)}`;
+    return flag('--since', since) + flag('--until', until);
+  }
+
+  /** What the last line of JSON has of every query. */
+  summary(): object {
+    const gaps = [...this.#gaps.values()];
+    return { gaps, explain: this.options.explain ? { queries: this.#queries, ...this.#work() } : undefined };
+  }
+
+  /** Tells the work so far, with `--explain`. */
+  explain(): void {
+    if (!this.options.explain) return;
+    const work = this.#work();
+    const count = (name: keyof typeof work): string => formatCount(work[name]);
+    const lines = [
+      `shards   ${count('shards')}`,
+      `blocks   ${count('blocksSkipped')} skipped, ${count('blocksCounted')} counted, ${count('blocksScanned')} scanned`,
+      `records  ${count('recordsScanned')} scanned, ${count('recordsUnindexed')} of them without an index`,
+      `bytes    ${formatBytes(work.bytesScanned)} scanned`,
+      `time     ${timeText(work.serverMs)} on the server, ${timeText(work.totalMs)} in all` +
+        (work.requests > 1 ? `; sums of ${count('requests')} requests` : ''),
+    ];
+    this.context.note(lines.join('\n'));
+  }
+
+  #work(): Record<(typeof summed)[number] | 'shards' | 'requests' | 'serverMs' | 'totalMs', number> {
+    const sum = (name: keyof QueryStats): number => this.#pages.reduce((total, page) => total + page[name], 0);
+    return {
+      requests: this.#pages.length,
+      shards: this.#pages.reduce((most, { shards }) => Math.max(most, shards), 0),
+      ...(Object.fromEntries(summed.map((name) => [name, sum(name)])) as Record<(typeof summed)[number], number>),
+      serverMs: Math.round(sum('elapsedMs')),
+      totalMs: Math.round(performance.now() - this.#startedMs),
+    };
+  }
+
+  /** Every page tells of a shard that is away. */
+  #tellGap(gap: Gap): void {
+    const { topic, shard, reason, message, fromSeq, toSeq } = gap;
+    const key = [topic, shard, reason, fromSeq, toSeq].join(' ');
+    if (this.#gaps.has(key)) return;
+    this.#gaps.set(key, gap);
+    const what = toSeq > fromSeq ? `records ${fromSeq} to ${toSeq - 1}` : 'records';
+    const text = harmless(`incomplete: ${what} of ${topic}#${shard} are missing: ${message} (${reason})`);
+    const { io, messagePalette } = this.context;
+    this.context.note(`${io.stderr.isTTY === true ? '\r\u001b[K' : ''}${messagePalette.yellow(text)}`);
+  }
+}
+
+const harmless = (text: string): string => escapeControls(text);
+const timeText = (timeMs: number): string => (timeMs < 1000 ? `${timeMs} ms` : formatDuration(timeMs));
+
+/** Runs `action`. An output that nobody reads any more ends it quietly. */
+export async function withQueryRun(
+  io: CommandIo,
+  options: QueryCommandOptions,
+  action: (run: QueryRun) => Promise<void>,
+): Promise<void> {
+  const { since, until, color = 'auto' } = options;
+  if (since !== undefined && until !== undefined && since >= until)
+    throw new UsageError(`--since (${formatTime(since)}) is not before --until (${formatTime(until)})`);
+  const usual = makeContext(io, options.output);
+  const palette = color === 'auto' ? usual.palette : makePalette(color === 'always');
+  const context = { ...usual, palette, messagePalette: color === 'never' ? palette : usual.messagePalette };
+  await withClient(options, async (client) => {
+    const run = new QueryRun(context, client, options);
+    try {
+      await action(run);
+    } catch (error) {
+      // Whoever makes a copy must not take a part of it for the whole.
+      if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: not everything was searched');
+      if (context.output.closed.aborted) return;
+      if (isLogboomError(error) && !hasOwnHint(error)) {
+        const hint = await hintOf(error, run);
+        if (hint !== undefined) setHint(error, hint);
+      }
+      throw error;
+    }
+  });
+}
+
+async function hintOf(error: LogboomError, { client, lastQuery, options }: QueryRun): Promise<string | undefined> {
+  const { reason, facts } = error;
+  if ('line' in facts && 'column' in facts) return pointAt(lastQuery, Number(facts['line']), Number(facts['column']));
+  if ('shard' in facts && !options.partial) return 'With --partial the rest is shown, and what is missing is told.';
+  if (reason === 'STREAM_NOT_FOUND') return (await suggestName(client, error, 'topic')) ?? 'See `logboom topic list`.';
+  if (reason === 'DEADLINE_EXCEEDED')
+    return 'Narrow the query with --since or with labels, or allow more: --deadline, and query.timeoutMs of the server.';
+  if (reason.startsWith('PAGE_TOKEN_'))
+    return 'Give the token as it was printed, with the same query, --since, --until and direction.';
+  return undefined;
+}
+
+const excerptCharacters = 60;
+
+/** The line of the query, and a caret below the column. Both count from 1, the column in characters. */
+export function pointAt(query: string, line: number, column: number): string {
+  const characters = [...(query.split('\n')[line - 1] ?? '').replace(/\r$/, '').replaceAll('\t', ' ')];
+  const [start, end] = [Math.max(0, column - 1 - excerptCharacters), column - 1 + excerptCharacters];
+  const before = (start > 0 ? '...' : '') + harmless(characters.slice(start, column - 1).join(''));
+  const rest = harmless(characters.slice(column - 1, end).join('')) + (end < characters.length ? '...' : '');
+  return `  ${before}${rest}\n  ${' '.repeat(cellsOf(before))}^`;
+}
+
+/** Chinese, Japanese, Korean and emoji take two cells of a terminal, and accents none. */
+function cellsOf(text: string): number {
+  const wide =
+    /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{Emoji_Presentation}\u3000-\u303f\uff01-\uff60]/gu;
+  return [...text.replaceAll(/\p{M}/gu, '').replaceAll(wide, '  ')].length;
+}

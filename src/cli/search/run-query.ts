@@ -1,0 +1,83 @@
+/** What `logboom query` does. */
+import type { MetricResult } from '../../client/index.js';
+import { asData } from '../common/context.js';
+import { UsageError } from '../common/failure.js';
+import { escapeControls, formatTable, formatTime } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { roundStepMs, stepText } from './histogram.js';
+import { jsonLine } from './hit-output.js';
+import { printLogQuery } from './log-query.js';
+import { withQueryRun } from './query-run.js';
+import type { QueryCommandOptions, QueryRun } from './query-run.js';
+
+export interface LogqlOptions extends QueryCommandOptions {
+  readonly step?: number;
+}
+
+/** With `--since` and without `--step`. */
+const defaultStepsMax = 60;
+
+/** In a metric query, a function stands before the first selector. */
+const isLogQuery = (query: string): boolean => /^[\s(]*\{/.test(query.replaceAll(/#.*/g, ''));
+
+export async function runQuery(io: CommandIo, query: string, options: LogqlOptions): Promise<void> {
+  if (isLogQuery(query)) {
+    if (options.step !== undefined)
+      throw new UsageError('--step is for metric queries', 'To count hits: sum(count_over_time({...} [1m]))');
+    return withQueryRun(io, options, async (run) => void (await printLogQuery(run, { query, style: options })));
+  }
+  const { follow, limit, pageToken, reverse, step, since } = options;
+  const ofLogs = { '--follow': follow, '--limit': limit, '--page-token': pageToken, '--reverse': reverse };
+  const [flag] = Object.entries(ofLogs).find(([, value]) => value !== undefined) ?? [];
+  if (flag !== undefined)
+    throw new UsageError(`${flag} is for log queries, which begin with a selector such as {topic="web"}`);
+  if (step !== undefined && since === undefined)
+    throw new UsageError('--step needs --since, the time of the first step');
+  if (step !== undefined && step < 1) throw new UsageError('--step must be at least 1ms');
+  return withQueryRun(io, options, (run) => printMetrics(run, query, step));
+}
+
+async function printMetrics(run: QueryRun, query: string, givenStepMs: number | undefined): Promise<void> {
+  const { context, options } = run;
+  const { since, until = Date.now() } = options;
+  const stepMs = since === undefined ? undefined : (givenStepMs ?? roundStepMs(until - since, defaultStepsMax));
+  run.begin(query);
+  const result = await run.awaited(run.client.search.metrics(query, { ...run.request, stepMs }));
+  run.count(result.stats);
+  const { type, series } = result;
+  if (context.format === 'json') {
+    for (const { labels, timesMs, values } of series) {
+      const samples = values.map((value, index) => ({
+        labels: asData(labels),
+        time: formatTime(timesMs[index] ?? 0),
+        value: Number.isFinite(value) ? value : valueText(value),
+      }));
+      await context.output.write(samples.map((sample) => jsonLine(context, sample)).join(''));
+    }
+    return context.output.write(jsonLine(context, { type, series: series.length, stepMs, ...run.summary() }));
+  }
+  const { header, rows } = tableOf(result);
+  if (context.format === 'raw') await context.output.write(rows.map((row) => `${row.join('\t')}\n`).join(''));
+  else if (rows.length > 0) await context.output.write(formatTable(header, rows));
+  if (rows.length === 0) run.remark(`no series${run.timeFlags && ` with${run.timeFlags}`}`);
+  else if (stepMs !== undefined && givenStepMs === undefined) run.remark(`evaluated with --step ${stepText(stepMs)}`);
+  run.explain();
+}
+
+/** As Prometheus writes them. */
+const valueText = (value: number): string =>
+  String(value)
+    .replace(/^Infinity$/, '+Inf')
+    .replace('Infinity', 'Inf');
+
+/** A row for each value, in the order of the result: `sort` and `topk` mean it. */
+function tableOf({ type, series }: MetricResult): { header: string[]; rows: string[][] } {
+  const names = [...new Set(series.flatMap(({ labels }) => Object.keys(labels)))].sort();
+  const hasTimes = type === 'matrix';
+  const rows = series.flatMap(({ labels, timesMs, values }) => {
+    const cell = (name: string): string => (Object.hasOwn(labels, name) ? (labels[name] ?? '') : '-');
+    const cells = names.map((name) => escapeControls(cell(name)).replaceAll('\t', '\\t'));
+    return values.map((value, at) => [...cells, ...(hasTimes ? [formatTime(timesMs[at] ?? 0)] : []), valueText(value)]);
+  });
+  return { header: [...names.map((name) => escapeControls(name)), ...(hasTimes ? ['TIME'] : []), 'VALUE'], rows };
+}

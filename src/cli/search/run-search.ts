@@ -1,0 +1,184 @@
+/** What `logboom search` does. */
+import type { Hit } from '../../client/index.js';
+import { CommandError, NoMatch, UsageError } from '../common/failure.js';
+import type { CommandIo } from '../common/io.js';
+import { ContextGroups, contextLinesMax } from './context-groups.js';
+import { jsonLine } from './hit-output.js';
+import { printLogQuery } from './log-query.js';
+import { countQueriesOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicNames } from './logql.js';
+import type { LabelChoices } from './logql.js';
+import { loadMatcher } from './matcher.js';
+import type { Matcher } from './matcher.js';
+import type { Patterns } from './patterns.js';
+import { withQueryRun } from './query-run.js';
+import type { QueryCommandOptions, QueryRun } from './query-run.js';
+
+export interface SearchOptions extends QueryCommandOptions {
+  readonly regexp?: readonly string[];
+  readonly extendedRegexp?: boolean;
+  readonly ignoreCase?: boolean;
+  readonly wordRegexp?: boolean;
+  readonly lineRegexp?: boolean;
+  readonly invertMatch?: boolean;
+  readonly label?: readonly (readonly [key: string, value: string])[];
+  readonly count?: boolean;
+  readonly quiet?: boolean;
+  readonly beforeContext?: number;
+  readonly afterContext?: number;
+  readonly context?: number;
+}
+
+interface Search {
+  readonly query: string;
+  readonly names: readonly string[];
+  /** For the request: the names, unless the selector alone can say which topics are meant. */
+  readonly topics: readonly string[] | undefined;
+  readonly labels: LabelChoices;
+  readonly patterns: Patterns;
+}
+
+/** @throws NoMatch */
+export async function runSearch(
+  io: CommandIo,
+  topicList: string,
+  pattern: string | undefined,
+  options: SearchOptions,
+): Promise<void> {
+  const names = topicNames(topicList);
+  const patterns = patternsOf(pattern, options);
+  const labels = labelChoices(options.label ?? []);
+  const topics = names.some(isGlob) ? undefined : names;
+  const search = { query: logQueryOf(names, labels, patterns), names, topics, labels, patterns };
+  if (Math.max(...Object.values(contextLines(options))) > contextLinesMax)
+    throw new UsageError(`-A, -B and -C show at most ${contextLinesMax} lines`);
+  let found: number | undefined;
+  await withQueryRun(io, options, async (run) => {
+    const searched = topics ?? (await expandGlobs(run, names));
+    if (options.quiet) found = await findFirst(run, search);
+    else found = await (options.count ? printCounts(run, search, searched) : printMatches(run, search, options));
+  });
+  if (found === 0 && !options.follow) throw new NoMatch();
+}
+
+function patternsOf(pattern: string | undefined, options: SearchOptions): Patterns {
+  if (pattern === undefined && options.regexp === undefined)
+    throw new UsageError('missing required argument pattern', 'Give TOPIC and then PATTERN; "" matches every line.');
+  if (pattern !== undefined && options.regexp !== undefined)
+    throw new UsageError(
+      `with -e, ${JSON.stringify(pattern)} is neither a pattern nor a topic`,
+      'Put -e before each pattern, and commas between topics.',
+    );
+  return {
+    texts: options.regexp ?? [pattern ?? ''],
+    isRegexp: options.extendedRegexp,
+    ignoresCase: options.ignoreCase,
+    isWholeWord: options.wordRegexp,
+    isWholeLine: options.lineRegexp,
+    isInverted: options.invertMatch,
+  };
+}
+
+function contextLines({ context = 0, beforeContext, afterContext }: SearchOptions): { before: number; after: number } {
+  return { before: beforeContext ?? context, after: afterContext ?? context };
+}
+
+/** The topics that there are now. A name that is wrong must not look like a search without matches. */
+async function expandGlobs({ client, context, options }: QueryRun, names: readonly string[]): Promise<string[]> {
+  const { signal } = context;
+  const topics = new Set<string>();
+  for (const name of names) {
+    if (!isGlob(name)) {
+      topics.add((await client.topics.get(name, { signal })).name);
+      continue;
+    }
+    const matches = globTest(name);
+    let isMatched = false;
+    for await (const topic of client.topics.list({ prefix: /^[^*?[]*/.exec(name)?.[0], signal })) {
+      if (!matches.test(topic.name)) continue;
+      isMatched = true;
+      topics.add(topic.name);
+    }
+    if (isMatched) continue;
+    if (!options.follow)
+      throw new CommandError('STREAM_NOT_FOUND', `no topic matches ${name}`, 'See `logboom topic list`.');
+    context.note(`no topic matches ${name} so far; waiting`);
+  }
+  return [...topics];
+}
+
+function globTest(glob: string): RegExp {
+  try {
+    return new RegExp(`^${regexpOfGlob(glob)}$`);
+  } catch {
+    throw new UsageError(`${glob} has a range of characters that is out of order`);
+  }
+}
+
+async function findFirst(run: QueryRun, { query, topics }: Search): Promise<number> {
+  run.begin(query);
+  const { hits, stats } = await run.client.search.page(query, { ...run.request, topics, limit: 1 });
+  run.count(stats);
+  run.explain();
+  return hits.length;
+}
+
+const namesSeveral = (names: readonly string[]): boolean => names.length > 1 || names.some(isGlob);
+
+/** As grep: a number, or with several topics `topic:number` for each. */
+async function printCounts(run: QueryRun, search: Search, searched: readonly string[]): Promise<number> {
+  const { context, options } = run;
+  const counts = new Map(searched.map((topic) => [topic, 0]));
+  for (const { query, endNanos } of countQueriesOf(search.query, options.since, options.until)) {
+    run.begin(query);
+    const request = { ...run.request, topics: search.topics, startNanos: undefined, endNanos };
+    const { series, stats } = await run.awaited(run.client.search.metrics(query, request));
+    run.count(stats);
+    for (const { labels, values } of series) {
+      const topic = labels['topic'] ?? '';
+      counts.set(topic, Math.min((counts.get(topic) ?? 0) + (values[0] ?? 0), options.limit ?? Infinity));
+    }
+  }
+  const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
+  const lines = [...counts].map(([topic, count]) => {
+    if (context.format === 'json') return jsonLine(context, { topic, count });
+    return namesSeveral(search.names) && context.format === 'text' ? `${topic}:${count}\n` : `${count}\n`;
+  });
+  if (context.format === 'json') lines.push(jsonLine(context, { hits: total, ...run.summary() }));
+  await context.output.write(lines.join(''));
+  run.explain();
+  return total;
+}
+
+async function printMatches(run: QueryRun, search: Search, options: SearchOptions): Promise<number> {
+  const { query, topics, names, patterns } = search;
+  const { context } = run;
+  const { before, after } = contextLines(options);
+  const highlights = context.palette.isOn && context.format === 'text' && !patterns.isInverted;
+  const matcher = highlights || before + after > 0 ? await loadMatcher(patterns) : undefined;
+  let isTold = false;
+  const groups = new ContextGroups({
+    search: run.client.search,
+    before,
+    after,
+    reverse: options.reverse === true,
+    follows: options.follow === true,
+    isHit: hitTest(run, search.labels, matcher),
+    onTruncated: () => {
+      if (!isTold) context.note('some context is missing: its lines lie further away than query.contextBytes');
+      isTold = true;
+    },
+    // The token that an interrupted follower prints stands behind whole pages.
+    signal: options.follow ? context.output.closed : context.signal,
+  });
+  const style = { ...options, withTopic: namesSeveral(names), highlight: highlights ? matcher : undefined };
+  return printLogQuery(run, { query, topics, style, groups: before + after > 0 ? groups : undefined, isTerse: true });
+}
+
+function hitTest(run: QueryRun, labels: LabelChoices, matcher: Matcher | undefined): (line: Hit) => boolean {
+  const { startNanos, endNanos } = run.request;
+  return (line) =>
+    line.timeNanos >= (startNanos ?? line.timeNanos) &&
+    (endNanos === undefined || line.timeNanos < endNanos) &&
+    [...labels].every(([name, values]) => values.includes(line.labels[name] ?? line.attributes[name] ?? '')) &&
+    matcher?.selects(line.text) === true;
+}
