@@ -27,7 +27,7 @@ export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRe
   const [time, direction] = [timeOf(request), directionOf(request.direction)];
   const scope = { query, topics, time, direction };
   const { shards, isPartial, last } =
-    pageToken === '' ? await firstStart(parts, run, scope, log) : laterStart(run, scope, request);
+    pageToken === '' ? await firstStart(parts, run, request, log) : laterStart(run, scope, request);
 
   const merge = new HitMerge({ direction, limit, bytesMax });
   const retainedFrom = new Map<PinnedShard, number>();
@@ -62,8 +62,8 @@ export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRe
   };
 }
 
-async function firstStart(parts: QueryParts, run: QueryRun, scope: PageScope, query: LogQuery): Promise<Start> {
-  const { shards, gaps } = await matchingShards(parts, { text: scope.query, query, topics: scope.topics }, run.context);
+async function firstStart(parts: QueryParts, run: QueryRun, request: QueryRequest, query: LogQuery): Promise<Start> {
+  const { shards, gaps } = await matchingShards(parts, { ...request, text: request.query, query }, run.context);
   for (const gap of gaps) run.miss(gap);
   return { shards, isPartial: gaps.length > 0 };
 }

@@ -15,12 +15,12 @@ export async function metricResult(
   parsed: MetricQuery,
 ): Promise<Answer> {
   const { workers, configuration, environment } = parts;
-  const { query, topics } = request;
+  const { query } = request;
   const { signal } = run.context;
   if (request.pageToken !== '') throw invalidField('page_token', 'is for log queries; a metric query has no pages');
   const steps = stepsOf(request, environment.clock.wallMs());
   const limits = { series: configuration.query.series, resultBytes: configuration.query.resultBytes };
-  const { byLeaf, gaps } = await matchingShards(parts, { text: query, query: parsed, topics }, run.context);
+  const { byLeaf, gaps } = await matchingShards(parts, { ...request, text: query, query: parsed }, run.context);
   for (const gap of gaps) run.miss(gap);
 
   const leaves = byLeaf.map((shards, leaf) => {

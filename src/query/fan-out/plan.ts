@@ -4,7 +4,7 @@ import type { Gap } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import type { Query } from '../common/syntax.js';
 import { planTask, type QueryPlan } from '../scan/tasks.js';
-import { listShards, type ListingParts, type ShardListing } from './shard-listing.js';
+import { listShards, type ListingParts, type ListingRequest, type ShardListing } from './shard-listing.js';
 import type { PinnedShard } from './shards.js';
 
 type PlanParts = Pick<QueryParts, 'workers'>;
@@ -23,10 +23,10 @@ export interface MatchingShards extends ShardListing {
 /** As `listShards`, without the topics that the query cannot match. */
 export async function matchingShards(
   parts: PlanParts & ListingParts,
-  { text, query, topics }: { readonly text: string; readonly query: Query; readonly topics: readonly string[] },
+  { text, ...request }: ListingRequest & { readonly text: string },
   context: CallContext,
 ): Promise<MatchingShards> {
-  const { shards, gaps } = await listShards(parts, { topics, query }, context);
+  const { shards, gaps } = await listShards(parts, request, context);
   const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
   const plan: QueryPlan = await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal);
   const of = <Item extends PinnedShard | Gap>(items: readonly Item[], names: readonly string[]): Item[] => {

@@ -20,6 +20,13 @@ import { compareShards, gapOf, isUnreachable, shardOf, type PinnedShard } from '
 
 export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'>;
 
+export interface ListingRequest {
+  /** Each must be readable; empty for all that the query may match, as far as equalities on `topic` tell. */
+  readonly topics: readonly string[];
+  readonly allowMissingTopics?: boolean;
+  readonly query: Query;
+}
+
 export interface ShardListing {
   /** By topic and index; empty ones too. */
   readonly shards: readonly PinnedShard[];
@@ -33,13 +40,10 @@ const callsAtOnce = 32;
 /** A leader that hangs is given up after an election has had its time. */
 const answerWithinMs = 2 * leaderWaitMs;
 
-/**
- * @param topics each must exist and be readable; empty for all that the query may match, as far as equalities on `topic` tell
- * @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, STREAM_NAME_INVALID
- */
+/** @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, STREAM_NAME_INVALID */
 export async function listShards(
   parts: ListingParts,
-  { topics, query }: { readonly topics: readonly string[]; readonly query: Query },
+  { topics, query, allowMissingTopics = false }: ListingRequest,
   context: CallContext,
 ): Promise<ShardListing> {
   const lister = new Lister(parts, context);
@@ -51,7 +55,7 @@ export async function listShards(
   if (named === undefined) await lister.list('');
   else await lister.get([...new Set(named)].filter((name) => topicOfStream(name) === name));
   const missing = topics.find((topic) => lister.lacks(topic));
-  if (missing !== undefined) throw topicNotFound(missing);
+  if (missing !== undefined && !allowMissingTopics) throw topicNotFound(missing);
   return lister.listing();
 }
 

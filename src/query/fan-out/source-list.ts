@@ -10,7 +10,7 @@ import { invalidField, limitOf, timeOf } from './requests.js';
 /** Answers an encoded ListSourcesResponse without stats and gaps. */
 export async function sourceList(parts: QueryParts, run: QueryRun, request: ListSourcesRequest): Promise<Uint8Array> {
   const { sources: sourcesMax } = parts.configuration.query;
-  const { topics, by, namesOnly } = request;
+  const { by, namesOnly } = request;
   const { signal } = run.context;
   const selector = request.selector.trim() === '' ? '{}' : request.selector;
   const limit = limitOf(request.limit ?? sourcesMax, 'query.sources', sourcesMax);
@@ -19,7 +19,7 @@ export async function sourceList(parts: QueryParts, run: QueryRun, request: List
   if (query.type !== 'log' || query.stages.length > 0) {
     throw invalidField('selector', 'must be a selector alone, such as {app="web"}');
   }
-  const { shards, gaps } = await matchingShards(parts, { text: selector, query, topics }, run.context);
+  const { shards, gaps } = await matchingShards(parts, { ...request, text: selector, query }, run.context);
   for (const gap of gaps) run.miss(gap);
 
   const held = new Partials((partials) => parts.workers.run(mergeSourcesTask, { partials, limit }, [], signal));

@@ -123,7 +123,7 @@ class FilteredTail {
   }
 
   async #list(query: LogQuery): Promise<ShardListing> {
-    const { shards, gaps } = await listShards(this.#parts, { topics: this.#request.topics, query }, this.#context);
+    const { shards, gaps } = await listShards(this.#parts, { ...this.#request, query }, this.#context);
     const topics = new Set(shards.filter(({ stream }) => !this.#positions.has(stream)).map(({ topic }) => topic));
     const unjudged = [...topics].filter((topic) => !this.#ruledOut.has(topic));
     const matching = new Set(unjudged.length === 0 ? [] : (await this.#plan(unjudged)).topics[0]);

@@ -106,6 +106,8 @@ export interface QueryRequest {
   readonly pageToken: string;
   /** A shard that cannot be searched becomes a Gap, and does not fail the query. */
   readonly allowPartial: boolean;
+  /** A topic that does not exist is the same as an empty one. */
+  readonly allowMissingTopics: boolean;
 }
 
 /** Messages without hits and series report progress. */
@@ -134,6 +136,8 @@ export interface TailQueryRequest {
   readonly topics: readonly string[];
   /** Of TailQuery or Query. Empty: what is appended from now on. */
   readonly tailToken: string;
+  /** As in QueryRequest. */
+  readonly allowMissingTopics: boolean;
 }
 
 /** The first message comes at once, and one at least every read.tailKeepaliveMs. */
@@ -160,6 +164,8 @@ export interface ListSourcesRequest {
   /** 1 to query.sources, which is also the default. */
   readonly limit?: number | undefined;
   readonly allowPartial: boolean;
+  /** As in QueryRequest. */
+  readonly allowMissingTopics: boolean;
 }
 
 export interface Source {
@@ -824,6 +830,7 @@ function createBaseQueryRequest(): QueryRequest {
     limit: undefined,
     pageToken: "",
     allowPartial: false,
+    allowMissingTopics: false,
   };
 }
 
@@ -855,6 +862,9 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     }
     if (message.allowPartial !== false) {
       writer.uint32(72).bool(message.allowPartial);
+    }
+    if (message.allowMissingTopics !== false) {
+      writer.uint32(80).bool(message.allowMissingTopics);
     }
     return writer;
   },
@@ -944,6 +954,14 @@ export const QueryRequest: MessageFns<QueryRequest> = {
             message.allowPartial = reader.bool();
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.allowMissingTopics = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -970,6 +988,7 @@ export const QueryRequest: MessageFns<QueryRequest> = {
     message.limit = object.limit ?? undefined;
     message.pageToken = object.pageToken ?? "";
     message.allowPartial = object.allowPartial ?? false;
+    message.allowMissingTopics = object.allowMissingTopics ?? false;
     return message;
   },
 };
@@ -1116,7 +1135,7 @@ export const QueryResponse: MessageFns<QueryResponse> = {
 };
 
 function createBaseTailQueryRequest(): TailQueryRequest {
-  return { query: "", topics: [], tailToken: "" };
+  return { query: "", topics: [], tailToken: "", allowMissingTopics: false };
 }
 
 export const TailQueryRequest: MessageFns<TailQueryRequest> = {
@@ -1129,6 +1148,9 @@ export const TailQueryRequest: MessageFns<TailQueryRequest> = {
     }
     if (message.tailToken !== "") {
       writer.uint32(26).string(message.tailToken);
+    }
+    if (message.allowMissingTopics !== false) {
+      writer.uint32(32).bool(message.allowMissingTopics);
     }
     return writer;
   },
@@ -1170,6 +1192,14 @@ export const TailQueryRequest: MessageFns<TailQueryRequest> = {
             message.tailToken = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.allowMissingTopics = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1190,6 +1220,7 @@ export const TailQueryRequest: MessageFns<TailQueryRequest> = {
     message.query = object.query ?? "";
     message.topics = object.topics?.map((e) => e) || [];
     message.tailToken = object.tailToken ?? "";
+    message.allowMissingTopics = object.allowMissingTopics ?? false;
     return message;
   },
 };
@@ -1283,6 +1314,7 @@ function createBaseListSourcesRequest(): ListSourcesRequest {
     namesOnly: false,
     limit: undefined,
     allowPartial: false,
+    allowMissingTopics: false,
   };
 }
 
@@ -1311,6 +1343,9 @@ export const ListSourcesRequest: MessageFns<ListSourcesRequest> = {
     }
     if (message.allowPartial !== false) {
       writer.uint32(64).bool(message.allowPartial);
+    }
+    if (message.allowMissingTopics !== false) {
+      writer.uint32(72).bool(message.allowMissingTopics);
     }
     return writer;
   },
@@ -1392,6 +1427,14 @@ export const ListSourcesRequest: MessageFns<ListSourcesRequest> = {
             message.allowPartial = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.allowMissingTopics = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1417,6 +1460,7 @@ export const ListSourcesRequest: MessageFns<ListSourcesRequest> = {
     message.namesOnly = object.namesOnly ?? false;
     message.limit = object.limit ?? undefined;
     message.allowPartial = object.allowPartial ?? false;
+    message.allowMissingTopics = object.allowMissingTopics ?? false;
     return message;
   },
 };
