@@ -22,6 +22,12 @@ export interface Api {
     request: RequestInit<Name>,
     context: RequestContext,
   ): Promise<ResponseOf<Name>>;
+  /** The same with the answer still encoded, for a worker thread to decode. */
+  callEncoded<Name extends UnaryMethodName>(
+    name: Name,
+    request: RequestInit<Name>,
+    context: RequestContext,
+  ): Promise<Buffer>;
   /** Begins with the first `next`. A message is made when the one before was taken; leaving the loop ends the call. */
   stream<Name extends ServerStreamMethodName>(
     name: Name,

@@ -27,12 +27,21 @@ export class LocalApi implements Api {
     request: RequestInit<Name>,
     context: RequestContext,
   ): Promise<ResponseOf<Name>> {
+    const { response } = methods[name] as Method<unknown, ResponseOf<Name>>;
+    return response.decode(await this.callEncoded(name, request, context));
+  }
+
+  async callEncoded<Name extends UnaryMethodName>(
+    name: Name,
+    request: RequestInit<Name>,
+    context: RequestContext,
+  ): Promise<Buffer> {
     const method = methods[name] as Method<unknown, ResponseOf<Name>>;
     const bytes = encodeRequest(method.request, request, this.#encoded.requestBytesMax);
     const call = new LocalCall(this.#clock, context);
     try {
       call.signal.throwIfAborted();
-      return method.response.decode(await orAborted(this.#encoded.unary(method, bytes, call), call.signal));
+      return await orAborted(this.#encoded.unary(method, bytes, call), call.signal);
     } finally {
       call.end();
     }

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Api } from '../../api/api.js';
 import { LogboomError } from '../../base/errors.js';
 import type { Exchange, Route } from './server/exchange.js';
+import { withProtoNames } from './server/proto-names.js';
 import { Query } from './server/query.js';
 
 /** These bodies are parsed on the thread that runs consensus. */
@@ -83,16 +84,4 @@ async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promis
   if (parsed.success) return parsed.data;
   const problems = parsed.error.issues.map(({ path, message }) => `${path.join('.') || 'the body'}: ${message}`);
   throw new LogboomError('INVALID_ARGUMENT', problems.join('; '));
-}
-
-function withProtoNames(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withProtoNames);
-  if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, inner]) => [
-      key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-      // The only maps of these messages; their keys are data.
-      key === 'details' ? inner : withProtoNames(inner),
-    ]),
-  );
 }

@@ -3,6 +3,7 @@ import { get, type IncomingMessage } from 'node:http';
 import { expect, it } from 'vitest';
 import { contextParameters, readParameters } from '../../../src/protocols/http/records/read-routes.js';
 import { ServedCommands } from '../../cli/served-commands.js';
+import { eventsOf, nextData } from './events.js';
 import { checkedFetch, operations } from './openapi.js';
 
 const served = new ServedCommands(['--partitions=2', '--api-enabled', '--read-tail-keepalive-ms=100']);
@@ -24,25 +25,6 @@ const valuesOf = ({ records }: Pick<Page, 'records'>): string[] => records.map((
 
 function open(path: string, headers = {}): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => get(urlOf(path), { headers, agent: false }, resolve).on('error', reject));
-}
-
-/** The fields of each block of an event stream, which is split into lines as a browser splits it. */
-async function* eventsOf(response: IncomingMessage): AsyncGenerator<Record<string, string | undefined>, void> {
-  let text = '';
-  for await (const chunk of response.setEncoding('utf8')) {
-    const blocks = (text + String(chunk)).replaceAll(/\r\n?/g, '\n').split('\n\n');
-    text = blocks.pop()!;
-    for (const block of blocks) {
-      yield Object.fromEntries(block.split('\n').map((line) => line.split(/: (.*)/s, 2) as [string, string]));
-    }
-  }
-}
-
-async function nextData(events: ReturnType<typeof eventsOf>): Promise<Record<string, string | undefined>> {
-  for (;;) {
-    const event = (await events.next()).value!;
-    if (event['data'] !== undefined) return event;
-  }
 }
 
 it('takes the parameters that the OpenAPI file describes', () => {

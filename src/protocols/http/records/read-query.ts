@@ -20,12 +20,17 @@ export interface ReadSource extends Omit<Rendering, 'isBackward'> {
 export type ReadStart = Pick<RequestInit<'Read'>, 'sinceUnixMs' | 'last' | 'fromSeq' | 'pageToken'>;
 
 export function sourceOf(topic: string, query: Query<(typeof sourceParameters)[number]>): ReadSource {
-  const format = query.text('format') ?? 'json';
-  if (format !== 'json' && format !== 'lines') throw badParameter('format', 'must be json or lines');
+  const format = formatOf(query);
   const shard = query.count('shard', topicShardsMax - 1);
   const fields = { acceptCodecs: Object.values(Codec), bound: isSet(query, 'stale') ? { stale: true } : undefined };
   // The name of a further shard, such as `web#2`, says which one it is.
   return { name: shardName(topic, shard ?? 0), shard: shard ?? (shardIndexOf(topic) || undefined), format, fields };
+}
+
+export function formatOf(query: Query<'format'>): Rendering['format'] {
+  const format = query.text('format') ?? 'json';
+  if (format !== 'json' && format !== 'lines') throw badParameter('format', 'must be json or lines');
+  return format;
 }
 
 export function startOf(query: Query<(typeof startParameters)[number]>, nowMs: number): ReadStart {

@@ -1,13 +1,13 @@
 /** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
 import { Budget, waitingReads } from '../../../api/common/budget.js';
-import type { Timer } from '../../../base/ports/clock.js';
 import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, Route } from '../server/exchange.js';
 import { badParameter, Query } from '../server/query.js';
-import { follow } from './follow.js';
+import { headersOfLines, SendBudget, write } from '../server/sending.js';
+import { followRecords } from './follow.js';
 import { isSet, sourceOf, sourceParameters, startOf, startParameters } from './read-query.js';
-import { chunkBytes, write, writeRecords, type Rendering } from './rendered-records.js';
+import { chunkBytes, writeRecords, type Rendering } from './rendered-records.js';
 
 export const readParameters = [...startParameters, 'limit', 'reverse', 'follow', ...sourceParameters] as const;
 export const contextParameters = ['seq', 'before', 'after', 'same_producer', ...sourceParameters] as const;
@@ -33,8 +33,7 @@ export function readRoutes(parts: ListenerParts): Route[] {
 
 class HttpReads {
   readonly #parts: ListenerParts;
-  /** Of pages on their way to callers, which the API's own budget does not count any more. */
-  #budget: Budget | undefined;
+  #budget: SendBudget | undefined;
 
   constructor(parts: ListenerParts) {
     this.#parts = parts;
@@ -53,7 +52,7 @@ class HttpReads {
         throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot go with follow');
       // A browser comes back with the same URL, and this header.
       const pageToken = exchange.header('last-event-id');
-      return follow(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
+      return followRecords(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
     }
     const request = { ...source.fields, ...start, limit, maxBytes, direction: isBackward ? 1 : 0 };
     return this.#answer(exchange, { ...source, isBackward }, async () => {
@@ -95,35 +94,23 @@ class HttpReads {
     });
   }
 
-  async #answer(exchange: Exchange, rendering: Rendering, read: () => Promise<Page>): Promise<void> {
+  #answer(exchange: Exchange, rendering: Rendering, read: () => Promise<Page>): Promise<void> {
     const { configuration, environment, workers } = this.#parts;
-    const { inFlightBytes, waitingItems, sendTimeoutMs } = configuration.read;
     const { response } = exchange;
-    const budget = (this.#budget ??= new Budget(inFlightBytes, waitingReads(waitingItems)));
-    const release = await budget.acquire(maxBytes + chunkBytes, exchange.signal);
-    let timer: Timer | undefined;
-    // As over gRPC, a caller may be slow for as long as nobody waits for its memory.
-    const limitSending = (): void => {
-      timer = environment.clock.setTimer(sendTimeoutMs, () => (budget.isAwaited ? response.destroy() : limitSending()));
-    };
-    try {
+    const { inFlightBytes, waitingItems, sendTimeoutMs } = configuration.read;
+    this.#budget ??= new SendBudget(
+      environment.clock,
+      sendTimeoutMs,
+      new Budget(inFlightBytes, waitingReads(waitingItems)),
+    );
+    return this.#budget.hold(exchange, maxBytes + chunkBytes, async (onSending) => {
       const { batches, facts } = await read();
-      limitSending();
+      onSending();
       const isJson = rendering.format === 'json';
       response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
       if (isJson) await write(exchange, '{"records":[');
       await writeRecords(exchange, workers, batches, rendering);
       response.end(isJson ? `],${JSON.stringify(facts).slice(1)}\n` : '');
-    } finally {
-      timer?.cancel();
-      release();
-    }
+    });
   }
-}
-
-function headersOfLines(facts: Page['facts']): Record<string, string> {
-  const headers = Object.entries(facts).map(
-    ([name, value]) => [`x-logboom-${name.replaceAll('_', '-')}`, String(value)] as const,
-  );
-  return { 'content-type': 'text/plain; charset=utf-8', ...Object.fromEntries(headers) };
 }

@@ -5,6 +5,7 @@
 import type { Workers } from '../../../platform/worker-pool.js';
 import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
 import type { Exchange } from '../server/exchange.js';
+import { write } from '../server/sending.js';
 
 export interface Rendering {
   /** `json`: objects with commas between. */
@@ -57,20 +58,6 @@ export async function writeRecords(
     await write(exchange, bytes);
     left = after(left, recordCount, isBackward);
   }
-}
-
-/** Resolves when the connection has taken the bytes. */
-export function write({ response, signal }: Exchange, bytes: Uint8Array | string): Promise<void> {
-  signal.throwIfAborted();
-  if (response.write(bytes)) return Promise.resolve();
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal.reason as Error);
-    signal.addEventListener('abort', onAbort, { once: true });
-    response.once('drain', () => {
-      signal.removeEventListener('abort', onAbort);
-      resolve();
-    });
-  });
 }
 
 /** The slices that fill about one chunk. */

@@ -16,6 +16,8 @@ export interface Route {
   readonly protocol?: string;
   /** It needs no token, and so must tell nothing of records or of the cluster. */
   readonly isPublic?: boolean;
+  /** It takes requests for a WebSocket (web-socket.ts). Other routes ignore the header `Upgrade`. */
+  readonly isWebSocket?: boolean;
   /** Answers with `send` or `json`, or writes to `response` and resolves when it has ended that. What it throws is sent. */
   handle(exchange: Exchange): Promise<void> | void;
   /** In place of the JSON of the API. */
@@ -72,6 +74,11 @@ export class Exchange {
   /** An answer without an end of its own must end when this aborts. */
   get draining(): AbortSignal {
     return this.#parts.draining;
+  }
+
+  /** Whether the connection is the route's, to make a WebSocket of. */
+  get isWebSocket(): boolean {
+    return (this.request as { upgrade?: boolean }).upgrade === true;
   }
 
   /** From the path, else `X-Logboom-Topic`, else `X-Scope-OrgID`, else the listener's setting. */

@@ -16,6 +16,7 @@ import { BodyReader, type BodyReaderParts } from './body.js';
 import { refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
 import { errorJson, HttpError, jsonBody, retryAfterSeconds, statusOf } from './errors.js';
 import { Exchange, type ExchangeParts, type Route } from './exchange.js';
+import { requestClass, responseToUpgrade } from './upgrades.js';
 
 export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
   readonly defaultTopic: string;
@@ -90,6 +91,7 @@ export class HttpServer {
       connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
       keepAliveTimeout: keepAliveMs,
       maxHeaderSize: headerBytesMax,
+      IncomingMessage: requestClass((request) => this.#isForWebSocket(request)),
     };
     const server = tls
       ? https.createServer({ ...options, ...tls, handshakeTimeout: receiveTimeoutMs })
@@ -98,6 +100,10 @@ export class HttpServer {
     server.on('connection', (socket: Socket) => keepWhileOpen(this.#sockets, socket));
     server.on(tls ? 'secureConnection' : 'connection', (socket: Socket) => void this.#admit(socket));
     server.on('request', this.#accept).on('checkContinue', this.#accept);
+    server.on('upgrade', (request: http.IncomingMessage, _socket, head: Buffer) => {
+      const response = responseToUpgrade(request, head);
+      if (response !== undefined) void this.#serve(request, response);
+    });
     this.#server = server;
   }
 
@@ -144,6 +150,11 @@ export class HttpServer {
     if (this.#admitted.size >= this.#parts.connectionsMax) return false;
     keepWhileOpen(this.#admitted, socket);
     return true;
+  }
+
+  #isForWebSocket({ method, url = '', headers }: http.IncomingMessage): boolean {
+    if (method !== 'GET' || headers.upgrade?.toLowerCase() !== 'websocket') return false;
+    return (this.#router.find(method, url)?.store as Route | undefined)?.isWebSocket ?? false;
   }
 
   readonly #accept = (request: http.IncomingMessage, response: http.ServerResponse): void => {

@@ -10,9 +10,10 @@ export function badParameter(name: string, problem: string): LogboomError {
 export class Query<Name extends string> {
   readonly #parameters: URLSearchParams;
 
-  /** A misspelt parameter is refused: ignoring it would do something else than what was asked. */
-  constructor(parameters: URLSearchParams, known: readonly Name[]) {
+  /** With `known`, a misspelt parameter is refused: ignoring it would do something else than what was asked. */
+  constructor(parameters: URLSearchParams, known?: readonly Name[]) {
     this.#parameters = parameters;
+    if (known === undefined) return;
     for (const name of parameters.keys())
       if (!known.includes(name as Name))
         throw badParameter(name, `is unknown; this route takes ${known.join(', ') || 'none'}`);

@@ -1,0 +1,12 @@
+/** A message of the API with the field names of proto/. */
+export function withProtoNames(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withProtoNames);
+  if (typeof value !== 'object' || value === null) return value;
+  return Object.fromEntries(
+    Object.entries(value).map(([key, inner]) => [
+      key.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+      // The only maps of these messages; their keys are data.
+      key === 'details' ? inner : withProtoNames(inner),
+    ]),
+  );
+}

@@ -1,0 +1,39 @@
+/** Lets a request for a WebSocket take the way of all requests. */
+import { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+
+/**
+ * A server with a listener for `upgrade` gives it every request that offers one, and reads no body of these. But Java's client and
+ * `curl --http2` offer HTTP/2 along with their records. Node 20 decides by the request's field `upgrade`, and has no option for it.
+ */
+export function requestClass(isWanted: (request: IncomingMessage) => boolean): typeof IncomingMessage {
+  return class extends IncomingMessage {
+    /** Not a private field: the base class sets it in its constructor. */
+    declare offersUpgrade: boolean;
+
+    get upgrade(): boolean {
+      return this.offersUpgrade && (this.method === 'CONNECT' || isWanted(this));
+    }
+
+    set upgrade(offersUpgrade: boolean) {
+      this.offersUpgrade = offersUpgrade;
+    }
+  };
+}
+
+/** For a refusal, and for its event `close`. Undefined when the connection is still busy with an earlier request. */
+export function responseToUpgrade(request: IncomingMessage, head: Buffer): ServerResponse | undefined {
+  const { socket } = request;
+  const close = (): Socket => socket.destroy();
+  socket.on('error', close).once('end', close);
+  const response = new ServerResponse(request);
+  response.shouldKeepAlive = false;
+  try {
+    response.assignSocket(socket);
+  } catch {
+    close();
+    return undefined;
+  }
+  if (head.length > 0) socket.unshift(head);
+  return response.once('finish', () => socket.destroySoon());
+}
