@@ -4,8 +4,8 @@ info:
   version: '1'
   license: { name: Apache-2.0, identifier: Apache-2.0 }
   description: >-
-    Records, topics and the status of a Logboom cluster. Any node takes any request. Later versions may add fields to answers. The
-    same port takes OTLP and Loki push, which their own specifications describe.
+    Records, search, topics and the status of a Logboom cluster. Any node takes any request. Later versions may add fields to answers. The
+    same port serves OTLP and Loki's API, which their own specifications describe.
 servers:
   - url: /
 security:
@@ -193,6 +193,139 @@ paths:
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/query:
+    get:
+      operationId: query
+      summary: Run a LogQL query, or follow one
+      description: >-
+        A log query finds hits from since up to, but without, until; they are ordered by event time, topic, shard and seq. A metric
+        query is evaluated at until, or with a step at since, since + step and so on.
+      parameters: &queryParameters
+        - { name: query, in: query, description: 'LogQL; always needed.', schema: { type: string } }
+        - $ref: '#/components/parameters/topics'
+        - $ref: '#/components/parameters/since'
+        - $ref: '#/components/parameters/sinceUnixNanos'
+        - $ref: '#/components/parameters/until'
+        - $ref: '#/components/parameters/untilUnixNanos'
+        - $ref: '#/components/parameters/allowPartial'
+        - { name: step, in: query, description: 'A duration such as `30s`. It needs since.', schema: { type: string } }
+        - name: limit
+          in: query
+          description: Hits of the page, up to the setting query.hits.
+          schema: { type: integer, minimum: 1, default: 100 }
+        - { name: reverse, in: query, description: Newest first., schema: { type: boolean, default: false } }
+        - name: page_token
+          in: query
+          description: With the same query, topics, times and reverse as before.
+          schema: { type: string }
+        - name: follow
+          in: query
+          description: 'Hits among new records, as `Accept: text/event-stream` gives. Only with query, topic, format and tail_token.'
+          schema: { type: boolean, default: false }
+        - name: tail_token
+          in: query
+          description: Where following begins; of a page, or the id of an event. By default with what is appended from now on.
+          schema: { type: string }
+        - { name: Last-Event-ID, in: header, description: It wins over tail_token., schema: { type: string } }
+        - $ref: '#/components/parameters/readFormat'
+      responses:
+        '200': { $ref: '#/components/responses/QueryResult' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: postQuery
+      summary: The same, for long queries and tokens
+      parameters: *queryParameters
+      requestBody:
+        description: Any of the parameters, in place of the URL. At most 256 KiB.
+        content:
+          application/json:
+            schema: { type: object }
+          application/x-www-form-urlencoded:
+            schema: { type: object }
+      responses:
+        '200': { $ref: '#/components/responses/QueryResult' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/query/sources:
+    get:
+      operationId: listSources
+      summary: List the label sets that have records, with counts
+      parameters:
+        - { name: selector, in: query, description: 'Such as `{app="web"}`.', schema: { type: string } }
+        - $ref: '#/components/parameters/topics'
+        - $ref: '#/components/parameters/since'
+        - $ref: '#/components/parameters/sinceUnixNanos'
+        - $ref: '#/components/parameters/until'
+        - $ref: '#/components/parameters/untilUnixNanos'
+        - $ref: '#/components/parameters/allowPartial'
+        - name: by
+          in: query
+          description: Labels, with commas between. Sources that agree in these are counted as one.
+          schema: { type: string }
+        - name: names_only
+          in: query
+          description: Answers label_names in place of sources.
+          schema: { type: boolean, default: false }
+        - name: limit
+          in: query
+          description: Up to the setting query.sources, which is also the default.
+          schema: { type: integer, minimum: 1 }
+      responses:
+        '200':
+          description: Ascending.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [truncated, gaps, stats]
+                properties:
+                  sources:
+                    type: array
+                    items:
+                      type: object
+                      required: [labels, records, bytes]
+                      properties:
+                        labels: { $ref: '#/components/schemas/Labels' }
+                        records: { type: integer, format: int64 }
+                        bytes: { type: integer, format: int64 }
+                  label_names: { type: array, items: { type: string } }
+                  truncated: { type: boolean, description: There are more than the limit. }
+                  gaps: { $ref: '#/components/schemas/Gaps' }
+                  stats: { $ref: '#/components/schemas/QueryStats' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/query/context:
+    get:
+      operationId: getSourceContext
+      summary: Read the lines around a hit that have its source
+      description: The source of a record is its label set; among records without labels, its producer.
+      parameters:
+        - { name: topic, in: query, required: true, schema: { type: string } }
+        - { name: shard, in: query, required: true, schema: { type: integer, minimum: 0, maximum: 255 } }
+        - { name: seq, in: query, required: true, schema: { type: integer, format: int64, minimum: 0 } }
+        - { name: before, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
+        - { name: after, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
+        - $ref: '#/components/parameters/readFormat'
+      responses:
+        '200':
+          description: Ascending by seq, with the record that was named.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [hits, truncated]
+                properties:
+                  hits: { type: array, items: { $ref: '#/components/schemas/Hit' } }
+                  truncated: { type: boolean, description: The search for neighbours stopped at query.contextBytes. }
+            text/plain:
+              schema: { type: string, description: 'Each line and a line feed, with the header X-Logboom-Truncated.' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/topics:
     get:
       operationId: listTopics
@@ -325,7 +458,52 @@ components:
       in: query
       description: Any replica answers with what it has, also while there is no leader.
       schema: { type: boolean, default: false }
+    topics:
+      name: topic
+      in: query
+      description: Only these topics. By default all that the token may read.
+      schema: { type: array, items: { type: string } }
+    since:
+      name: since
+      in: query
+      description: A time (`2026-01-31T12:00:00.5Z`), or how long ago (`10m`). It is compared with the event time.
+      schema: { type: string }
+    sinceUnixNanos: { name: since_unix_nanos, in: query, description: In place of since., schema: { type: string } }
+    until: { name: until, in: query, description: Written as since is., schema: { type: string } }
+    untilUnixNanos: { name: until_unix_nanos, in: query, description: In place of until., schema: { type: string } }
+    allowPartial:
+      name: allow_partial
+      in: query
+      description: A shard that cannot be searched becomes a gap, and does not fail the request.
+      schema: { type: boolean, default: false }
   responses:
+    QueryResult:
+      description: The hits and the tokens of a log query, or the series of a metric query.
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [type, gaps, stats]
+            properties:
+              type: { type: string, enum: [hits, matrix, vector, scalar] }
+              hits: { type: array, items: { $ref: '#/components/schemas/Hit' } }
+              series: { type: array, items: { $ref: '#/components/schemas/Series' } }
+              next_page_token: { type: string, description: Empty after the last page. }
+              tail_token: { type: string, description: Follows exactly the records that the query did not see. }
+              gaps: { $ref: '#/components/schemas/Gaps' }
+              stats: { $ref: '#/components/schemas/QueryStats' }
+        text/plain:
+          schema:
+            type: string
+            description: >-
+              Each line and a line feed. A page has the headers X-Logboom-Next-Page-Token, X-Logboom-Tail-Token and
+              X-Logboom-Gaps, the number of its gaps.
+        text/event-stream:
+          schema:
+            type: string
+            description: >-
+              The data of an event is an object with `hits` and `gaps`, and its id is a tail token. The last event, of the type
+              `failure`, has a Failure as its data.
     Topic:
       description: The topic.
       content:
@@ -385,6 +563,65 @@ components:
         oneOf:
           - type: string
           - { type: array, items: { type: string } }
+    Hit:
+      type: object
+      required: [topic, shard, seq, time, time_unix_nanos, labels]
+      properties:
+        topic: { type: string }
+        shard: { type: integer }
+        seq: { type: integer, format: int64 }
+        time: { type: string, description: 'The event time, in RFC 3339 with nanoseconds.' }
+        time_unix_nanos: { type: string }
+        line: { type: string, description: When it is UTF-8. }
+        line_base64: { type: string, description: When it is not. }
+        labels: { $ref: '#/components/schemas/Labels' }
+        attributes: { $ref: '#/components/schemas/Labels' }
+        parsed: { $ref: '#/components/schemas/Labels' }
+    Labels:
+      type: object
+      description: By their names in LogQL.
+      additionalProperties: { type: string }
+    Series:
+      type: object
+      required: [labels, times_unix_ms, values]
+      properties:
+        labels: { $ref: '#/components/schemas/Labels' }
+        times_unix_ms: { type: array, items: { type: integer, format: int64 } }
+        values:
+          type: array
+          description: One for each time.
+          items:
+            oneOf:
+              - type: number
+              - { type: string, enum: [NaN, Infinity, -Infinity] }
+    Gaps:
+      type: array
+      description: Records that the answer lacks. It is complete when there is no gap.
+      items:
+        type: object
+        description: The message Gap of query.proto.
+        required: [topic, shard, reason, message, from_seq, to_seq]
+        properties:
+          topic: { type: string }
+          shard: { type: integer }
+          reason: { type: string }
+          message: { type: string }
+          from_seq: { type: integer, format: int64 }
+          to_seq: { type: integer, format: int64 }
+    QueryStats:
+      type: object
+      description: The message QueryStats of query.proto, which explains its fields.
+      properties:
+        shards: { type: integer, format: int64 }
+        blocks_skipped: { type: integer, format: int64 }
+        blocks_counted: { type: integer, format: int64 }
+        blocks_scanned: { type: integer, format: int64 }
+        records_scanned: { type: integer, format: int64 }
+        records_unindexed: { type: integer, format: int64 }
+        bytes_scanned: { type: integer, format: int64 }
+        records_done: { type: integer, format: int64 }
+        records_total: { type: integer, format: int64 }
+        elapsed_ms: { type: number }
     AppendResult:
       type: object
       required: [accepted, rejected, problems]

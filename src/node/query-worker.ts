@@ -1,8 +1,18 @@
 /** The module of the query pool's threads: all that they can do. */
 import { serveTasks } from '../platform/worker-pool.js';
+import { renderSearchTask } from '../protocols/http/search/render-task.js';
+import { lokiTasks } from '../protocols/loki/search/tasks.js';
 import { neighboursTask } from '../query/follow/neighbours-task.js';
 import { evaluateTask, mergeSamplesTask } from '../query/metrics/tasks.js';
 import { scanTasks } from '../query/scan/tasks.js';
 import { writeSegmentTask } from '../query/index/tasks.js';
 
-serveTasks([writeSegmentTask, mergeSamplesTask, evaluateTask, neighboursTask, ...scanTasks]);
+serveTasks([
+  writeSegmentTask,
+  mergeSamplesTask,
+  evaluateTask,
+  neighboursTask,
+  ...scanTasks,
+  renderSearchTask,
+  ...lokiTasks,
+]);

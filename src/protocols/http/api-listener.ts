@@ -6,12 +6,19 @@ import { adminRoutes } from './admin-routes.js';
 import { openApiRoute } from './openapi-route.js';
 import { appendRoute } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
+import { searchRoutes } from './search/search-routes.js';
 import type { Route } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
 
 /** The routes that proto/openapi.yaml describes. */
 export function apiRoutes(parts: ListenerParts): Route[] {
-  return [appendRoute(parts.sink), ...readRoutes(parts), ...adminRoutes(parts.api), openApiRoute()];
+  return [
+    appendRoute(parts.sink),
+    ...readRoutes(parts),
+    ...searchRoutes(parts),
+    ...adminRoutes(parts.api),
+    openApiRoute(),
+  ];
 }
 
 /** @param otherRoutes those of other protocols */

@@ -1,4 +1,4 @@
-/** Loki's push API. */
+/** Loki's API: push, and the routes of search/. */
 import { LogboomError } from '../../base/errors.js';
 import type { IngestResult } from '../../ingest/sink.js';
 import type { ListenerParts } from '../common/listener.js';
@@ -6,14 +6,16 @@ import type { Body } from '../http/server/errors.js';
 import type { Exchange, Route } from '../http/server/exchange.js';
 import { lokiJson } from './json-format.js';
 import { lokiProtobuf } from './protobuf-format.js';
+import { lokiSearchRoutes } from './search/search-routes.js';
 
 const protocol = 'loki';
 
-/** Senders copy the first line of an error into their own log. */
+/** Senders copy the first line of an error into their own log, and Grafana shows all of it. */
 const textBody = (text: string): Body => ({ type: 'text/plain; charset=utf-8', content: `${text}\n` });
 const errorBody = ({ reason, message }: LogboomError): Body => textBody(`${reason}: ${message}`);
 
-export function lokiRoutes({ sink, isReady }: Pick<ListenerParts, 'sink' | 'isReady'>): Route[] {
+export function lokiRoutes(parts: ListenerParts): Route[] {
+  const { sink, isReady } = parts;
   const push = async (exchange: Exchange): Promise<void> => {
     const { topic, context } = exchange;
     sink.authorize(topic, context);
@@ -31,6 +33,7 @@ export function lokiRoutes({ sink, isReady }: Pick<ListenerParts, 'sink' | 'isRe
   return [
     { method: 'POST', path: '/loki/api/v1/push', protocol, handle: push, errorBody },
     { method: 'GET', path: '/ready', isPublic: true, handle: ready, errorBody },
+    ...lokiSearchRoutes(parts).map((route) => ({ ...route, errorBody })),
   ];
 }
 

@@ -1,0 +1,59 @@
+/** The range of event times that a request asks for. */
+import { parseDurationMs } from '../../../base/units.js';
+import { TimeParser } from '../../../parsers/time.js';
+import { badParameter, type Query } from '../server/query.js';
+
+export const timeParameters = ['since', 'since_unix_nanos', 'until', 'until_unix_nanos'] as const;
+
+export interface AskedTime {
+  readonly fields: { readonly startUnixNanos: string | undefined; readonly endUnixNanos: string | undefined };
+  /** A bound was given as how long ago. */
+  readonly isRelative: boolean;
+}
+
+const nanosMax = 2n ** 63n - 1n;
+
+/** Times beyond the years 1677 to 2262, which no record has, become the nearest that a request can hold. */
+export function asField(nanos: bigint): string {
+  return String(nanos > nanosMax ? nanosMax : nanos < -nanosMax ? -nanosMax : nanos);
+}
+
+export const nanosOfMs = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n;
+
+/** Of RFC 3339 and the other dates of docs/values.md. */
+export function nanosOfDate(text: string): bigint | undefined {
+  const parser = new TimeParser();
+  return Number.isNaN(Number(text)) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
+}
+
+export function timeOf(query: Query<(typeof timeParameters)[number]>, nowMs: number): AskedTime {
+  let isRelative = false;
+  const bound = (name: 'since' | 'until'): string | undefined => {
+    const text = query.text(name);
+    const number = query.text(`${name}_unix_nanos`);
+    if (number !== undefined) {
+      if (text !== undefined) throw badParameter(`${name}_unix_nanos`, `cannot go with ${name}`);
+      if (!/^-?\d{1,30}$/.test(number)) throw badParameter(`${name}_unix_nanos`, 'must be a whole number');
+      return asField(BigInt(number));
+    }
+    if (text === undefined) return undefined;
+    const nanos = nanosOfDate(text);
+    if (nanos !== undefined) return asField(nanos);
+    const agoMs = durationMsOf(text);
+    if (agoMs === undefined)
+      throw badParameter(
+        name,
+        'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m',
+      );
+    isRelative = true;
+    return asField(nanosOfMs(nowMs - agoMs));
+  };
+  const fields = { startUnixNanos: bound('since'), endUnixNanos: bound('until') };
+  return { fields, isRelative };
+}
+
+/** Of `500ms`, `10m` or `1h30m`. */
+export function durationMsOf(text: string): number | undefined {
+  const ms = text.length > 100 ? undefined : parseDurationMs(text);
+  return typeof ms === 'number' ? ms : undefined;
+}

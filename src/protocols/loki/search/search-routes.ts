@@ -1,0 +1,45 @@
+/** The routes of Loki that Grafana and logcli read with. Those of its ruler and `buildinfo` are 404, which tells Grafana so. */
+import type { ListenerParts } from '../../common/listener.js';
+import { Searches } from '../../http/search/searches.js';
+import type { Route } from '../../http/server/exchange.js';
+import { parametersOf } from '../../http/server/form.js';
+import * as metadata from './metadata.js';
+import { instantQuery, rangeQuery } from './queries.js';
+import { LokiRequest } from './request.js';
+import { tail } from './tail.js';
+
+type Handler = (searches: Searches, request: LokiRequest) => Promise<void>;
+
+const handlers: Readonly<Record<string, Handler>> = {
+  query: instantQuery,
+  query_range: rangeQuery,
+  labels: metadata.labels,
+  label: metadata.labels,
+  'label/:name/values': metadata.labelValues,
+  series: metadata.series,
+  'index/stats': metadata.indexStats,
+  'index/volume': metadata.volume,
+  'index/volume_range': metadata.volumeRange,
+  detected_labels: metadata.detectedLabels,
+  detected_fields: metadata.detectedFields,
+  'detected_field/:name/values': metadata.detectedFields,
+};
+
+export function lokiSearchRoutes(parts: ListenerParts): Route[] {
+  const searches = new Searches(parts);
+  const route = (method: Route['method'], name: string, handler: Handler): Route => ({
+    method,
+    path: `/loki/api/v1/${name}`,
+    async handle(exchange) {
+      const parameters = await parametersOf(exchange);
+      await handler(searches, new LokiRequest(exchange, parameters, parts.environment.clock.wallMs()));
+    },
+  });
+  return [
+    ...Object.entries(handlers).flatMap(([name, handler]) => [
+      route('GET', name, handler),
+      route('POST', name, handler),
+    ]),
+    { ...route('GET', 'tail', tail), isWebSocket: true },
+  ];
+}

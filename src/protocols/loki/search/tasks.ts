@@ -1,0 +1,6 @@
+/** What these routes need of the query pool. */
+import { lokiFieldsTask } from './fields-task.js';
+import { lokiResultTask } from './result-task.js';
+import { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
+
+export const lokiTasks = [lokiResultTask, lokiSourcesTask, lokiSelectorTask, lokiVolumeTask, lokiFieldsTask];
