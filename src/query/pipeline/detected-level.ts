@@ -66,6 +66,7 @@ function levelIn(fields: RecordView['labels']): string | undefined {
 function levelOfLine(bytes: Buffer, start: number, lineEnd: number): string {
   const end = Math.min(lineEnd, start + examinedBytesMax);
   let firstWord: string | undefined;
+  let quotedField: string | undefined;
   let valueStart = -1;
   for (let at = start; at < end; at += 1) {
     if (isAlphanumeric[bytes[at] as number] === 0) continue;
@@ -75,15 +76,18 @@ function levelOfLine(bytes: Buffer, start: number, lineEnd: number): string {
     const word = at - from < 3 ? undefined : wordAt(bytes, from, at);
     if (word === undefined) continue;
     if (word.level === undefined) valueStart = startOfValue(bytes, at, end);
-    else if (from === valueStart) return word.level;
-    else if (firstWord === undefined && standsAlone(bytes, from, at, start, lineEnd)) {
+    else if (from === valueStart) {
+      // A field within another's value, such as `msg="set level=debug"`, counts only if the line has no other.
+      if (!isInQuotes(bytes, start, bytes[from - 1] === 0x22 ? from - 1 : from)) return word.level;
+      quotedField ??= word.level;
+    } else if (firstWord === undefined && standsAlone(bytes, from, at, start, lineEnd)) {
       const isInCapitals = (bytes[at - 1] as number) < 0x61;
-      // Such a line is not JSON, and logfmt has no word in capitals on its own.
+      // Plain text that has come to its level, as most does early: the rest need not be read.
       if (isInCapitals && bytes[start] !== 0x7b && !hasField(bytes, start, from)) return word.level;
       if (isInCapitals || !word.needsCapitals) firstWord = word.level;
     }
   }
-  return firstWord ?? 'unknown';
+  return quotedField ?? firstWord ?? 'unknown';
 }
 
 function slotOf(bytes: Buffer, start: number, end: number): number {
@@ -123,6 +127,12 @@ function standsAlone(bytes: Buffer, from: number, to: number, start: number, end
   // `app.ERROR:` and `-WARN-` are the formats of loggers.
   if ((bytes[to - 1] as number) < 0x61) return true;
   return before !== 0x2e && before !== 0x2d && !((after === 0x2e || after === 0x2d) && isAlphanumeric[next] === 1);
+}
+
+function isInQuotes(bytes: Buffer, start: number, position: number): boolean {
+  let isInside = false;
+  for (let at = start; at < position; at += bytes[at] === 0x5c ? 2 : 1) if (bytes[at] === 0x22) isInside = !isInside;
+  return isInside;
 }
 
 function hasField(bytes: Buffer, start: number, end: number): boolean {

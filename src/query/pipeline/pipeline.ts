@@ -16,7 +16,7 @@ import { StoredView, ViewEntry } from './plain-entry.js';
 import { regexpParser } from './regexp-parser.js';
 import { compileSelector } from './selector.js';
 import type { CompiledStage, Known, Place, Verdict, View } from './stage.js';
-import { isErrorLabel } from './stage.js';
+import { errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
 
 export { compileLabelFilter } from './label-filter.js';
 
@@ -54,7 +54,8 @@ class CompiledPipeline implements Pipeline {
       if (isErrorLabel(name)) return '';
       return labels.get(name) ?? (name === detectedLevelLabel || mayHaveAttribute(name) ? undefined : '');
     };
-    let verdict: Verdict = 'all';
+    // A stored label with the name of an error is hidden, which is a change.
+    let verdict: Verdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
     for (const stage of this.#stages) {
       verdict = both(verdict, stage.judge(known));
       if (verdict === 'none') break;

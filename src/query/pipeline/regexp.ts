@@ -1,5 +1,5 @@
 /** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
-import { RE2JS, RE2JSSyntaxException } from 're2js';
+import { MatcherInput, RE2JS, RE2JSSyntaxException } from 're2js';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import type { Line } from './needle.js';
@@ -11,8 +11,18 @@ import { isLargerThan, parseRegexp } from './regexp-tree.js';
 /** The time for one character can grow with the program's size. */
 const instructionsMax = 10_000;
 
+/** re2js folds a range of a class one character at a time, some ten million a second. */
+const foldedCharactersMax = 1_000_000;
+const unanchored = 0;
+
 /** The whole match, then the groups. One that took no part is ''. */
 export type Groups = readonly string[];
+
+export interface Match {
+  readonly start: number;
+  readonly end: number;
+  readonly groups: Groups;
+}
 
 /** `part`: it matches anywhere in a text. `whole`: it must match all of the text, and `.` also matches a newline. */
 type Extent = 'part' | 'whole';
@@ -26,6 +36,8 @@ export function compileRegexp(source: string, text: string, position: number, ex
   const invalid = (problem: string): Error =>
     invalidQuery(text, position, `The regular expression \`${shown}\` ${problem}`);
   const tooLarge = `is too large: it has more than ${instructionsMax} steps with its repetitions written out. Shorten it, or repeat less.`;
+  if (foldedCharacters(source) > foldedCharactersMax)
+    throw invalid('has too many wide ranges of characters that ignore case. Use a class such as \\pL instead.');
   let tree: RegexpNode;
   try {
     tree = parseRegexp(source);
@@ -35,6 +47,17 @@ export function compileRegexp(source: string, text: string, position: number, ex
   }
   if (isLargerThan(tree, instructionsMax)) throw invalid(tooLarge);
   return new Regexp(source, tree, extent);
+}
+
+/** An upper bound: it takes every `-` for a range that begins at 0. No character above U+1FFFF has a case. */
+function foldedCharacters(source: string): number {
+  if (!/\(\?[msU]*i/.test(source)) return 0;
+  let count = 0;
+  for (const [, hex, last] of source.matchAll(/-(?=\\x\{([\da-f]+)\}|([^]))/giu)) {
+    const code = hex === undefined ? (last?.codePointAt(0) ?? 0) : Number.parseInt(hex, 16);
+    count += Math.min(code, 0x1ffff);
+  }
+  return count;
 }
 
 function problemOf(error: RE2JSSyntaxException): string {
@@ -97,10 +120,24 @@ export class Regexp {
     return places === null ? undefined : groupsAt(text, places);
   }
 
-  /** All matches that do not overlap, from the left. As in Go, an empty one right behind another does not count. */
-  *matches(text: string): Generator<{ readonly start: number; readonly end: number; readonly groups: Groups }> {
-    for (const places of (this.#engine.re2().findAllSubmatchIndex(text, -1) ?? []) as Places[])
-      yield { start: places[0] as number, end: places[1] as number, groups: groupsAt(text, places) };
+  /**
+   * All matches that do not overlap, from the left. As in Go, an empty one right behind another does not count. The search for
+   * each may read the rest of the text, so a caller bounds how many it takes.
+   */
+  *matches(text: string): Generator<Match> {
+    const input = MatcherInput.utf16(text);
+    const groupCount = this.#engine.groupCount() + 1;
+    for (let from = 0, lastEnd = -1; from <= text.length;) {
+      const [, places] = this.#engine.re2().matchWithGroup(input, from, text.length, unanchored, groupCount) as [
+        boolean,
+        Places | null,
+      ];
+      if (places === null) return;
+      const [start, end] = [places[0] as number, places[1] as number];
+      if (end > lastEnd) yield { start, end, groups: groupsAt(text, places) };
+      from = end > from ? end : from + ((text.codePointAt(from) ?? 0) > 0xffff ? 2 : 1);
+      lastEnd = end;
+    }
   }
 
   /** Puts groups in place of `$1`, `${1}`, `$name` and `${name}`, and `$` in place of `$$`. An unknown group is ''. */

@@ -83,7 +83,7 @@ export type Known = (name: string) => string | undefined;
 
 export interface CompiledStage {
   /** What the next stage sees; absent when that is the input. */
-  readonly output?: View | undefined;
+  readonly output?: View;
   /** Called once for each record that gets here: forgets the record before, and says whether this one goes on. */
   enter(): boolean;
   /** As `Pipeline.judge`. */

@@ -177,6 +177,7 @@ describe('refusals', () => {
     ['{} |~ `(a)\\1`', 4, 'back-reference'],
     ['{} |~ "a{1001}"', 4, 'invalid repeat count'],
     [`{} |~ "(${'abcdefghij'.repeat(100)}){1000}"`, 4, 'too large'],
+    [`{} |~ "(?i)${'[b-😀]'.repeat(100)}"`, 4, 'too many wide ranges'],
     ['{} |> "<a> b"', 4, 'cannot name a capture'],
     ['{} |> "<_><_>"', 4, 'two captures in a row'],
   ])('query %#', (query, column, problem) => {

@@ -140,6 +140,8 @@ describe('detected_level', () => {
     ['info', '{"msg":"ERROR in x", "level" : "INFO"}'],
     ['debug', '{"error":"none","log.level":"debug"}'],
     ['warn', 'msg="an ERROR" lvl=wrn'],
+    ['info', 'msg="set \\" level=debug" level=info'],
+    ['warn', '{"log":"ERROR level=warn"}'],
     ['fatal', 'ts=1 level="panic"'],
     ['info', '2024-03-09 22:05:07 INFO retried after an error'],
     ['error', '[Sat Mar 09] [error] no such file'],

@@ -91,6 +91,7 @@ describe('line_format', () => {
     ['{{unixToTime .verb}}', 'unixToTime'],
     ['{{toDateInZone "" "Nowhere" ""}}', 'no such time zone'],
     ['{{count (print "(") ""}}', 'regular expression is invalid'],
+    ['{{repeat 200000 "a" | count "a"}}', 'too many steps'],
     ['{{repeat 9999999999999 "a"}}', 'longer than'],
     ['{{printf "%9999999999s" ""}}', 'longer than'],
     ['{{printf "%.9999999999d" 1}}', 'longer than'],

@@ -48,7 +48,10 @@ function formatted(value: Value, directive: Directive): string | undefined {
     const digits = typeof size === 'bigint' ? integerDigits(size, directive) : floatDigits(size, directive);
     const hasPlus = flags.includes('+') && verb !== 'v';
     const sign = value < 0 ? '-' : hasPlus ? '+' : flags.includes(' ') ? ' ' : '';
-    return digits === undefined ? undefined : padded(sign, digits, directive);
+    if (digits === undefined) return undefined;
+    // The precision of an integer says how many zeros it gets.
+    const hasZeros = typeof size === 'bigint' && precision !== undefined;
+    return padded(sign, digits, hasZeros ? { ...directive, flags: flags.replaceAll('0', '') } : directive);
   }
   if (typeof value === 'boolean') return 'tv'.includes(verb) ? padded('', String(value), directive) : undefined;
   const text = precision === undefined ? textOf(value) : sliceCharacters(textOf(value), 0, precision);
@@ -72,7 +75,8 @@ function integerDigits(size: bigint, { flags, precision = 0, verb }: Directive):
   const base = bases.get(verb);
   if (base === undefined) return undefined;
   const prefix = flags.includes('#') ? (prefixes.get(verb) ?? '') : '';
-  return prefix + inCaseOf(verb, size.toString(base)).padStart(precision, '0');
+  const digits = inCaseOf(verb, size.toString(base)).padStart(precision, '0');
+  return verb === 'o' && digits.startsWith('0') ? digits : prefix + digits;
 }
 
 function floatDigits(size: number, { precision, verb }: Directive): string | undefined {

@@ -1,5 +1,5 @@
 /** The functions of templates that work on text. */
-import type { Groups, Regexp } from '../regexp.js';
+import type { Groups, Match, Regexp } from '../regexp.js';
 import type { Context, Functions } from './function.js';
 import { fixed, variadic } from './function.js';
 import { printf } from './printf.js';
@@ -68,7 +68,7 @@ export const textFunctions: Functions = {
   ),
   println: variadic('value', 0, (values) => `${values.map(textOf).join(' ')}\n`),
   printf: variadic('value', 1, ([format = '', ...values], { budget }) => printf(budget, textOf(format), values)),
-  count: fixed(['regexp', 'text'], (regexp, text) => BigInt([...regexp.matches(text)].length)),
+  count: fixed(['regexp', 'text'], (regexp, text, context) => BigInt([...matchesOf(regexp, text, context)].length)),
   regexReplaceAll: fixed(['regexp', 'text', 'text'], (regexp, text, by, context) =>
     replaceMatches(regexp, text, context, (groups) => {
       context.budget.spend(by.length);
@@ -128,12 +128,20 @@ function needsSpace(before: Value | undefined, value: Value): boolean {
   return before !== undefined && typeof before !== 'string' && typeof value !== 'string';
 }
 
-function replaceMatches(regexp: Regexp, text: string, { budget }: Context, by: (groups: Groups) => string): string {
+/** A search may read all that is left, and few do: a share of it is charged, which bounds the quadratic case. */
+function* matchesOf(regexp: Regexp, text: string, { budget }: Context): Generator<Match> {
+  for (const match of regexp.matches(text)) {
+    budget.spend((text.length - match.end) / 16);
+    yield match;
+  }
+}
+
+function replaceMatches(regexp: Regexp, text: string, context: Context, by: (groups: Groups) => string): string {
   let result = '';
   let at = 0;
-  for (const { start, end, groups } of regexp.matches(text)) {
+  for (const { start, end, groups } of matchesOf(regexp, text, context)) {
     result += text.slice(at, start) + by(groups);
-    budget.allow(result.length);
+    context.budget.allow(result.length);
     at = end;
   }
   return result + text.slice(at);
