@@ -19,6 +19,14 @@ const noFields: Labels = new Map();
 /** Two words become a bigint without arithmetic on bigints. */
 const int64 = new DataView(new ArrayBuffer(8));
 
+function ownRoom(): (bytes: number) => Buffer {
+  let room = noBytes;
+  return (bytes) => {
+    if (room.length < bytes) room = Buffer.allocUnsafeSlow(Math.ceil(1.25 * bytes));
+    return room.subarray(0, bytes);
+  };
+}
+
 export interface RecordPlace {
   readonly seq: number;
   readonly start: number;
@@ -35,7 +43,7 @@ export class BatchReader implements RecordView {
   /** Where the record ends in `bytes`, with all its fields; 0 before the first. */
   recordEnd = 0;
   readonly #topic: string;
-  #room: Buffer = noBytes;
+  readonly #roomFor: (bytes: number) => Buffer;
   #firstSeq = 0;
   #recordCount = 0;
   #appendTimeMs = 0;
@@ -56,8 +64,10 @@ export class BatchReader implements RecordView {
   /** Behind the varint that was read last. */
   #at = 0;
 
-  constructor(topic: string) {
+  /** @param roomFor gives a Buffer of exactly so many bytes to decompress a batch into */
+  constructor(topic: string, roomFor = ownRoom()) {
     this.#topic = topic;
+    this.#roomFor = roomFor;
   }
 
   /**
@@ -157,8 +167,7 @@ export class BatchReader implements RecordView {
   }
 
   #decompress({ payload, uncompressedBytes }: Batch): Buffer {
-    if (this.#room.length < uncompressedBytes) this.#room = Buffer.allocUnsafeSlow(Math.ceil(1.25 * uncompressedBytes));
-    const content = this.#room.subarray(0, uncompressedBytes);
+    const content = this.#roomFor(uncompressedBytes);
     try {
       decompressZstdInto(payload, content);
     } catch (error) {

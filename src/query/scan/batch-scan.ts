@@ -1,7 +1,6 @@
 /** Runs a pipeline on the records of stored batches. */
 import type { Batch, EncodedHit, Entry, SeqRange } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
-import { BatchReader } from '../records/batch-reader.js';
 import type { RecordPlace } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
 import { Candidates } from './candidates.js';
@@ -37,8 +36,8 @@ export function scanBatches(input: ScanInput): ScanOutput {
 
 function collect({ topic, batches, range }: ScanInput, { pipeline, time, collector }: Goal): Partial<ScanOutput> {
   if (collector === undefined) return {};
-  const reader = new BatchReader(topic);
-  const candidates = new Candidates(reader, pipeline.requirements, range);
+  const candidates = new Candidates(topic, pipeline.requirements, range);
+  const { reader } = candidates;
   for (const batch of unpackBatches(batches)) {
     for (candidates.open(batch); candidates.next();) {
       const entry = isIn(reader.timeNanos(), time) ? pipeline.run(reader) : undefined;
@@ -52,8 +51,8 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal
   const { after, direction, limit, bytesMax } = search;
   const order = keyOrder(direction);
   const page = new HitPage(search, input.bound);
-  const reader = new BatchReader(input.topic);
-  const candidates = new Candidates(reader, pipeline.requirements, input.range);
+  const candidates = new Candidates(input.topic, pipeline.requirements, input.range);
+  const { reader } = candidates;
   const batches = unpackBatches(input.batches);
   // Times mostly rise with seq: in this order the first batches fill the page, and its bound rules out the others' records.
   if (direction === 'backward') batches.reverse();
@@ -102,8 +101,8 @@ export interface FilterOutput {
 
 export function filterBatches({ query, topic, shard, batches, range, bytesMax }: FilterInput): FilterOutput {
   const pipeline = pipelineOf(query);
-  const reader = new BatchReader(topic);
-  const candidates = new Candidates(reader, pipeline.requirements, range);
+  const candidates = new Candidates(topic, pipeline.requirements, range);
+  const { reader } = candidates;
   const hits: EncodedHit[] = [];
   let bytes = 0;
   let nextSeq = range.fromSeq;

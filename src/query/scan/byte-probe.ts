@@ -84,22 +84,29 @@ const pageBytes = 2 ** 16;
 /** How far the last loads may reach beyond the bytes. */
 const slackBytes = 16 + distanceMax;
 
-let heap = new Uint8Array(wasm.memory.buffer);
+let heap = Buffer.from(wasm.memory.buffer);
 let loaded: Uint8Array | undefined;
+
+/** Bytes that `findProbe` searches where they are. They last until the next call, or until it is given other bytes. */
+export function probedRoom(bytes: number): Buffer {
+  const missing = bytes + slackBytes - heap.length;
+  if (missing > 0) {
+    wasm.memory.grow(Math.ceil(missing / pageBytes));
+    heap = Buffer.from(wasm.memory.buffer);
+  }
+  const room = heap.subarray(0, bytes);
+  loaded = room;
+  return room;
+}
 
 /**
  * The first place in `[from, to)` where the probe's bytes are, or -1. They must lie within `bytes` for each of these places.
- * `bytes` is copied when it is another object than in the call before, and must not change between calls.
+ * Unless it is the last `probedRoom`, `bytes` is copied the first time, and must not change between calls.
  */
 export function findProbe(probe: Probe, bytes: Uint8Array, from: number, to: number): number {
   if (from >= to) return -1;
   if (bytes !== loaded) {
-    const missing = bytes.length + slackBytes - heap.length;
-    if (missing > 0) {
-      wasm.memory.grow(Math.ceil(missing / pageBytes));
-      heap = new Uint8Array(wasm.memory.buffer);
-    }
-    heap.set(bytes);
+    probedRoom(bytes.length).set(bytes);
     loaded = bytes;
   }
   const { bytes: wanted, distances } = probe;

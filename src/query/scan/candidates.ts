@@ -1,6 +1,7 @@
 /** The records of a batch that are worth running a pipeline on. */
 import type { Batch, Requirements, SeqRange } from '../common/records.js';
-import type { BatchReader } from '../records/batch-reader.js';
+import { BatchReader } from '../records/batch-reader.js';
+import { probedRoom } from './byte-probe.js';
 import { LiteralFinder } from './literal-finder.js';
 
 /** Of the groups of literals that a query requires, the longest so many are looked for. */
@@ -19,23 +20,24 @@ function findersOf(requirements: Requirements): readonly LiteralFinder[] {
   return finders;
 }
 
+/** All of a thread share one room for their batch: a task finishes with one before it opens another. */
 export class Candidates {
-  readonly #reader: BatchReader;
+  readonly reader: BatchReader;
   readonly #finders: readonly LiteralFinder[];
   readonly #range: SeqRange;
   #finder: LiteralFinder | undefined;
   /** Where `#finder` found its literal last; -1 when the batch has no further candidate. */
   #place = 0;
 
-  constructor(reader: BatchReader, requirements: Requirements, range: SeqRange) {
-    this.#reader = reader;
+  constructor(topic: string, requirements: Requirements, range: SeqRange) {
+    this.reader = new BatchReader(topic, probedRoom);
     this.#finders = findersOf(requirements);
     this.#range = range;
   }
 
   open(batch: Batch): void {
-    this.#reader.open(batch);
-    const { bytes } = this.#reader;
+    this.reader.open(batch);
+    const { bytes } = this.reader;
     this.#finder = undefined;
     this.#place = 0;
     // The literal that comes last for the first time is likely the rarest in this batch.
@@ -51,7 +53,7 @@ export class Candidates {
 
   /** Moves the reader to the next one. */
   next(): boolean {
-    const reader = this.#reader;
+    const { reader } = this;
     if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.recordEnd) {
       this.#place = this.#finder.find(reader.recordEnd);
     }
