@@ -8,8 +8,8 @@ import { pipelineOf } from './compiled.js';
 import { goalOf } from './goal.js';
 import type { Goal, Subject } from './goal.js';
 import { HitPage, keyOrder } from './hit-page.js';
-import { unpackBatches } from './packed-batches.js';
-import type { PackedBatches } from './packed-batches.js';
+import { packHits, unpackBatches } from './packing.js';
+import type { PackedBatches, PackedHits } from './packing.js';
 import { isIn } from './spans.js';
 
 export interface ScanInput extends Subject {
@@ -20,7 +20,7 @@ export interface ScanInput extends Subject {
 }
 
 export interface ScanOutput {
-  readonly hits: readonly EncodedHit[];
+  readonly hits: PackedHits;
   /** As `HitPage.isCut`. */
   readonly isCut: boolean;
   readonly partial: Uint8Array;
@@ -31,7 +31,13 @@ export function scanBatches(input: ScanInput): ScanOutput {
   const goal = goalOf(input);
   const startMs = performance.now();
   const found = input.search.type === 'hits' ? findHits(input, input.search, goal) : collect(input, goal);
-  return { hits: [], isCut: false, partial: new Uint8Array(0), ...found, elapsedMs: performance.now() - startMs };
+  return {
+    hits: packHits([]),
+    isCut: false,
+    partial: new Uint8Array(0),
+    ...found,
+    elapsedMs: performance.now() - startMs,
+  };
 }
 
 function collect({ topic, batches, range }: ScanInput, { pipeline, time, collector }: Goal): Partial<ScanOutput> {
@@ -64,7 +70,8 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal
       key.seq = reader.seq;
       if (!isIn(key.timeNanos, time) || (after !== undefined && order(key, after) <= 0)) continue;
       if (page.bound !== undefined && order(key, page.bound) > 0) page.isCut = true;
-      else if (pipeline.run(reader) !== undefined) matches.push({ ...key, place: reader.place() });
+      else if (pipeline.run(reader) !== undefined)
+        matches.push({ timeNanos: key.timeNanos, seq: key.seq, place: reader.place() });
     }
     // Running the pipeline again on the few that can stay costs less than encoding every match.
     const hits: EncodedHit[] = [];
@@ -79,7 +86,7 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal
     page.isCut ||= hits.length < matches.length;
     page.add(hits);
   }
-  return { hits: page.settle(), isCut: page.isCut };
+  return { hits: packHits(page.settle()), isCut: page.isCut };
 }
 
 export interface FilterInput {

@@ -2,6 +2,7 @@
 import type { Direction } from '../../streams/index.js';
 import type { EncodedHit } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
+import { packHits, unpackHits } from './packing.js';
 
 /** Negative when `a` comes first. */
 export type KeyOrder = (a: HitKey, b: HitKey) => number;
@@ -13,6 +14,7 @@ export const keyOrder = (direction: Direction): KeyOrder => (direction === 'forw
 
 /** Sorting waits until what was added since is this part of a page, so that small batches do not each pay for it. */
 const unsortedShare = 1 / 8;
+const droppedBytesMin = 8 * 2 ** 20;
 
 export class HitPage {
   /** The last hit of a full page. Nothing that comes after it is needed. */
@@ -22,6 +24,8 @@ export class HitPage {
   readonly #search: HitsSearch;
   readonly #hits: EncodedHit[] = [];
   #unsorted = 0;
+  /** Of hits that left the page. Those that stay may be views that keep them in memory. */
+  #droppedBytes = 0;
 
   constructor(search: HitsSearch, bound?: HitKey) {
     this.#search = search;
@@ -50,7 +54,11 @@ export class HitPage {
     if (last === undefined) return hits;
     this.bound = { timeNanos: last.timeNanos, seq: last.seq };
     this.isCut ||= hits.length > index + 1;
-    hits.length = index + 1;
+    for (const dropped of hits.splice(index + 1)) this.#droppedBytes += dropped.bytes.length;
+    if (this.#droppedBytes > Math.max(bytes, droppedBytesMin)) {
+      this.#droppedBytes = 0;
+      unpackHits(packHits(hits)).forEach((hit, at) => (hits[at] = hit));
+    }
     return hits;
   }
 }

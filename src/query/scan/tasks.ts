@@ -43,7 +43,11 @@ export const selectBlocksTask: Task<SelectionInput, Selection> = {
   run: (input) => selectBlocks(input, readSegment),
 };
 
-export const scanTask: Task<ScanInput, ScanOutput> = { name: 'scan-batches', run: scanBatches };
+export const scanTask: Task<ScanInput, ScanOutput> = {
+  name: 'scan-batches',
+  run: scanBatches,
+  moved: ({ hits }) => [hits.bytes.buffer],
+};
 
 /** For tails. */
 export const filterTask: Task<FilterInput, FilterOutput> = { name: 'filter-batches', run: filterBatches };

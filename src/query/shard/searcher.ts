@@ -19,7 +19,7 @@ import type { ScanInput, ScanOutput } from '../scan/batch-scan.js';
 import type { Selection, SelectionInput } from '../scan/block-selection.js';
 import type { Subject } from '../scan/goal.js';
 import { HitPage, keyOrder } from '../scan/hit-page.js';
-import { packBatches } from '../scan/packed-batches.js';
+import { packBatches, unpackHits } from '../scan/packing.js';
 import { firstKey, isBehind, overlap, recordsIn, touches } from '../scan/spans.js';
 import { scanTask, selectBlocksTask } from '../scan/tasks.js';
 import { Frontier, partsOf, unindexed } from './frontier.js';
@@ -156,7 +156,7 @@ class Search {
       this.#jobs += 1;
       const job =
         next.type === 'segment'
-          ? this.#select(this.#frontier.takeSegments(Math.min(selectedBlocksMax, 16 * growth)))
+          ? this.#select(this.#frontier.takeSegments(Math.min(selectedBlocksMax, 16 * growth ** 2)))
           : this.#scan(this.#frontier.takeRecords(Math.min(this.#taskBytes, mib * growth), isWanted));
       void job
         .then(() => this.#report())
@@ -229,7 +229,7 @@ class Search {
       this.#stop.signal,
     );
     if (this.#page !== undefined) {
-      this.#page.add(hits);
+      this.#page.add(unpackHits(hits));
       this.#page.settle();
       this.#page.isCut ||= isCut;
     }

@@ -1,6 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { allTime } from '../../../src/query/common/records.js';
+import { HitPage } from '../../../src/query/scan/hit-page.js';
 import { LiteralFinder } from '../../../src/query/scan/literal-finder.js';
+import { packHits, unpackHits } from '../../../src/query/scan/packing.js';
 import { filterTask, planTask } from '../../../src/query/scan/tasks.js';
 import { rounds } from '../../support/rounds.js';
 import { batchOf } from '../records/batches.js';
@@ -60,4 +63,18 @@ test('a plan has the topics that each pipeline can match', async () => {
       expect.objectContaining({ reason: 'QUERY_INVALID' }),
     );
   }
+});
+
+test('a page does not keep the memory of hits that have left it', () => {
+  const search = { type: 'hits', query: '{}', time: allTime, direction: 'forward', limit: 40, bytesMax: 1000 } as const;
+  const page = new HitPage(search);
+  for (let seq = 0; seq < 40; seq++) {
+    const stays = { timeNanos: 0n, seq, bytes: Uint8Array.of(seq) };
+    const leaves = { timeNanos: 1n, seq, bytes: new Uint8Array(2 ** 20) };
+    page.add(unpackHits(packHits([stays, leaves])));
+  }
+  const hits = page.settle();
+  expect(hits.map(({ seq, bytes }) => [seq, ...bytes])).toEqual(Array.from({ length: 40 }, (_, seq) => [seq, seq]));
+  const buffers = [...new Set(hits.map(({ bytes }) => bytes.buffer))];
+  expect(buffers.reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(11 * 2 ** 20);
 });

@@ -8,7 +8,7 @@ import type { SeqRange, TimeRange } from '../../../src/query/common/records.js';
 import type { HitKey, HitsSearch, ShardResult, ShardSearch, Work } from '../../../src/query/common/shard-search.js';
 import { evaluateTask } from '../../../src/query/metrics/tasks.js';
 import type { ScanInput } from '../../../src/query/scan/batch-scan.js';
-import { unpackBatches } from '../../../src/query/scan/packed-batches.js';
+import { unpackBatches } from '../../../src/query/scan/packing.js';
 import { scanTask } from '../../../src/query/scan/tasks.js';
 import { rounds } from '../../support/rounds.js';
 import { bytesOf, FakeShard, limits } from './fake-shard.js';

@@ -1,6 +1,6 @@
-/** Batches in two buffers, which pass to a worker at the same cost however many there are. */
+/** Batches and hits in a few buffers, which pass between threads at the same cost however many there are. */
 import type { Codec } from '../../base/ports/compressor.js';
-import type { Batch } from '../common/records.js';
+import type { Batch, EncodedHit } from '../common/records.js';
 
 export interface PackedBatches {
   readonly headers: Float64Array<ArrayBuffer>;
@@ -35,4 +35,34 @@ export function unpackBatches({ headers, payloads }: PackedBatches): Batch[] {
     });
   }
   return batches;
+}
+
+export interface PackedHits {
+  readonly times: BigInt64Array<ArrayBuffer>;
+  readonly seqs: Float64Array<ArrayBuffer>;
+  readonly ends: Uint32Array<ArrayBuffer>;
+  readonly bytes: Uint8Array<ArrayBuffer>;
+}
+
+export function packHits(hits: readonly EncodedHit[]): PackedHits {
+  const times = new BigInt64Array(hits.length);
+  const seqs = new Float64Array(hits.length);
+  const ends = new Uint32Array(hits.length);
+  const bytes = new Uint8Array(hits.reduce((sum, hit) => sum + hit.bytes.length, 0));
+  let end = 0;
+  hits.forEach((hit, index) => {
+    times[index] = hit.timeNanos;
+    seqs[index] = hit.seq;
+    bytes.set(hit.bytes, end);
+    ends[index] = end += hit.bytes.length;
+  });
+  return { times, seqs, ends, bytes };
+}
+
+export function unpackHits({ times, seqs, ends, bytes }: PackedHits): EncodedHit[] {
+  return Array.from(seqs, (seq, index) => ({
+    timeNanos: times[index] ?? 0n,
+    seq,
+    bytes: bytes.subarray(index === 0 ? 0 : ends[index - 1], ends[index]),
+  }));
 }
