@@ -15,10 +15,10 @@ import { methods } from '../../proto/methods.js';
 import { encodePageToken } from '../../streams/index.js';
 import type { QueryParts } from '../common/parts.js';
 import type { LogQuery } from '../common/syntax.js';
-import { listShards, type ShardListing } from '../fan-out/shard-listing.js';
+import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
 import { failureOf, gapOf, shardOf } from '../fan-out/shards.js';
 import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/tail-token.js';
-import { filterTask, planTask } from '../scan/tasks.js';
+import { filterTask } from '../scan/tasks.js';
 import { acceptCodecs, messageBytes, onBehalfOf, sliceOf, withHits, type Slice } from './pages.js';
 
 /** How often a tail looks for new topics and shards, at most. They are followed from their first record, so it loses nothing. */
@@ -58,8 +58,6 @@ class FilteredTail {
   /** By stream. A position moves only within a turn, together with the message that tells of it. */
   readonly #positions = new Map<string, TailPosition>();
   readonly #turn = new Budget(1);
-  /** Topics that the selector rules out. */
-  #ruledOut = new Set<string>();
   #sentMs = 0;
 
   constructor(parts: QueryParts, request: TailQueryRequest, sink: MessageSink<Buffer>, context: CallContext) {
@@ -74,7 +72,7 @@ class FilteredTail {
   async run(signal: AbortSignal): Promise<never> {
     const unlink = linkAbort(this.#ended, signal);
     try {
-      const { query } = await this.#plan([]);
+      const query = await parseInWorker(this.#parts, this.#request.query, this.#ended.signal);
       if (query.type !== 'log') {
         throw new LogboomError('QUERY_INVALID', 'Only a log query can be followed, and this is a metric query.');
       }
@@ -122,17 +120,8 @@ class FilteredTail {
     }
   }
 
-  async #list(query: LogQuery): Promise<ShardListing> {
-    const { shards, gaps } = await listShards(this.#parts, { ...this.#request, query }, this.#context);
-    const topics = new Set(shards.filter(({ stream }) => !this.#positions.has(stream)).map(({ topic }) => topic));
-    const unjudged = [...topics].filter((topic) => !this.#ruledOut.has(topic));
-    const matching = new Set(unjudged.length === 0 ? [] : (await this.#plan(unjudged)).topics[0]);
-    this.#ruledOut = new Set([...topics].filter((topic) => !matching.has(topic)));
-    return { shards: shards.filter(({ topic }) => !this.#ruledOut.has(topic)), gaps };
-  }
-
-  #plan(topics: readonly string[]): Promise<Awaited<ReturnType<typeof planTask.run>>> {
-    return this.#parts.workers.run(planTask, { query: this.#request.query, topics }, [], this.#ended.signal);
+  #list(query: LogQuery): Promise<MatchingShards> {
+    return matchingShards(this.#parts, { ...this.#request, text: this.#request.query, query }, this.#context);
   }
 
   /** Lasts until the stream is deleted. */
