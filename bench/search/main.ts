@@ -99,7 +99,12 @@ async function measure(stored: number, peer: Ask | undefined): Promise<void> {
   const share = (indexBytes / storedBytes).toFixed(2);
   console.log(`${stored} x the corpus: ${megabytes(storedBytes)} stored, ${megabytes(indexBytes)} of index (${share})`);
   let anonymousBytes = 0;
-  const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, node.anonymousBytes())), 50).unref();
+  const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, node.anonymousBytes())), 50);
+  await timeWorkloads(stored, peer).finally(() => clearInterval(sampler));
+  console.log(`  at most ${megabytes(anonymousBytes)} of anonymous memory`);
+}
+
+async function timeWorkloads(stored: number, peer: Ask | undefined): Promise<void> {
   for (const workload of workloads) {
     const isSlow = stored > 1 && workload.name !== newestWorkload;
     const asked = isSlow ? { ...workload, questions: workload.questions.slice(0, 4) } : workload;
@@ -109,8 +114,6 @@ async function measure(stored: number, peer: Ask | undefined): Promise<void> {
       peerMs === undefined ? '' : `, VictoriaLogs ${peerMs.toFixed(1)} ms, ratio ${(ownMs / peerMs).toFixed(3)}`;
     console.log(`  ${workload.name.padEnd(28)} ${ownMs.toFixed(1)} ms${beside}`);
   }
-  clearInterval(sampler);
-  console.log(`  at most ${megabytes(anonymousBytes)} of anonymous memory`);
 }
 
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
