@@ -155,9 +155,9 @@ export class FakeServer {
     });
     if (this.onSearch)
       server.addService(QueryService.service, {
-        Query: this.#search('Query'),
-        TailQuery: this.#search('TailQuery'),
-        GetSourceContext: this.#search('GetSourceContext'),
+        Query: (call: ServerWritableStream<Json, Json>) => void this.#search('Query', call),
+        TailQuery: (call: ServerWritableStream<Json, Json>) => void this.#search('TailQuery', call),
+        GetSourceContext: (call: ServerWritableStream<Json, Json>) => void this.#search('GetSourceContext', call),
         ListSources: this.#unary('ListSources', async (request) => {
           for await (const message of this.onSearch?.('ListSources', request) ?? []) return message;
         }),
@@ -337,16 +337,14 @@ export class FakeServer {
     }
   }
 
-  #search(method: string) {
-    return async (call: ServerWritableStream<Json, Json>): Promise<void> => {
-      try {
-        await this.#began(method, call.request);
-        for await (const message of this.onSearch?.(method, call.request) ?? []) call.write(message);
-        call.end();
-      } catch (error) {
-        call.emit('error', serviceError(error));
-      }
-    };
+  async #search(method: string, call: ServerWritableStream<Json, Json>): Promise<void> {
+    try {
+      await this.#began(method, call.request);
+      for await (const message of this.onSearch?.(method, call.request) ?? []) call.write(message);
+      call.end();
+    } catch (error) {
+      call.emit('error', serviceError(error));
+    }
   }
 
   async #session(call: ServerDuplexStream<Json, Json>): Promise<void> {

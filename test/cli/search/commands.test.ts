@@ -170,6 +170,22 @@ describe('following', () => {
     expect(await search('live', '-v', 'skip', '--tail-token', token, '-m1')).toEqual(['new 1']);
   });
 
+  test('fails when records are gone, and with --partial says so and goes on', async () => {
+    await Promise.all([fill('gone-1', ['x']), fill('gone-2', ['x'])]);
+    const last = jsonOf(await run(['search', 'gone-*', 'x', '-o', 'json'])).at(-1);
+    await server.client.topics.delete('gone-1');
+    const args = ['search', 'gone-*', 'x', '--tail-token', String(last?.['tail_token'])];
+    const strict = await run(args);
+    expect(strict.errors).toMatch(/lacks records of topic gone-1.*\nWith --partial/);
+    expect(strict.code).toBe(2);
+    let errors = '';
+    const partial = follow([...args, '--partial'], { onError: (more) => (errors += more) });
+    await expect.poll(() => errors).toContain('incomplete: records of gone-1#0 are missing');
+    await fill('gone-2', ['x later']);
+    await partial.shows('gone-2:x later\n');
+    expect((await partial.stop()).code).toBe(0);
+  });
+
   test('shows the lines after a match when they come', async () => {
     await fill('trace', [{ value: 'panic', labels: { host: 'a' } }]);
     const following = follow(['search', 'trace', 'panic', '-fA2']);
