@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { linkAbort } from '../../base/abort.js';
 
 /** Does `work` for every item, `width` at a time. The first failure aborts the others, and is thrown when they have ended. */
@@ -14,6 +15,8 @@ export async function inParallel<Item>(
   const entries = items.entries();
   const lane = async (): Promise<void> => {
     for (const [index, item] of entries) {
+      // Work that waits for nothing would otherwise keep consensus from running until the last item.
+      if (index >= width) await setImmediate();
       controller.signal.throwIfAborted();
       await work(item, controller.signal, index);
     }

@@ -8,7 +8,7 @@ import type { Gauge } from '../../base/ports/metrics.js';
 import type { SearchShardRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { Init } from '../../proto/codec.js';
 import { methods, type ResponseOf } from '../../proto/methods.js';
-import type { StreamView } from '../../streams/index.js';
+import { requireEpoch, requireStream, type StreamView } from '../../streams/index.js';
 import { localShard } from '../common/local-shard.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, ShardSearcher, ShardSearchOptions } from '../common/shard-search.js';
@@ -119,9 +119,9 @@ export class LocalSearches {
       () => new LogboomError('REPLICA_LAGGING', `the replica of partition ${replica.partitionId} is behind`),
       (limited) => replica.awaitLinearizable(limited),
     );
-    const stream = this.#streamOf(shard);
-    if (stream !== undefined) return stream;
-    const message = `Topic ${JSON.stringify(shard.topic)} was deleted or restored after the query began.`;
-    throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: shard.stream } });
+    const stream = requireStream(replica.machine, shard.stream);
+    requireEpoch(stream, shard.epoch);
+    if (stream.nextSeq < shard.nextSeq) throw invalidField('to_seq', 'is beyond the end of the shard');
+    return stream;
   }
 }

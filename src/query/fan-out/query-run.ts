@@ -9,6 +9,7 @@ import { inParallel } from './in-parallel.js';
 import { shardsAtOnce } from './local-searches.js';
 import { noWork, Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
+import { readRight } from './shard-listing.js';
 import { failureOf, gapOf, isUnreachable, type PinnedShard } from './shards.js';
 
 export interface ShardJob {
@@ -77,6 +78,8 @@ export class QueryRun {
     await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal }, (job, signal) =>
       this.#do(job, signal),
     );
+    // A right may have been withdrawn meanwhile.
+    for (const topic of new Set(jobs.map(({ shard }) => shard.topic))) this.context.caller.require(readRight, topic);
   }
 
   async #do(job: ShardJob, signal: AbortSignal): Promise<void> {
@@ -101,10 +104,12 @@ export class QueryRun {
   #fail(shard: PinnedShard, error: unknown): void {
     if (!isLogboomError(error)) throw error;
     const { reason } = error;
-    if (reason === 'STREAM_NOT_FOUND') {
+    const isOfShard: boolean = reason === 'UNIMPLEMENTED' || reason === 'DATA_CORRUPT' || isUnreachable(error);
+    if (reason === 'STREAM_NOT_FOUND' || reason === 'STREAM_EPOCH_MISMATCH') {
       this.#deleted.add(shard);
-      this.#note(gapOf(shard, error));
-    } else if (reason === 'UNIMPLEMENTED' || reason === 'DATA_CORRUPT' || isUnreachable(error)) {
+      const message = `Topic ${JSON.stringify(shard.topic)} was deleted or restored after the query began.`;
+      this.#note(gapOf(shard, { reason: 'STREAM_NOT_FOUND', message }));
+    } else if (isOfShard) {
       this.miss(gapOf(shard, error));
     } else throw error;
   }

@@ -14,7 +14,7 @@ import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, ShardSearchOptions, Work } from '../common/shard-search.js';
 import type { LocalSearches } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
-import { isUnreachable, type PinnedShard } from './shards.js';
+import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
 
 export interface RoutedSearch extends ShardSearchOptions, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
   readonly shard: PinnedShard;
@@ -38,7 +38,7 @@ export class RoutedSearches {
 
   /** @throws LogboomError as `ShardSearcher`; one that `isUnreachable`; UNIMPLEMENTED of a node of release 0.1.0 */
   async search(call: RoutedSearch): Promise<ShardResult> {
-    const { environment, services, cluster } = this.#parts;
+    const { environment, services } = this.#parts;
     const { clock } = environment;
     const { signal, failed, shard } = call;
     const partition = services.router.partitionOf(shard.stream);
@@ -58,8 +58,9 @@ export class RoutedSearches {
         if (isUnreachable(error)) {
           untilMs ??= clock.monotonicMs() + leaderWaitMs;
           if (clock.monotonicMs() >= untilMs) {
-            failed.set(partition, cluster.leaders.explained(error));
-            throw cluster.leaders.explained(error);
+            const last = lastWordOn(partition, error);
+            failed.set(partition, last);
+            throw last;
           }
         } else if (!isLogboomError(error, 'QUEUE_FULL')) throw error;
         await sleep(clock, retryAfterMs, signal);

@@ -1,4 +1,5 @@
 /** Finds the shards that a caller may read, each with all records that were acknowledged before the call. */
+import { setImmediate } from 'node:timers/promises';
 import type { CallContext } from '../../api/common/context.js';
 import { callLeaderOf } from '../../api/topics/shard-calls.js';
 import { requireTopicName, topicNotFound } from '../../api/topics/topic-catalog.js';
@@ -16,7 +17,8 @@ import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
 import { inParallel } from './in-parallel.js';
-import { compareShards, gapOf, isUnreachable, shardOf, type PinnedShard } from './shards.js';
+import { invalidField } from './requests.js';
+import { compareShards, gapOf, isUnreachable, lastWordOn, shardOf, shardsMax, type PinnedShard } from './shards.js';
 
 export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'>;
 
@@ -36,6 +38,7 @@ export interface ShardListing {
 
 export const readRight = { on: 'stream', anyOf: ['read'] } as const;
 
+const topicsMax = 10_000;
 const callsAtOnce = 32;
 /** A leader that hangs is given up after an election has had its time. */
 const answerWithinMs = 2 * leaderWaitMs;
@@ -46,6 +49,9 @@ export async function listShards(
   { topics, query, allowMissingTopics = false }: ListingRequest,
   context: CallContext,
 ): Promise<ShardListing> {
+  if (topics.length > topicsMax) {
+    throw invalidField('topics', `has ${topics.length} names, more than ${topicsMax}; match the label topic instead`);
+  }
   const lister = new Lister(parts, context);
   for (const topic of topics) {
     requireTopicName(topic);
@@ -74,6 +80,7 @@ class Lister {
   /** A partition is waited for once, not for each of its shards. */
   readonly #failed = new Map<PartitionId, LogboomError>();
   readonly #unlisted: Gap[] = [];
+  #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(parts: ListingParts, context: CallContext) {
     this.#parts = parts;
@@ -104,7 +111,8 @@ class Lister {
       const message = `the topics of partition ${partition} cannot be listed: ${failure.message}`;
       this.#unlisted.push(gapOf(shardOf(''), { reason: failure.reason, message }));
     });
-    for (const name of [...this.#streams.values()].flatMap(shardsOf)) {
+    if (this.#failed.size === 0) return;
+    for (const name of new Set([...this.#streams.values()].flatMap(shardsOf))) {
       const failure = this.#failed.get(this.#parts.services.router.partitionOf(name));
       if (failure !== undefined) this.#miss(name, failure);
     }
@@ -130,6 +138,13 @@ class Lister {
     return this.#context.caller.mayOn(stream, readRight.anyOf);
   }
 
+  #add(stream: Stream): void {
+    this.#streams.set(stream.name, stream);
+    if (this.#streams.size <= shardsMax) return;
+    const message = `The query covers more than ${shardsMax} shards. Name the topics to search.`;
+    throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'shards', max: shardsMax } });
+  }
+
   #miss(stream: string, failure: LogboomError): void {
     if (!this.#streams.has(stream)) this.#missed.set(stream, failure);
   }
@@ -142,7 +157,7 @@ class Lister {
         const call = { method: 'GetStream', request, context } as const;
         try {
           const { stream } = await callLeaderOf(forwarding, call, () => streams.getStream(request, context));
-          if (stream !== undefined) this.#streams.set(name, stream);
+          if (stream !== undefined) this.#add(stream);
         } catch (error) {
           if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
         }
@@ -159,11 +174,13 @@ class Lister {
     );
     let pageToken = '';
     do {
+      // One page in each turn of the event loop: together, those of all partitions would hold up consensus.
+      await (this.#lastTurn = this.#lastTurn.then(() => setImmediate()));
       const asked = request.encode({ partition, prefix, limit: readLimits.listMax, pageToken });
       const page = response.decode(await send(asked, context));
       for (const stream of page.streams) {
         // A node of release 0.1.0 lists all of its partitions.
-        if (stream.partition === partition && this.#mayRead(stream.name)) this.#streams.set(stream.name, stream);
+        if (stream.partition === partition && this.#mayRead(stream.name)) this.#add(stream);
       }
       pageToken = page.nextPageToken;
     } while (pageToken !== '');
@@ -188,7 +205,7 @@ class Lister {
     } catch (error) {
       signal.throwIfAborted();
       if (!isUnreachable(error)) throw error;
-      this.#failed.set(partition, this.#parts.cluster.leaders.explained(error));
+      this.#failed.set(partition, lastWordOn(partition, error));
       return this.#failed.get(partition);
     } finally {
       timer.cancel();
@@ -197,7 +214,8 @@ class Lister {
   }
 }
 
-/** Only a first shard has a count; that of a node of release 0.1.0 is 0. */
+/** The shards that a topic is known to have from one of them. Only the first has a count. */
 function shardsOf({ name, shardCount }: Stream): string[] {
-  return topicOfStream(name) === name ? Array.from({ length: shardCount }, (_, index) => shardName(name, index)) : [];
+  const { topic, index } = shardOf(name);
+  return Array.from({ length: Math.max(shardCount, index + 1) }, (_, each) => shardName(topic, each));
 }

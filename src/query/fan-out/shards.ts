@@ -3,6 +3,9 @@ import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js'
 import { shardIndexOf, topicOfStream } from '../../base/shards.js';
 import type { Gap } from '../../proto/generated/logboom/v1/query.js';
 
+/** Of one query. Lists of shards and tokens are handled on the thread that runs consensus. */
+export const shardsMax = 50_000;
+
 export interface ShardName {
   readonly stream: string;
   readonly topic: string;
@@ -25,7 +28,10 @@ export const shardOf = (stream: string): ShardName => ({
 /** The order of hits with one time. */
 export function compareShards(left: ShardName, right: ShardName): number {
   if (left.topic === right.topic) return left.index - right.index;
-  return Buffer.compare(Buffer.from(left.topic), Buffer.from(right.topic));
+  let at = 0;
+  while (left.topic[at] === right.topic[at]) at += 1;
+  // Code points are in the order of their UTF-8; the units that `<` compares are not.
+  return (left.topic.codePointAt(at) ?? -1) - (right.topic.codePointAt(at) ?? -1);
 }
 
 const unreachable: ReadonlySet<Reason> = new Set([
@@ -42,6 +48,12 @@ const unreachable: ReadonlySet<Reason> = new Set([
 /** Another replica, or the same one a little later, may answer. */
 export const isUnreachable = (error: unknown): error is LogboomError =>
   isLogboomError(error) && unreachable.has(error.reason);
+
+/** For a partition that is given up. NOT_LEADER would name the node that is believed to lead, as if it could help. */
+export function lastWordOn(partition: number, error: LogboomError): LogboomError {
+  if (error.reason !== 'NOT_LEADER') return error;
+  return new LogboomError('NOT_LEADER', `partition ${partition} has no leader that answers`);
+}
 
 /** @param shard with an empty name for the unknown topics of a partition */
 export function gapOf({ topic, index }: ShardName, { reason, message }: Pick<Gap, 'reason' | 'message'>): Gap {

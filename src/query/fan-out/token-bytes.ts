@@ -3,6 +3,7 @@ import { crc32 } from '@node-rs/crc32';
 import { LogboomError } from '../../base/errors.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../base/varint.js';
 import { defaultStreamsLimits } from '../../streams/index.js';
+import { shardsMax } from './shards.js';
 
 /** 1 and 2 are the page tokens of streams and topics. */
 const kinds = { page: 3, tail: 4 } as const;
@@ -54,6 +55,7 @@ export class TokenReader {
   readonly #kind: Kind;
   readonly #bytes: Buffer;
   #position = 1;
+  #names = 0;
   #name = Buffer.alloc(0);
 
   constructor(kind: Kind, token: string) {
@@ -79,6 +81,8 @@ export class TokenReader {
   }
 
   name(): string {
+    this.#names += 1;
+    if (this.#names > shardsMax) throw this.invalid('it has more shards than a query can have');
     const shared = this.number();
     const added = this.number();
     const end = this.#position + added;

@@ -25,6 +25,11 @@ describe('a tail token', () => {
     expect(encodeTailToken(shards).length).toBeLessThan(1200);
   });
 
+  it('is refused with more shards than a query can have', () => {
+    const token = encodeTailToken(Array.from({ length: 50_001 }, () => ({ stream: 'web', epoch: 1, seq: 1 })));
+    expect(() => decodeTailToken(token)).toThrow(/more shards than/);
+  });
+
   it('is refused when it was cut or altered anywhere', () => {
     const token = encodeTailToken(positions);
     for (let at = 0; at < token.length; at += 1) {

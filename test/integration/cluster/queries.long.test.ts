@@ -1,0 +1,221 @@
+/** Queries in a cluster of three processes, with nodes that die or hang, and under the heaviest load. */
+import { expect, test } from 'vitest';
+import { shardName } from '../../../src/base/shards.js';
+import type { LogboomClient } from '../../../src/client/index.js';
+import { isSoak, rounds } from '../../support/rounds.js';
+import { RawClient, authorizationOf } from '../../support/secured-node.js';
+import { startTestNode } from '../../support/test-node.js';
+import { ClusterHosts, pause } from '../support/cluster-hosts.js';
+import type { ServerHost, Settings } from '../support/server-process.js';
+import { smallSettings } from '../support/small-settings.js';
+
+const timestampNanos = 1_700_000_000_000_000_000n;
+const shards = [0, 1, 2];
+
+async function clusterWithTopic(settings: Settings): Promise<{ cluster: ClusterHosts; client: LogboomClient }> {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, ...settings });
+  await cluster.start();
+  const client = cluster.client({ deadlineMs: 30_000 });
+  // Several shards need the feature level that a new cluster reaches soon after its start.
+  await expect.poll(() => client.topics.create('web', { shards: shards.length }), { timeout: 20_000 }).toBeDefined();
+  return { cluster, client };
+}
+
+async function fill(client: LogboomClient, perShard: number, line: (seq: number) => string): Promise<void> {
+  const batch = 1000;
+  await Promise.all(
+    shards.map(async (shard) => {
+      for (let from = 0; from < perShard; from += batch) {
+        const records = Array.from({ length: batch }, (_, at) => ({ value: line(from + at), timestampNanos }));
+        await client.append(shardName('web', shard), records, { producer: { id: 'fill', firstRecordNumber: from } });
+      }
+    }),
+  );
+}
+
+/** Appends to every shard until the answered function is called, which tells how many records each got. */
+function keepAppending(client: LogboomClient): () => Promise<number> {
+  let isOver = false;
+  const appending = (async (): Promise<number> => {
+    for (let count = 0; ; count += 1) {
+      if (isOver) return count;
+      const producer = { id: 'late', firstRecordNumber: count };
+      for (const shard of shards) {
+        await client.append(shardName('web', shard), [{ value: 'late', timestampNanos }], { producer });
+      }
+      await pause(10);
+    }
+  })();
+  appending.catch(() => {});
+  return () => {
+    isOver = true;
+    return appending;
+  };
+}
+
+const leaderOfShard = async (cluster: ClusterHosts, client: LogboomClient, shard: number): Promise<number> =>
+  cluster.leaderOf((await client.streams.get(shardName('web', shard))).partition, client);
+
+test('pages are exact among equal times while appends go on and a leader is killed', async () => {
+  const { cluster, client } = await clusterWithTopic({});
+  const perShard = rounds(4000, 334_000);
+  const limit = rounds(997, 9973);
+  await fill(client, perShard, String);
+  const victim = await leaderOfShard(cluster, client, 1);
+  const survivors = [1, 2, 3].filter((id) => id !== victim).map((id) => cluster.node(id).client());
+  const walks = await Promise.all(
+    [false, true].map(async (reverse) => {
+      const page = await client.search.page('{topic="web"}', { reverse, limit });
+      return { reverse, page, found: page.hits.map(({ shard, seq }) => shard * perShard + seq) };
+    }),
+  );
+  const stopAppending = keepAppending(client);
+
+  let killed: Promise<unknown> | undefined;
+  for (let turn = 0; walks.some(({ page }) => page.nextPageToken !== undefined); turn += 1) {
+    // Not awaited, so that the node dies under a query.
+    if (turn === 2) killed = pause(10).then(() => cluster.node(victim).process.kill());
+    for (const walk of walks.filter(({ page }) => page.nextPageToken !== undefined)) {
+      const options = { reverse: walk.reverse, limit, pageToken: walk.page.nextPageToken };
+      walk.page = await survivors[turn % 2]!.search.page('{topic="web"}', options);
+      for (const { shard, seq, text } of walk.page.hits)
+        walk.found.push(text === String(seq) ? shard * perShard + seq : -1);
+    }
+  }
+  expect(await killed).toBeDefined();
+  const total = shards.length * perShard;
+  for (const { reverse, found } of walks) {
+    expect(found).toHaveLength(total);
+    expect(found.findIndex((place, at) => place !== (reverse ? total - 1 - at : at))).toBe(-1);
+  }
+
+  // All that was acknowledged is found at once, on either node.
+  const appended = shards.length * (await stopAppending());
+  for (const { search } of survivors) {
+    const { series } = await search.metrics('sum(count_over_time({} [1s]))', { endNanos: timestampNanos });
+    expect(series).toMatchObject([{ values: [total + appended] }]);
+    expect((await search.sources()).sources).toMatchObject([{ records: total + appended }]);
+  }
+
+  // One node alone cannot know what was acknowledged. It can go on with pages, whose records it has.
+  const [last, other] = [1, 2, 3].filter((id) => id !== victim).map((id) => cluster.node(id)) as [
+    ServerHost,
+    ServerHost,
+  ];
+  const { search } = last.client({ retry: { attemptsMax: 1 } });
+  const { nextPageToken: pageToken } = await search.page('{} |= "1234"', { limit: 1 });
+  const { hits } = await search.page('{} |= "1234"', { pageToken });
+  await other.process.kill();
+  const gaps = shards.map((shard) => ({ topic: 'web', shard }));
+  await Promise.all([
+    expect(search.page('{}')).rejects.toThrow(/Shard 0 of topic "web" cannot be searched.*partial results/),
+    expect(search.page('{}', { allowPartial: true })).resolves.toMatchObject({
+      hits: [],
+      gaps: [...gaps, ...gaps.map(() => ({ topic: '' }))],
+    }),
+    expect(search.page('{} |= "1234"', { pageToken })).resolves.toMatchObject({ hits, gaps: [] }),
+  ]);
+});
+
+test('a shard whose only node is dead fails the query, or is a gap when partial results are allowed', async () => {
+  const { cluster, client } = await clusterWithTopic({ cluster: { replicationFactor: 1 } });
+  await fill(client, 1000, String);
+  const leaders = await Promise.all(shards.map((shard) => leaderOfShard(cluster, client, shard)));
+  expect(new Set(leaders).size).toBe(3);
+  const asked = cluster.node(leaders[1]!).client({ retry: { attemptsMax: 1 } }).search;
+  const query = '{} |= "999"';
+  const { hits, nextPageToken: pageToken } = await asked.page(query, { limit: 1, reverse: true });
+  expect(hits).toMatchObject([{ shard: 2, seq: 999 }]);
+
+  // The first shard is the one that knows how many there are.
+  await cluster.node(leaders[0]!).process.kill();
+  const named = /Shard 0 of topic "web" cannot be searched: partition \d has no leader that answers.*partial results/;
+  const partial = { allowPartial: true };
+  const gap = { topic: 'web', shard: 0 };
+  const reached = [{ shard: 1 }, { shard: 2 }];
+  await Promise.all([
+    expect(asked.page(query, { topics: ['web'] })).rejects.toThrow(named),
+    expect(asked.page(query, { pageToken, reverse: true })).rejects.toThrow(named),
+    expect(asked.page(query)).rejects.toThrow(named),
+    expect(asked.page(query, { ...partial, topics: ['web'] })).resolves.toMatchObject({ hits: reached, gaps: [gap] }),
+    expect(asked.page(query, partial)).resolves.toMatchObject({ hits: reached, gaps: [gap, { topic: '' }] }),
+    expect(asked.page(query, { ...partial, pageToken, reverse: true })).resolves.toMatchObject({
+      hits: [{ shard: 1 }],
+      gaps: [gap],
+    }),
+    expect(asked.sources({ ...partial, topics: ['web'] })).resolves.toMatchObject({
+      sources: [{ records: 2000 }],
+      gaps: [gap],
+    }),
+  ]);
+});
+
+test.runIf(isSoak)('a query goes on when the node that it waits for hangs', async () => {
+  const { cluster, client } = await clusterWithTopic({});
+  await fill(client, 1000, String);
+  const victim = await leaderOfShard(cluster, client, 1);
+  const { search } = cluster.node((victim % 3) + 1).client({ retry: { attemptsMax: 1 } });
+  const { nextPageToken: pageToken } = await search.page('{} |= "999"', { limit: 1 });
+  cluster.node(victim).process.signal('SIGSTOP');
+  const pages = await Promise.all([search.page('{} |= "999"'), search.page('{} |= "999"', { pageToken })]);
+  expect(pages.map(({ hits }) => hits.map(({ shard }) => shard))).toEqual([shards, shards.slice(1)]);
+});
+
+test('a caller that stops reading loses its turn at the timeout', async () => {
+  const { node, call, append } = await startTestNode({ flags: ['--query-concurrent=1', '--query-timeout-ms=1s'] });
+  await call('createStream', { name: 'web' });
+  await append('web', ['line']);
+  const ask = async (): Promise<string[]> => {
+    const lines: string[] = [];
+    for await (const { hits } of node.api.stream('Query', { query: '{}' }, {})) {
+      lines.push(...hits.map(({ line }) => line.toString()));
+    }
+    return lines;
+  };
+  // On a busy machine the first one may spend its time on starting a thread.
+  await expect.poll(ask).toEqual(['line']);
+  const stalled = node.api.stream('Query', { query: '{}' }, {});
+  await stalled.next();
+  await expect.poll(ask).toEqual(['line']);
+  await expect(stalled.next()).rejects.toMatchObject({ facts: { limit: 'query.timeoutMs' } });
+});
+
+test('the heaviest queries cause no election, and end at their timeout or when their callers leave', async () => {
+  const timeoutMs = rounds(4000, 60_000);
+  const { cluster, client } = await clusterWithTopic({ query: { timeoutMs } });
+  await fill(client, rounds(10_000, 100_000), (seq) => `id=${seq % 10_000} text=${seq.toString(2).repeat(12)}`);
+  const terms = async (): Promise<number[][]> =>
+    (await client.cluster.partitions()).map(({ replicas }) => replicas.map(({ term }) => term));
+  const sum = async (host: ServerHost, name: string): Promise<number> => (await host.metrics()).sum(name);
+  const before = await terms();
+  const stopAppending = keepAppending(client);
+
+  const slow = '{} |~ `(?:[01]*1[01]{40}0?){8}[^01]`';
+  const steps = { startNanos: timestampNanos, endNanos: timestampNanos + 11_000_000_000n, stepMs: 1 };
+  const outcomes = await Promise.allSettled(
+    cluster.hosts.flatMap((host) => {
+      const { search } = host.client();
+      return [1, 2].flatMap(() => [
+        search.page(slow),
+        search.page('{} | logfmt', { limit: 10_000 }),
+        search.metrics('sum by (id) (count_over_time({} | logfmt [20ms]))', steps),
+        search.metrics('topk(10, sum by (id) (rate({} | logfmt [1h])))', steps),
+      ]);
+    }),
+  );
+  const failures = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [outcome.reason as Error] : []));
+  expect(failures).toMatchObject(failures.map(() => ({ reason: 'QUERY_LIMIT_EXCEEDED' })));
+  expect(failures.map(({ message }) => message)).toContainEqual(expect.stringMatching(/query\.timeoutMs.*Narrow/));
+  expect(await stopAppending()).toBeGreaterThan(0);
+  expect(await terms()).toEqual(before);
+
+  // Progress comes while the shards are searched, and no node goes on when the caller has left.
+  const call = new RawClient(cluster.node(1).address).open('Query', { query: slow }, authorizationOf(undefined));
+  await call.until(2);
+  expect(call.messages[1]).toMatchObject({ done: false, stats: {} });
+  call.cancel();
+  for (const host of cluster.hosts) {
+    await expect.poll(() => sum(host, 'logboom_query_running')).toBe(0);
+    await expect.poll(() => sum(host, 'logboom_query_shards_running')).toBe(0);
+  }
+});

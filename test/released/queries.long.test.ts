@@ -1,0 +1,36 @@
+/** Queries while a cluster is upgraded from a release that has no search. */
+import { beforeAll, describe, expect, test } from 'vitest';
+import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { smallSettings } from '../integration/support/small-settings.js';
+import type { Build } from './support/build.js';
+import { buildOf, buildTimeoutMs } from './support/history.js';
+import { releases } from './support/releases.js';
+
+describe.each(releases)('release %s', (commit) => {
+  let release: Build;
+  beforeAll(async () => {
+    release = await buildOf(commit);
+  }, buildTimeoutMs);
+
+  test('a shard that it leads is searched in a replica of the node that was asked, or the error says to upgrade', async () => {
+    const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: { replicationFactor: 2 } });
+    cluster.node(3).program = release.server;
+    await cluster.start();
+    const client = cluster.client();
+    const nodesOf = async (partition: number): Promise<number[]> =>
+      (await client.cluster.partitions()).find(({ id }) => id === partition)!.replicas.map(({ nodeId }) => nodeId);
+    let stream = await client.streams.create('web');
+    while (!(await nodesOf(stream.partition)).includes(3)) stream = await client.streams.create(`${stream.name}1`);
+    const holder = (await nodesOf(stream.partition)).find((id) => id !== 3)!;
+    await client.cluster.transferLeadership(stream.partition, { node: 3 });
+    await client.append(stream.name, ['line']);
+
+    for (const topics of [[], [stream.name]]) {
+      const page = await cluster.node(holder).client().search.page('{}', { topics });
+      expect(page).toMatchObject({ hits: [{ topic: stream.name, seq: 0 }], gaps: [] });
+      const { search } = cluster.node(3 - holder).client();
+      await expect(search.page('{}', { topics })).rejects.toThrow(/Shard 0 of topic "web1*".*node 3 .*upgraded/);
+      expect((await search.page('{}', { topics, allowPartial: true })).gaps).toMatchObject([{ topic: stream.name }]);
+    }
+  });
+});
