@@ -362,6 +362,7 @@ paths:
                 shards: { type: integer, minimum: 1, maximum: 256, default: 1 }
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
+                index_disabled: { type: boolean, description: Search keeps no block index. Needs feature level 2. }
                 if_not_exists:
                   { type: boolean, description: Answers an existing topic even if it is configured otherwise. }
       responses:
@@ -381,7 +382,7 @@ paths:
         4XX: { $ref: '#/components/responses/Refusal' }
     patch:
       operationId: updateTopic
-      summary: Add shards or change the retention
+      summary: Add shards, change the retention, or switch the search index
       requestBody:
         required: true
         description: Fields that are left out stay as they are.
@@ -393,6 +394,7 @@ paths:
                 shards: { type: integer, minimum: 1, maximum: 256, description: Not fewer than the topic has. }
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
+                index_disabled: { type: boolean, description: Search keeps no block index. Needs feature level 2. }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -647,17 +649,18 @@ components:
       required: [name, config, shard_count, shards]
       properties:
         name: { type: string }
-        config: { $ref: '#/components/schemas/Retention' }
+        config: { $ref: '#/components/schemas/Config' }
         shard_count: { type: integer }
         shards: { type: array, items: { $ref: '#/components/schemas/Shard' } }
         deleting: { type: boolean }
-    Retention:
+    Config:
       type: object
-      description: Of each shard; 0 keeps the records.
+      description: Of each shard. A retention of 0 keeps the records.
       required: [retention_age_ms, retention_bytes]
       properties:
         retention_age_ms: { type: integer }
         retention_bytes: { type: integer }
+        index_disabled: { type: boolean, description: Search keeps no block index. }
     Shard:
       type: object
       description: The message Stream of streams.proto.
@@ -666,7 +669,7 @@ components:
         name: { type: string }
         epoch: { type: integer, format: int64 }
         partition: { type: integer }
-        config: { $ref: '#/components/schemas/Retention' }
+        config: { $ref: '#/components/schemas/Config' }
         first_seq: { type: integer, format: int64 }
         next_seq: { type: integer, format: int64 }
         stored_bytes: { type: integer, format: int64 }

@@ -75,6 +75,8 @@ export const invariants = {
   'term-never-regresses': 'The term of a replica never goes back.',
   'topics-are-whole':
     'A topic has every shard that it counts, each with its acknowledged records, and never fewer than before; no shard of a deleted topic comes back in a new one.',
+  'index-stays-as-switched':
+    'The search index of every shard of a topic is on or off as it was last switched, also after a change of retention.',
   'trim-within-safe-point':
     'A replica trims its log no further than its own persisted LSN, nor, in a cluster, than the archived LSN.',
   'trims-where-all-voters-see-the-repository':

@@ -58,6 +58,14 @@ export class TopicBook {
     if (epochs.length > known.length) this.#shards.set(topic, epochs);
   }
 
+  /** For a topic that nobody else changes any more. */
+  requireIndex({ shards }: TopicInfo, isDisabled: boolean): void {
+    for (const { name, indexDisabled } of shards) {
+      const what = (): string => `the index of ${name} is ${indexDisabled ? 'off' : 'on'}, against the last switch`;
+      this.#verdict.require(indexDisabled === isDisabled, 'index-stays-as-switched', what);
+    }
+  }
+
   require(holds: boolean, what: () => string): void {
     this.#verdict.require(holds, 'topics-are-whole', what);
   }

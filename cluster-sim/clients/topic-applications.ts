@@ -1,7 +1,7 @@
 /** Applications that create, grow, change and delete the same topic at the same time, and append to its shards. */
 import { isLogboomError, type Reason } from '../../src/base/errors.js';
 import { shardName } from '../../src/base/shards.js';
-import { isClientError, type TopicInfo } from '../../src/client/index.js';
+import { isClientError, type TopicInfo, type UpdateTopicOptions } from '../../src/client/index.js';
 import type { TopicBook } from '../checkers/topic-book.js';
 import { Application, type ApplicationParts, type ApplicationStream } from './applications.js';
 
@@ -15,6 +15,14 @@ const yearMs = 365 * 86_400_000;
 
 /** What one may be told because another one was first. */
 const ofRivals: readonly Reason[] = ['STREAM_NOT_FOUND', 'STREAM_ALREADY_EXISTS', 'STREAM_EPOCH_MISMATCH'];
+
+/** A new retention, a switch of the search index, or both. */
+function configOf(draw: number): UpdateTopicOptions {
+  return {
+    retentionAgeMs: draw % 3 === 0 ? undefined : draw * yearMs,
+    indexDisabled: draw % 3 === 1 ? undefined : draw % 2 === 0,
+  };
+}
 
 abstract class TopicApplication extends Application {
   protected readonly book: TopicBook;
@@ -53,17 +61,19 @@ export class TopicKeeper extends TopicApplication {
     if (!this.isRunning) return;
     const shards = random.integer(1, shardsMax);
     const topic = await this.checked(() =>
-      random.chance(0.5) ? topics.get(name) : topics.create(name, { shards, ifNotExists: true }),
+      random.chance(0.5)
+        ? topics.get(name)
+        : topics.create(name, { shards, indexDisabled: shards % 2 === 0, ifNotExists: true }),
     );
     // Some give up halfway, as a process does that is killed.
     const deadlineMs = random.chance(0.3) ? random.integer(5, 200) : undefined;
-    const step = random.pick(['append', 'append', 'grow', 'retention', 'delete'] as const);
+    const step = random.pick(['append', 'append', 'grow', 'configure', 'delete'] as const);
     if (step === 'append') return this.#append(topic);
     if (step === 'delete') return this.delete(topic, deadlineMs);
     const change =
       step === 'grow'
         ? { shards: Math.min(shardsMax + 1, topic.shardCount + random.integer(1, 2)) }
-        : { retentionAgeMs: random.integer(10, 99) * yearMs };
+        : configOf(random.integer(10, 99));
     const changed = await this.checked(() => topics.update(name, { ...change, deadlineMs }));
     if (changed.shardCount > topic.shardCount) this.cluster.count('topics grown');
   }
@@ -86,11 +96,14 @@ export class ClosingTopicKeeper extends TopicApplication {
   protected async work(): Promise<void> {
     const { topics, streams } = this.client;
     await this.checked(() => topics.create(name, { shards: 2, ifNotExists: true }));
+    await this.checked(() => topics.update(name, { indexDisabled: true }));
     const retentionAgeMs = 100 * yearMs;
     const topic = await this.checked(() => topics.update(name, { retentionAgeMs }));
     for (const shard of topic.shards) {
       this.book.require(shard.retentionAgeMs === retentionAgeMs, () => `${shard.name} has another retention`);
     }
+    this.book.requireIndex(topic, true);
+    this.book.requireIndex(await this.checked(() => topics.update(name, { indexDisabled: false })), false);
     await this.delete(topic);
     // One by one: a list waits for every replica of the node that is asked, and only a quorum may have been healed.
     for (let index = 1; index <= shardsMax; index++) {

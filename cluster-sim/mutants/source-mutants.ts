@@ -241,6 +241,10 @@ export const sourceMutants = {
       ),
     ],
   },
+  'retention-switches-the-index-on': {
+    description: 'an update that says nothing of the search index switches it on',
+    patches: [after('src/streams/commands/stream-config.ts', 'change.indexDisabled ?? ', 'false ?? ')],
+  },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;

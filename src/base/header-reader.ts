@@ -92,6 +92,11 @@ export class HeaderReader {
     return this.#isNull() ? undefined : this.texts();
   }
 
+  /** A last field, which entries may lack. */
+  trailingBoolean(): boolean | undefined {
+    return this.#next < this.#fields.length ? this.boolean() : undefined;
+  }
+
   /** To be called last. */
   end(): void {
     if (this.#next === this.#fields.length) return;

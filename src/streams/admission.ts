@@ -6,6 +6,7 @@
 import { LogboomError } from '../base/errors.js';
 import type {
   AppendCommand,
+  ConfigChange,
   CreateStreamCommand,
   DeleteStreamCommand,
   ResetTimeCommand,
@@ -27,9 +28,7 @@ export interface CreateStreamRequest {
   readonly ifNotExists: boolean;
 }
 
-export interface UpdateStreamRequest {
-  readonly retentionAgeMs?: number | undefined;
-  readonly retentionBytes?: number | undefined;
+export interface UpdateStreamRequest extends ConfigChange {
   /** Empty removes it. */
   readonly fencingToken?: string | undefined;
   /** Empty: only when there is none. */
@@ -75,6 +74,7 @@ export function updateStreamCommand(
     streamId: stream.id,
     retentionAgeMs: request.retentionAgeMs,
     retentionBytes: request.retentionBytes,
+    indexDisabled: request.indexDisabled,
     fencingToken: request.fencingToken,
     expectedFencingToken: request.expectedFencingToken,
   };

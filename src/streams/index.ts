@@ -26,8 +26,9 @@ export type * from './common/types.js';
 export { parseRecordBatch, verifyBatch } from './format/record-batch.js';
 export type { VerifiedBatch } from './format/record-batch.js';
 
-export { encodeCommand } from './commands/codec.js';
-export type { AppendCommand, StreamsCommand } from './commands/commands.js';
+export { encodeCommand, requireIndexSwitchLevel } from './commands/codec.js';
+export type { AppendCommand, ConfigChange, StreamsCommand } from './commands/commands.js';
+export { isSameConfig } from './commands/stream-config.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {

@@ -19,12 +19,15 @@ test('a topic is made, listed, described, changed and deleted', async () => {
   expect(text).toMatch(/^web#1 +\d +2 /m);
 
   await expect.poll(() => Date.now()).toBeGreaterThan(appendTimeMs + 1);
+  expect(text).toMatch(/^search index +on$/m);
+  expect((await run(['topic', 'update', 'web', '--index', 'off'])).text).toMatch(/^search index +off$/m);
   expect((await run(['topic', 'update', 'web', '--retention-age', '1ms', '--dry-run'])).text).toBe(
     'nothing was changed; retention would delete 3 of 3 records of web, in 2 of its 2 shards\n',
   );
   expect(await json('topic', 'update', 'web', '--shards', '3', '--retention-age', '1h')).toMatchObject({
     shard_count: 3,
     retention_age_ms: 3_600_000,
+    index_disabled: true,
     retention_deletes: { records: 0 },
     shards: [{ next_seq: 1 }, { next_seq: 2 }, { name: 'web#2', retention_age_ms: 3_600_000 }],
   });

@@ -28,6 +28,7 @@ const uncaught = [
   'other-content-is-a-repeat',
   'position-before-producer',
   'shards-counted-before-they-exist',
+  'retention-switches-the-index-on',
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;

@@ -25,8 +25,11 @@ describe.each(releases)('release %s', (commit) => {
       await client.cluster.transferLeadership(partition, { node });
       await topics.delete('web');
       await expect(topics.create('web', { shards: 2 })).rejects.toMatchObject(unsupported);
+      await expect(topics.create('web', { indexDisabled: true })).rejects.toMatchObject(unsupported);
       expect(await topics.create('web')).toMatchObject({ created: true, shardCount: 1 });
       await expect(topics.update('web', { shards: 2 })).rejects.toMatchObject(unsupported);
+      await expect(topics.update('web', { indexDisabled: true })).rejects.toMatchObject(unsupported);
+      expect(await topics.update('web', { indexDisabled: false })).toMatchObject({ indexDisabled: false });
       await topics.update('web', { retentionBytes: 1 << 20 });
       expect(await topics.get('web')).toMatchObject({ retentionBytes: 1 << 20 });
     }

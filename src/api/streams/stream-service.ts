@@ -102,8 +102,8 @@ export class StreamMethods {
   ): Promise<messages.UpdateStreamResponse> {
     const { router, limits } = this.#parts;
     const replica = router.replicaOfStream(request.name);
-    const { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = request;
-    const changes = { retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken };
+    const { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken } = request;
+    const changes = { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken };
     const command = await fromNewestState(
       replica,
       () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
@@ -174,7 +174,7 @@ export class StreamMethods {
   }
 
   async update(name: string, command: StreamsCommand): Promise<StreamView> {
-    return expectResult(await this.#proposeFor(name, command), 'stream-updated').stream;
+    return expectResult(await this.#proposeFor(name, this.#atThisLevel(name, command)), 'stream-updated').stream;
   }
 
   async remove(name: string, command: StreamsCommand): Promise<messages.DeleteStreamResponse> {
@@ -184,6 +184,14 @@ export class StreamMethods {
 
   messageOf(stream: StreamView): messages.Stream {
     return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name));
+  }
+
+  /** Level 1 has no switch of the index, and needs none to leave the index on. */
+  #atThisLevel(name: string, command: StreamsCommand): StreamsCommand {
+    const { featureLevel, router } = this.#parts;
+    if (command.type !== 'update-stream' || command.indexDisabled !== false) return command;
+    const isOff = router.replicaOfStream(name).machine.streamByName(name)?.config.indexDisabled === true;
+    return isOff || featureLevel() >= secondFeatureLevel ? command : { ...command, indexDisabled: undefined };
   }
 
   async #create(name: string, command: StreamsCommand): Promise<Created> {
@@ -225,7 +233,7 @@ function streamMessage(stream: StreamView, replica: StreamsReplica): messages.St
     name: stream.name,
     epoch: stream.epoch,
     partition: replica.partitionId,
-    config: stream.config,
+    config: { indexDisabled: false, ...stream.config },
     firstSeq: stream.firstSeq,
     nextSeq: stream.nextSeq,
     storedBytes: stream.storedBytes,

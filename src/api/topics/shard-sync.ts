@@ -3,13 +3,13 @@ import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { shardIndexOf, topicOfStream } from '../../base/shards.js';
 import type { DeleteStreamRequest, DeleteStreamResponse } from '../../proto/generated/logboom/v1/streams.js';
 import type { GetShardPlanResponse } from '../../proto/generated/logboom/v1/topics.js';
-import { requireEpoch, type StreamConfig, type StreamView } from '../../streams/index.js';
+import { isSameConfig, requireEpoch, type StreamConfig, type StreamView } from '../../streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import { callLeaderOf } from './shard-calls.js';
 
-export const noRetention: StreamConfig = { retentionAgeMs: 0, retentionBytes: 0 };
+export const defaultConfig: Required<StreamConfig> = { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
 
 /** The stream was not as the proposer had seen it, and nothing was changed: look again. */
 export const isOvertaken = (error: unknown): boolean =>
@@ -30,10 +30,10 @@ export class ShardSync {
   async plan(topic: string, { signal }: CallContext): Promise<GetShardPlanResponse> {
     const first = await this.#streams.newest(topic, signal);
     if (first?.sharding === undefined || first.sharding.isDeleting) {
-      return { topicId: 0, revision: 0, plannedShards: 0, config: noRetention };
+      return { topicId: 0, revision: 0, plannedShards: 0, config: defaultConfig };
     }
     const { topicId, revision, plannedShards } = first.sharding;
-    return { topicId, revision, plannedShards, config: first.config };
+    return { topicId, revision, plannedShards, config: { ...defaultConfig, ...first.config } };
   }
 
   /**
@@ -80,7 +80,7 @@ export class ShardSync {
 
   /** Answers whether there was something to change. */
   async #step(name: string, shard: StreamView | undefined, plan: GetShardPlanResponse): Promise<boolean> {
-    const { topicId, revision, plannedShards, config = noRetention } = plan;
+    const { topicId, revision, plannedShards, config = defaultConfig } = plan;
     const sharding = { topicId, revision, shardCount: 0, plannedShards: 0, isDeleting: false };
     if (shard === undefined) {
       if (shardIndexOf(name) >= plannedShards) return false;
@@ -89,7 +89,7 @@ export class ShardSync {
       await this.#streams.remove(name, { type: 'delete-shard', streamId: shard.id });
     } else {
       const expectedRevision = shard.sharding.revision;
-      // After a restore, equal revisions need not mean equal retention.
+      // After a restore, equal revisions need not mean equal configuration.
       if (expectedRevision === revision && isSameConfig(shard.config, config)) return false;
       await this.#streams.update(name, {
         type: 'update-shard',
@@ -102,6 +102,3 @@ export class ShardSync {
     return true;
   }
 }
-
-export const isSameConfig = (left: StreamConfig, right: StreamConfig): boolean =>
-  left.retentionAgeMs === right.retentionAgeMs && left.retentionBytes === right.retentionBytes;

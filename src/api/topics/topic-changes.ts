@@ -1,7 +1,7 @@
 /**
  * Creates, changes and deletes topics. Runs where the first shard is led, whose state orders all changes of its topic:
  *
- *     create, grow, change retention:   write the plan  ▶  sync the further shards  ▶  count them
+ *     create, grow, configure:          write the plan  ▶  sync the further shards  ▶  count them
  *     delete:                           mark the topic  ▶  sync the further shards  ▶  delete the first
  *
  * A shard is counted only after it exists, and the name is free again only after all shards are gone. Every step may be
@@ -10,12 +10,13 @@
 import { isLogboomError, LogboomError, outcomeUnknown } from '../../base/errors.js';
 import { shardName, topicShardsMax } from '../../base/shards.js';
 import type * as messages from '../../proto/generated/logboom/v1/topics.js';
-import { requireEpoch, validateTopicName, type Sharding, type StreamView } from '../../streams/index.js';
+import { isSameConfig, requireEpoch, validateTopicName } from '../../streams/index.js';
+import type { ConfigChange, Sharding, StreamView } from '../../streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
-import { isOvertaken, isSameConfig, noRetention, type ShardSync } from './shard-sync.js';
+import { defaultConfig, isOvertaken, type ShardSync } from './shard-sync.js';
 import { requireTopicName, topicNotFound, type TopicCatalog } from './topic-catalog.js';
 
 export interface TopicChangesParts {
@@ -25,8 +26,6 @@ export interface TopicChangesParts {
   readonly forwarding: Forwarding;
 }
 
-type Retention = Pick<messages.UpdateTopicRequest, 'retentionAgeMs' | 'retentionBytes'>;
-
 export class TopicChanges {
   readonly #parts: TopicChangesParts;
 
@@ -35,7 +34,7 @@ export class TopicChanges {
   }
 
   async create(request: messages.CreateTopicRequest, context: CallContext): Promise<messages.CreateTopicResponse> {
-    const { name, config = noRetention, ifNotExists } = request;
+    const { name, config = defaultConfig, ifNotExists } = request;
     const shards = request.shards === 0 ? 1 : request.shards;
     requireShards(name, shards);
     const shardingOf = (epoch: number): Sharding | undefined =>
@@ -51,7 +50,7 @@ export class TopicChanges {
       if (!isSame && !ifNotExists) {
         throw new LogboomError(
           'STREAM_ALREADY_EXISTS',
-          `Topic ${JSON.stringify(name)} exists with another number of shards or another retention.`,
+          `Topic ${JSON.stringify(name)} exists with another number of shards or another configuration.`,
           { facts: { stream_epoch: first.epoch, shard_count: shardCount } },
         );
       }
@@ -107,7 +106,7 @@ export class TopicChanges {
   }
 
   async #writePlan(first: StreamView, request: messages.UpdateTopicRequest): Promise<StreamView> {
-    const { name, retentionAgeMs, retentionBytes } = request;
+    const { name, retentionAgeMs, retentionBytes, indexDisabled } = request;
     const { shardCount, plannedShards, isDeleting } = first.sharding ?? shardingOfOne(first.epoch);
     const { shards = shardCount } = request;
     if (isDeleting) throw topicNotFound(name, first);
@@ -118,17 +117,17 @@ export class TopicChanges {
         { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
       );
     }
-    const retention = { retentionAgeMs, retentionBytes };
+    const config = { retentionAgeMs, retentionBytes, indexDisabled };
     if (first.sharding !== undefined || shards > 1) {
-      return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, retention);
+      return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, config);
     }
     const unfenced = { fencingToken: undefined, expectedFencingToken: undefined };
-    return this.#parts.streams.update(name, { type: 'update-stream', streamId: first.id, ...retention, ...unfenced });
+    return this.#parts.streams.update(name, { type: 'update-stream', streamId: first.id, ...config, ...unfenced });
   }
 
   /**
    * Syncs the counted shards and those up to `shards`, and counts the new ones. Counting is conditional on the plan that they were
-   * synced with: a change of retention in between has synced only the shards that were counted then.
+   * synced with: a new configuration in between has synced only the shards that were counted then.
    */
   async #spread(planned: StreamView, shards: number, context: CallContext): Promise<StreamView> {
     for (let first = planned; ;) {
@@ -169,14 +168,13 @@ export class TopicChanges {
   }
 
   /** Changes the first shard, if it is still as `first` shows it. */
-  #write(first: StreamView, changes: Partial<Sharding>, retention: Retention = {}): Promise<StreamView> {
+  #write(first: StreamView, changes: Partial<Sharding>, config: ConfigChange = {}): Promise<StreamView> {
     const before = first.sharding ?? shardingOfOne(first.epoch);
     return this.#parts.streams.update(first.name, {
       type: 'update-shard',
       streamId: first.id,
       expectedRevision: before.revision,
-      retentionAgeMs: retention.retentionAgeMs,
-      retentionBytes: retention.retentionBytes,
+      ...config,
       sharding: { ...before, ...changes, revision: before.revision + 1 },
     });
   }

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import { Option, type Command } from 'commander';
 import { isLogboomError, type Reason } from '../../base/errors.js';
 import { topicShardsMax } from '../../base/shards.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
@@ -14,6 +14,7 @@ import { fieldsText, lastAppendText, noneText, print, streamTable } from './stre
 
 interface TopicOptions extends CommonOptions, RetentionOptions {
   readonly shards?: number;
+  readonly index?: 'on' | 'off';
   readonly ifNotExists?: boolean;
   readonly dryRun?: boolean;
 }
@@ -63,17 +64,24 @@ Examples:
     .description('make a topic')
     .argument('<name>', '1 to 255 letters, digits and . _ - / :')
     .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
-    .option('--if-not-exists', 'take the existing one, whatever its shards and retention');
+    .addOption(indexOption('whether search keeps an index of it (default: on)'))
+    .option('--if-not-exists', 'take the existing one, whatever its shards, retention and index');
   finish(withRetention(creating), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
   finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
   finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
-  const updating = named('update', 'add shards to a topic, or change its retention')
+  const updating = named('update', 'add shards to a topic, or change its retention or index')
     .option('--shards <count>', `grow to this many, at most ${topicShardsMax}`, positiveArgument)
+    .addOption(indexOption('off deletes the search index, on builds it again'))
     .option('--dry-run', 'change nothing; say how many records retention would delete');
   finish(withRetention(updating), update, updateHelp);
   finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
 }
+
+const indexOption = (description: string): Option => new Option('--index <state>', description).choices(['on', 'off']);
+
+const indexDisabledOf = ({ index }: TopicOptions): boolean | undefined =>
+  index === undefined ? undefined : index === 'off';
 
 function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
   return withClient(options, async (client) => {
@@ -90,7 +98,7 @@ function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: Top
 
 const createHelp = `
 --retention-bytes limits each shard. A topic of this name that exists already
-is taken when shards and retention are the same, and refused otherwise.
+is taken when shards, retention and index are the same, and refused otherwise.
 
 Examples:
   logboom topic create web
@@ -99,8 +107,8 @@ Examples:
 
 const create: Action<string> = async (client, context, name, options) => {
   const { shards, retentionAge: retentionAgeMs, retentionBytes, ifNotExists } = options;
-  const { signal } = context;
-  const info = await client.topics.create(name, { shards, retentionAgeMs, retentionBytes, ifNotExists, signal });
+  const config = { retentionAgeMs, retentionBytes, indexDisabled: indexDisabledOf(options) };
+  const info = await client.topics.create(name, { shards, ...config, ifNotExists, signal: context.signal });
   const shardsText = plural(info.shardCount, 'shard');
   await print(
     context,
@@ -160,6 +168,7 @@ function description(info: TopicInfo, columns: number | undefined): string {
     ['records', formatCount(recordsOf(info))],
     ['stored', formatBytes(storedOf(info))],
     ...retentionRows(info, ' per shard'),
+    ['search index', info.indexDisabled ? 'off' : 'on'],
   ]);
   return `${fields}\n\n${streamTable(info.shards, columns).trimEnd()}`;
 }
@@ -172,15 +181,17 @@ it deletes. They are gone for good within seconds, so try --dry-run first.
 Examples:
   logboom topic update web --shards 8
   logboom topic update web --retention-age 30d --dry-run
+  logboom topic update web --index off
 `;
 
 const update: Action<string> = async (client, context, name, options) => {
   const { shards, retentionAge: retentionAgeMs, retentionBytes } = options;
   const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
-  if (!changesRetention && shards === undefined)
-    throw new UsageError('nothing to change: give --shards, --retention-age or --retention-bytes');
+  const indexDisabled = indexDisabledOf(options);
+  if (!changesRetention && shards === undefined && indexDisabled === undefined)
+    throw new UsageError('nothing to change: give --shards, --retention-age, --retention-bytes or --index');
   const { signal } = context;
-  const change = { shards, retentionAgeMs, retentionBytes, signal };
+  const change = { shards, retentionAgeMs, retentionBytes, indexDisabled, signal };
   if (options.dryRun) {
     const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
     const value = { ...topic, dryRun: true, retentionDeletes: deletes };

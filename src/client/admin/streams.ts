@@ -15,6 +15,8 @@ export interface StreamInfo {
   /** 0 keeps records for ever. */
   readonly retentionAgeMs: number;
   readonly retentionBytes: number;
+  /** Search keeps no block index of it; `client.topics.update` changes that. */
+  readonly indexDisabled: boolean;
   /** Position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
   /** Position that the next record will have. */
@@ -141,6 +143,7 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
     ...same,
     retentionAgeMs: config?.retentionAgeMs ?? 0,
     retentionBytes: config?.retentionBytes ?? 0,
+    indexDisabled: config?.indexDisabled ?? false,
     createdMs: createdUnixMs,
     lastAppendMs: lastAppendUnixMs === 0 ? undefined : lastAppendUnixMs,
     // Servers that know no topics send no count.

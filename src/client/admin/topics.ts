@@ -14,6 +14,8 @@ export interface TopicInfo {
   readonly retentionAgeMs: number;
   /** Of each shard; 0 is no limit. */
   readonly retentionBytes: number;
+  /** Search keeps no block index of it, and reads all its records. */
+  readonly indexDisabled: boolean;
   /** Its deletion was begun, and `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
   /** By index. Only in `list` may one be missing. */
@@ -27,11 +29,13 @@ export interface UpdateTopicOptions extends CallOptions {
   readonly retentionAgeMs?: number | undefined;
   /** Of each shard. */
   readonly retentionBytes?: number | undefined;
+  /** Switches the block index of search off, which needs feature level 2, or on again. */
+  readonly indexDisabled?: boolean | undefined;
 }
 
-/** By default one shard that keeps its records. */
+/** By default one shard that keeps its records and is indexed. */
 export interface CreateTopicOptions extends UpdateTopicOptions {
-  /** Answers the existing topic, whatever its shards and retention, in place of STREAM_ALREADY_EXISTS. */
+  /** Answers the existing topic, whatever its shards and configuration, in place of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists?: boolean | undefined;
 }
 
@@ -44,8 +48,8 @@ export class Topics {
   }
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
-    const { shards, retentionAgeMs = 0, retentionBytes = 0, ifNotExists = false } = options;
-    const value = { name, shards, config: { retentionAgeMs, retentionBytes }, ifNotExists };
+    const { shards, retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false, ifNotExists = false } = options;
+    const value = { name, shards, config: { retentionAgeMs, retentionBytes, indexDisabled }, ifNotExists };
     const response = await this.#unary(methods.CreateTopic, value, {
       ...bounds(options),
       stream: name,
@@ -74,8 +78,8 @@ export class Topics {
   }
 
   async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
-    const { shards, retentionAgeMs, retentionBytes } = options;
-    const value = { name, shards, retentionAgeMs, retentionBytes };
+    const { shards, retentionAgeMs, retentionBytes, indexDisabled } = options;
+    const value = { name, shards, retentionAgeMs, retentionBytes, indexDisabled };
     const call = { ...bounds(options), stream: name, idempotent: true };
     return topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
   }
@@ -114,6 +118,6 @@ export class Topics {
 function topicInfoOf(topic: Topic | undefined): TopicInfo {
   if (!topic) throw new ClientError('PROTOCOL', 'an answer without the topic');
   const { name, shardCount, config, deleting, shards } = topic;
-  const { retentionAgeMs = 0, retentionBytes = 0 } = config ?? {};
-  return { name, shardCount, retentionAgeMs, retentionBytes, deleting, shards: shards.map(infoOf) };
+  const { retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false } = config ?? {};
+  return { name, shardCount, retentionAgeMs, retentionBytes, indexDisabled, deleting, shards: shards.map(infoOf) };
 }

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Api } from '../../api/api.js';
 import { LogboomError } from '../../base/errors.js';
+import type { ConfigChange } from '../../streams/index.js';
 import type { Exchange, Route } from './server/exchange.js';
 import { withProtoNames } from './server/proto-names.js';
 import { Query } from './server/query.js';
@@ -14,6 +15,7 @@ const topicChange = z.strictObject({
   shards: z.int().min(1).max(uint32Max).optional(),
   retention_age_ms: z.int().min(0).optional(),
   retention_bytes: z.int().min(0).optional(),
+  index_disabled: z.boolean().optional(),
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
 
@@ -28,8 +30,8 @@ export function adminRoutes(api: Api): Route[] {
       return [200, await api.call('ListTopics', request, context)];
     }),
     route('POST', '/v1/topics', [], async (exchange) => {
-      const { name, shards, if_not_exists: ifNotExists, ...retention } = await bodyOf(exchange, newTopic);
-      const config = { retentionAgeMs: retention.retention_age_ms, retentionBytes: retention.retention_bytes };
+      const { name, shards, if_not_exists: ifNotExists, ...body } = await bodyOf(exchange, newTopic);
+      const config = configOf(body);
       const { topic, created } = await api.call('CreateTopic', { name, shards, config, ifNotExists }, exchange.context);
       return [created ? 201 : 200, topic];
     }),
@@ -38,8 +40,8 @@ export function adminRoutes(api: Api): Route[] {
       (await api.call('GetTopic', { name }, context)).topic,
     ]),
     route('PATCH', '/v1/topics/:topic', [], async (exchange) => {
-      const { shards, ...retention } = await bodyOf(exchange, topicChange);
-      const config = { retentionAgeMs: retention.retention_age_ms, retentionBytes: retention.retention_bytes };
+      const { shards, ...body } = await bodyOf(exchange, topicChange);
+      const config = configOf(body);
       const { topic } = await api.call('UpdateTopic', { name: exchange.topic, shards, ...config }, exchange.context);
       return [200, topic];
     }),
@@ -52,6 +54,14 @@ export function adminRoutes(api: Api): Route[] {
       return [200, { ...cluster, partitions, findings }];
     }),
   ];
+}
+
+function configOf(body: z.infer<typeof topicChange>): ConfigChange {
+  return {
+    retentionAgeMs: body.retention_age_ms,
+    retentionBytes: body.retention_bytes,
+    indexDisabled: body.index_disabled,
+  };
 }
 
 function route<Name extends string>(

@@ -30,7 +30,7 @@ export function streamGone(streamId: number): RefusedResult {
 export function isShard({ name }: StreamState, command: 'update' | 'delete'): RefusedResult {
   const topic = topicOfStream(name);
   const [what, method] =
-    command === 'update' ? ['have one retention', 'UpdateTopic'] : ['are deleted together', 'DeleteTopic'];
+    command === 'update' ? ['have one configuration', 'UpdateTopic'] : ['are deleted together', 'DeleteTopic'];
   return refused(
     'STREAM_IS_SHARD',
     `Stream ${JSON.stringify(name)} is a shard of topic ${JSON.stringify(topic)}, whose shards ${what}: ` +

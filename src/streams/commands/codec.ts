@@ -13,6 +13,7 @@ import { decodeDropProducers, dropProducersType, dropProducersVersion, encodeDro
 import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } from './reset-time.js';
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import * as shard from './shard-commands.js';
+import { encodeIndexSwitch, withIndexSwitch } from './stream-config.js';
 import { decodeUpdateStream, encodeUpdateStream, updateStreamType, updateStreamVersion } from './update-stream.js';
 
 const packr = new Packr({ useRecords: false });
@@ -43,11 +44,18 @@ export function encodeCommand(
   if (command.type === 'append' && command.codec === Codec.zstdLabels) {
     requireFeatureLevel('a batch with labels', secondFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   }
+  const indexSwitch = encodeIndexSwitch(command);
+  if (indexSwitch.length > 0) requireIndexSwitchLevel(stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
-  const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields]);
+  const header = packr.pack([version, Math.max(0, Math.floor(stamp.timeMs)), ...fields, ...indexSwitch]);
   const payload = command.type === 'append' ? command.payload : nothing;
   const flag = (stamp.featureLevel ?? firstFeatureLevel) >= secondFeatureLevel ? timePerStreamFlag : 0;
   return encodeEntry({ type: type | flag, header, payload });
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireIndexSwitchLevel(level: number): void {
+  requireFeatureLevel('switching the search index off', secondFeatureLevel, level);
 }
 
 /** Since when builds know a command. A new one gets the next level, and `supportedFeatureLevel` is raised to it. */
@@ -120,7 +128,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
   if (!decoder.hasPayload && payload.length > 0) {
     throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes behind a command without payload`);
   }
-  const command = decoder.decode(header, payload);
+  const command = withIndexSwitch(decoder.decode(header, payload), header);
   header.end();
   return { timeMs, isTimePerStream: (type & timePerStreamFlag) !== 0, command };
 }

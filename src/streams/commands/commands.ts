@@ -16,11 +16,16 @@ export interface CreateStreamCommand {
 }
 
 /** Fields that are undefined stay as they are. */
-export interface UpdateStreamCommand {
+export interface ConfigChange {
+  readonly retentionAgeMs?: number | undefined;
+  readonly retentionBytes?: number | undefined;
+  readonly indexDisabled?: boolean | undefined;
+}
+
+export interface UpdateStreamCommand extends ConfigChange {
   readonly type: 'update-stream';
   readonly streamId: number;
-  readonly retentionAgeMs: number | undefined;
-  readonly retentionBytes: number | undefined;
+  /** Undefined leaves it as it is. */
   readonly fencingToken: string | undefined;
   /** Only when the stream carries this token now; empty: none. */
   readonly expectedFencingToken: string | undefined;
@@ -37,14 +42,11 @@ export interface CreateShardCommand extends Omit<CreateStreamCommand, 'type'> {
   readonly sharding: Sharding;
 }
 
-/** Retention that is undefined stays as it is. */
-export interface UpdateShardCommand {
+export interface UpdateShardCommand extends ConfigChange {
   readonly type: 'update-shard';
   readonly streamId: number;
   /** Only when the stream has this revision; 0: when it has no sharding. */
   readonly expectedRevision: number;
-  readonly retentionAgeMs: number | undefined;
-  readonly retentionBytes: number | undefined;
   readonly sharding: Sharding;
 }
 

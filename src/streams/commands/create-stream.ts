@@ -2,6 +2,7 @@ import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { CreateStreamCommand } from './commands.js';
+import { isSameConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
@@ -86,9 +87,5 @@ function newStream(command: Creation, sharding: Sharding | undefined, { lsn, tim
 }
 
 function isSame(existing: StreamState, command: CreateStreamCommand): boolean {
-  return (
-    existing.config.retentionAgeMs === command.config.retentionAgeMs &&
-    existing.config.retentionBytes === command.config.retentionBytes &&
-    existing.fencingToken === command.fencingToken
-  );
+  return isSameConfig(existing.config, command.config) && existing.fencingToken === command.fencingToken;
 }

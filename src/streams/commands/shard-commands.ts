@@ -8,6 +8,7 @@ import type { ApplyContext } from './apply-context.js';
 import type { CreateShardCommand, DeleteShardCommand, UpdateShardCommand } from './commands.js';
 import { addStream, decodeCreateStream, encodeCreateStream } from './create-stream.js';
 import { removeStream } from './delete-stream.js';
+import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { Sharding, StreamsResult } from '../common/types.js';
 
@@ -78,10 +79,7 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
   if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) {
     return refused('TOPIC_CHANGE_INTERRUPTED', `Another change of ${JSON.stringify(stream.name)} came first.`);
   }
-  stream.config = {
-    retentionAgeMs: command.retentionAgeMs ?? stream.config.retentionAgeMs,
-    retentionBytes: command.retentionBytes ?? stream.config.retentionBytes,
-  };
+  stream.config = changedConfig(stream.config, command);
   stream.sharding = command.sharding;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };

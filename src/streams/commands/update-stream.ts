@@ -2,6 +2,7 @@ import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { fencingMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
+import { changedConfig } from './stream-config.js';
 import { viewOf } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
@@ -35,12 +36,9 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
-  const changesRetention = command.retentionAgeMs !== undefined || command.retentionBytes !== undefined;
-  if (changesRetention && stream.sharding !== undefined) return isShard(stream, 'update');
-  stream.config = {
-    retentionAgeMs: command.retentionAgeMs ?? stream.config.retentionAgeMs,
-    retentionBytes: command.retentionBytes ?? stream.config.retentionBytes,
-  };
+  const changesConfig = (command.retentionAgeMs ?? command.retentionBytes ?? command.indexDisabled) !== undefined;
+  if (changesConfig && stream.sharding !== undefined) return isShard(stream, 'update');
+  stream.config = changedConfig(stream.config, command);
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;
   context.streams.store(stream, context.transaction);
   return { type: 'stream-updated', stream: viewOf(stream) };

@@ -10,6 +10,8 @@ const version = 1;
 const forkedVersion = 2;
 /** Of a stream whose topic has several shards; since feature level 2. */
 const shardedVersion = 3;
+/** Of a stream without a search index; since feature level 2. It says whether a sharding follows. */
+const unindexedVersion = 4;
 const withProducer = 1;
 
 /** What the batch index says of a stored batch. */
@@ -143,13 +145,20 @@ export interface StreamValue {
   readonly sharding?: Sharding | undefined;
 }
 
+/** The oldest version that can hold the value. */
+function layoutOf({ config, sharding, forks }: StreamValue): number {
+  if (config.indexDisabled === true) return unindexedVersion;
+  return sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+}
+
 export function encodeStreamValue(value: StreamValue): Uint8Array {
   const { forks, sharding } = value;
   const name = encodeUtf8(value.name);
   const token = encodeUtf8(value.fencingToken);
-  const layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+  const layout = layoutOf(value);
   const forkBytes = layout === version ? 0 : 1 + 16 * forks.length;
-  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + (sharding === undefined ? 0 : 25);
+  const shardingBytes = Number(layout === unindexedVersion) + (sharding === undefined ? 0 : 25);
+  const length = 77 + textBytes(name) + textBytes(token) + forkBytes + shardingBytes;
   const writer = new LayoutWriter(layout, length)
     .uint64(value.epoch)
     .uint64(value.createdMs)
@@ -165,6 +174,7 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
     .text(token);
   if (layout !== version) writer.uint8(forks.length);
   for (const { epoch, seq } of forks) writer.uint64(epoch).uint64(seq);
+  if (layout === unindexedVersion) writer.uint8(Number(sharding !== undefined));
   if (sharding !== undefined) {
     const { topicId, revision, shardCount, plannedShards, isDeleting } = sharding;
     writer.uint64(topicId).uint64(revision).uint32(shardCount).uint32(plannedShards).uint8(Number(isDeleting));
@@ -173,12 +183,16 @@ export function encodeStreamValue(value: StreamValue): Uint8Array {
 }
 
 export function decodeStreamValue(bytes: Uint8Array): StreamValue {
-  const layout = bytes[0] === forkedVersion || bytes[0] === shardedVersion ? bytes[0] : version;
+  const layout = [forkedVersion, shardedVersion, unindexedVersion].find((known) => known === bytes[0]) ?? version;
   const reader = new LayoutReader('stream', bytes, layout);
   const value = {
     epoch: reader.uint64(),
     createdMs: reader.uint64(),
-    config: { retentionAgeMs: reader.uint64(), retentionBytes: reader.uint64() },
+    config: {
+      retentionAgeMs: reader.uint64(),
+      retentionBytes: reader.uint64(),
+      ...(layout === unindexedVersion && { indexDisabled: true }),
+    },
     firstSeq: reader.uint64(),
     nextSeq: reader.uint64(),
     bytesBefore: reader.uint64(),
@@ -190,7 +204,8 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   };
   const forkCount = layout === version ? 0 : reader.uint8();
   const forks = Array.from({ length: forkCount }, () => ({ epoch: reader.uint64(), seq: asSeq(reader.uint64()) }));
-  const sharded = layout === shardedVersion ? { sharding: decodeSharding(reader) } : {};
+  const isSharded = layout === unindexedVersion ? decodeFlag(reader) : layout === shardedVersion;
+  const sharded = isSharded ? { sharding: decodeSharding(reader) } : {};
   reader.end();
   return { ...value, forks, ...sharded };
 }
@@ -202,9 +217,13 @@ function decodeSharding(reader: LayoutReader): Sharding {
     shardCount: reader.uint32(),
     plannedShards: reader.uint32(),
   };
+  return { ...numbers, isDeleting: decodeFlag(reader) };
+}
+
+function decodeFlag(reader: LayoutReader): boolean {
   const flags = reader.uint8();
   if (flags > 1) throw reader.corrupt(`unknown flags ${flags}`);
-  return { ...numbers, isDeleting: flags === 1 };
+  return flags === 1;
 }
 
 /** One number: the LSN of a deletion, or the seq below which all is cleared. */

@@ -92,6 +92,30 @@ test('streams are topics, shards are changed only through their topic, and lists
   expect(pages).toEqual([['plain'], ['web', ...Array.from({ length: 11 }, (_, at) => `web#${at + 1}`)], ['web-2']]);
 });
 
+test('the switch of the index holds for all shards, through other changes and a restart', async () => {
+  const isOff = (topic: TopicInfo): boolean[] => [topic, ...topic.shards].map(({ indexDisabled }) => indexDisabled);
+  const before = await startTestNode();
+  const first = clientOf(before).topics;
+  expect(isOff(await first.create('one'))).toEqual([false, false]);
+  expect(isOff(await first.update('one', { indexDisabled: true }))).toEqual([true, true]);
+  expect(isOff(await first.update('one', { retentionAgeMs: 60_000 }))).toEqual([true, true]);
+  expect(isOff(await first.create('web', { shards: 2, indexDisabled: true }))).toEqual([true, true, true]);
+  expect(await reasonOf(first.create('web', { shards: 2 }))).toBe('STREAM_ALREADY_EXISTS');
+  await first.update('web', { shards: 3, retentionBytes: 1 << 20 });
+  await before.stop();
+
+  const after = await startTestNode({ directory: before.directory });
+  const { topics } = clientOf(after);
+  const switchOn = (name: string): Promise<unknown> =>
+    after.node.api.call('UpdateStream', { name, indexDisabled: false }, {});
+  expect(isOff(await topics.get('web'))).toEqual([true, true, true, true]);
+  expect(await reasonOf(switchOn('web#1'))).toBe('STREAM_IS_SHARD');
+  expect(isOff(await topics.update('web', { indexDisabled: false }))).toEqual([false, false, false, false]);
+  expect(isOff(await topics.get('one'))).toEqual([true, true]);
+  await switchOn('one');
+  expect(await topics.get('one')).toMatchObject({ indexDisabled: false, retentionAgeMs: 60_000 });
+});
+
 test('racing changes leave a whole topic or nothing', async () => {
   const { topics, streams } = clientOf(await startTestNode());
   for (let round = 0; round < 8; round++) {

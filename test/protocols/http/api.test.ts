@@ -72,9 +72,11 @@ it('takes records, and administers topics', async () => {
   expect(await call('POST', '/topics', '{"name":"web"}')).toMatchObject(refusal(409, 'STREAM_ALREADY_EXISTS'));
   for (const body of ['', '{"name":"x","shard":2}', '{"name":"x","shards":"2"}'])
     expect(await call('POST', '/topics', body)).toMatchObject(refusal(400, 'INVALID_ARGUMENT'));
-  expect((await call('PATCH', '/topics/web', '{"shards":3,"retention_bytes":1000000}')).body).toMatchObject({
+  expect(
+    (await call('PATCH', '/topics/web', '{"shards":3,"retention_bytes":1000000,"index_disabled":true}')).body,
+  ).toMatchObject({
     shard_count: 3,
-    config: { retention_age_ms: 60_000, retention_bytes: 1_000_000 },
+    config: { retention_age_ms: 60_000, retention_bytes: 1_000_000, index_disabled: true },
   });
   const { body: page } = await call('GET', '/topics?limit=1');
   expect(page).toMatchObject({ topics: [{ name: 'a/b', shards: [{ next_seq: 4 }] }] });

@@ -35,6 +35,7 @@ describe('range aggregations', () => {
     [`rate(${webA}[1m])`, 4 / 60],
     [`bytes_over_time(${webA}[1m])`, 12],
     [`bytes_rate(${webA}[1m])`, 0.2],
+    [`bytes_over_time(${webA} | line_format "12345" [1m])`, 20],
     [`count_over_time(${webA}[10s] offset 40s)`, 1],
     [`count_over_time(${webA}[1m] offset 40s)`, 3],
     [`count_over_time(${webA}[292y])`, 5],

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { asSeq } from '../../../src/base/ids.js';
 import { decodeStreamValue, encodeStreamValue } from '../../../src/streams/format/index-values.js';
+import { decodeCommand } from '../../../src/streams/commands/codec.js';
 import { encodeCommand, requireStream } from '../../../src/streams/index.js';
 import type { Sharding, StreamsCommand, StreamsResult } from '../../../src/streams/index.js';
 import { TestPartition } from '../support/partition.js';
@@ -40,6 +41,37 @@ test('the value of a shard is that of a restored stream, and the sharding behind
   const behind = ['0000000000000009', '0000000000000001', '00000003', '00000004', '01'].join('');
   expect(hex(encodeStreamValue(shard))).toBe(`03${hex(encodeStreamValue(restored)).slice(2)}${behind}`);
   for (const value of [shard, { ...shard, forks: [] }])
+    expect(decodeStreamValue(encodeStreamValue(value))).toEqual(value);
+});
+
+const unindexed = { ...config, indexDisabled: true };
+const unfenced = { fencingToken: undefined, expectedFencingToken: undefined };
+
+test.each<[StreamsCommand, string]>([
+  [{ type: 'create-stream', ...creation, config: unindexed }, '9a0100 a177 07 01 02 a0 c3 05 c3'],
+  [{ type: 'update-stream', streamId: 8, indexDisabled: false, ...unfenced }, '980100 08 c0 c0 c0 c0 c2'],
+  [{ type: 'create-shard', ...creation, config: unindexed, sharding }, '9f0100 a177 07 01 02 a0 c3 05 09010304c2 c3'],
+  [
+    { type: 'update-shard', streamId: 8, expectedRevision: 0, indexDisabled: true, sharding },
+    '9c0100 08 00 c0 c0 09010304c2 c3',
+  ],
+])('$type ends with the switch of the index, from feature level 2 on', (command, header) => {
+  const entry = encodeCommand(command, { timeMs: 0, featureLevel: 2 });
+  expect(hex(entry.subarray(6))).toBe(header.replaceAll(' ', ''));
+  expect(decodeCommand(entry).command).toEqual(command);
+  expect(() => encodeCommand(command, { timeMs: 0, featureLevel: 1 })).toThrow(/needs feature level 2/);
+});
+
+test('the value of a stream without a search index says whether a sharding follows', () => {
+  const numbers = { createdMs: 1, firstSeq: 2, nextSeq: 3, bytesBefore: 4, bytesThrough: 5, lastAppendMs: 6 };
+  const plain = { name: 'w', epoch: 7, config, fencingToken: '', producerCount: 0, ...numbers, forks: [] };
+  const off = { ...plain, config: unindexed };
+  const common = hex(encodeStreamValue(plain)).slice(2);
+  const behind = ['0000000000000009', '0000000000000001', '00000003', '00000004', '00'].join('');
+  expect(hex(encodeStreamValue({ ...plain, config: { ...config, indexDisabled: false } }))).toBe(`01${common}`);
+  expect(hex(encodeStreamValue(off))).toBe(`04${common}0000`);
+  expect(hex(encodeStreamValue({ ...off, sharding }))).toBe(`04${common}0001${behind}`);
+  for (const value of [off, { ...off, sharding, forks: [{ epoch: 5, seq: asSeq(2) }] }])
     expect(decodeStreamValue(encodeStreamValue(value))).toEqual(value);
 });
 

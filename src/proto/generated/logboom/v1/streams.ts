@@ -137,6 +137,8 @@ export interface StreamConfig {
   readonly retentionAgeMs: number;
   /** The oldest records are deleted while the stream holds more encoded bytes than this; 0 keeps them. */
   readonly retentionBytes: number;
+  /** Search keeps no block index of the stream, and reads all its records. Needs feature level 2. */
+  readonly indexDisabled: boolean;
 }
 
 export interface Stream {
@@ -244,7 +246,11 @@ export interface UpdateStreamRequest {
    * Sets append times that a wrong clock put into the future back to the present, also those of stored records. Give the
    * caller's time: the later of it and the server's is the present. Needs feature level 2.
    */
-  readonly resetAppendTimeUnixMs?: number | undefined;
+  readonly resetAppendTimeUnixMs?:
+    | number
+    | undefined;
+  /** As in StreamConfig. */
+  readonly indexDisabled?: boolean | undefined;
 }
 
 export interface UpdateStreamResponse {
@@ -970,7 +976,7 @@ export const ProducerPosition: MessageFns<ProducerPosition> = {
 };
 
 function createBaseStreamConfig(): StreamConfig {
-  return { retentionAgeMs: 0, retentionBytes: 0 };
+  return { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
 }
 
 export const StreamConfig: MessageFns<StreamConfig> = {
@@ -980,6 +986,9 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     }
     if (message.retentionBytes !== 0) {
       writer.uint32(16).uint64(message.retentionBytes);
+    }
+    if (message.indexDisabled !== false) {
+      writer.uint32(24).bool(message.indexDisabled);
     }
     return writer;
   },
@@ -1013,6 +1022,14 @@ export const StreamConfig: MessageFns<StreamConfig> = {
             message.retentionBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.indexDisabled = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1032,6 +1049,7 @@ export const StreamConfig: MessageFns<StreamConfig> = {
     const message = createBaseStreamConfig() as any;
     message.retentionAgeMs = object.retentionAgeMs ?? 0;
     message.retentionBytes = object.retentionBytes ?? 0;
+    message.indexDisabled = object.indexDisabled ?? false;
     return message;
   },
 };
@@ -1784,6 +1802,7 @@ function createBaseUpdateStreamRequest(): UpdateStreamRequest {
     fencingToken: undefined,
     expectedFencingToken: undefined,
     resetAppendTimeUnixMs: undefined,
+    indexDisabled: undefined,
   };
 }
 
@@ -1806,6 +1825,9 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     }
     if (message.resetAppendTimeUnixMs !== undefined) {
       writer.uint32(48).int64(message.resetAppendTimeUnixMs);
+    }
+    if (message.indexDisabled !== undefined) {
+      writer.uint32(56).bool(message.indexDisabled);
     }
     return writer;
   },
@@ -1871,6 +1893,14 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
             message.resetAppendTimeUnixMs = longToNumber(reader.int64());
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.indexDisabled = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1894,6 +1924,7 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
     message.fencingToken = object.fencingToken ?? undefined;
     message.expectedFencingToken = object.expectedFencingToken ?? undefined;
     message.resetAppendTimeUnixMs = object.resetAppendTimeUnixMs ?? undefined;
+    message.indexDisabled = object.indexDisabled ?? undefined;
     return message;
   },
 };

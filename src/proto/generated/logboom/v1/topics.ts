@@ -61,7 +61,11 @@ export interface UpdateTopicRequest {
   /** Not fewer than the topic has. */
   readonly shards?: number | undefined;
   readonly retentionAgeMs?: number | undefined;
-  readonly retentionBytes?: number | undefined;
+  readonly retentionBytes?:
+    | number
+    | undefined;
+  /** As in StreamConfig. */
+  readonly indexDisabled?: boolean | undefined;
 }
 
 export interface UpdateTopicResponse {
@@ -682,7 +686,13 @@ export const ListTopicsResponse: MessageFns<ListTopicsResponse> = {
 };
 
 function createBaseUpdateTopicRequest(): UpdateTopicRequest {
-  return { name: "", shards: undefined, retentionAgeMs: undefined, retentionBytes: undefined };
+  return {
+    name: "",
+    shards: undefined,
+    retentionAgeMs: undefined,
+    retentionBytes: undefined,
+    indexDisabled: undefined,
+  };
 }
 
 export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
@@ -698,6 +708,9 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     }
     if (message.retentionBytes !== undefined) {
       writer.uint32(32).uint64(message.retentionBytes);
+    }
+    if (message.indexDisabled !== undefined) {
+      writer.uint32(40).bool(message.indexDisabled);
     }
     return writer;
   },
@@ -747,6 +760,14 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
             message.retentionBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.indexDisabled = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -768,6 +789,7 @@ export const UpdateTopicRequest: MessageFns<UpdateTopicRequest> = {
     message.shards = object.shards ?? undefined;
     message.retentionAgeMs = object.retentionAgeMs ?? undefined;
     message.retentionBytes = object.retentionBytes ?? undefined;
+    message.indexDisabled = object.indexDisabled ?? undefined;
     return message;
   },
 };
