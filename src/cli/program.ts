@@ -36,7 +36,7 @@ Examples:
   logboom append web access.log          append a file, a record a line
   logboom read web --last 20             print the newest records
   logboom tail web                       follow a stream
-  logboom search web timeout             print the lines that match, as grep does
+  logboom search web timeout             print matching lines, as grep does
   logboom ls                             list streams
   logboom status                         look at the node
 
