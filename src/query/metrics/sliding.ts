@@ -20,7 +20,7 @@ export function slidingMerge<State>(items: readonly State[], merge: (a: State, b
       back = undefined;
       middle = end = to;
     }
-    for (; end < to; end++) back = back === undefined ? (items[end] as State) : merge(back, items[end] as State);
+    for (; end < to; end++) back = back === undefined ? items[end] : merge(back, items[end] as State);
     const older = front[middle - 1 - from] as State;
     return back === undefined ? older : merge(older, back);
   };
