@@ -14,6 +14,7 @@ export interface StreamMessage {
 }
 
 export interface AppendResponseMessage {
+  readonly appendTimeUnixMs: string;
   readonly firstSeq: string;
   readonly lastSeq: string;
   readonly streamEpoch: string;

@@ -1,3 +1,4 @@
+import { readFile } from 'node:fs/promises';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../src/base/errors.js';
@@ -323,4 +324,12 @@ describe('refusals', () => {
       { numRuns: rounds(500, 100_000) },
     );
   });
+});
+
+test('the examples of docs/logql.md are valid', async () => {
+  const page = await readFile(new URL('../../../docs/logql.md', import.meta.url), 'utf8');
+  const queries = [...page.matchAll(/```logql\n(.*?)```/gs)].map(([, query = '']) => query);
+  const stages = [...page.matchAll(/^\| `\\(\|.*?)`/gm)].map(([, stage = '']) => `{} ${stage}`);
+  expect(Math.min(queries.length, stages.length)).toBeGreaterThan(3);
+  for (const query of [...queries, ...stages]) expect(() => parseQuery(query), query).not.toThrow();
 });
