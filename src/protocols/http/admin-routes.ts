@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { Api } from '../../api/api.js';
 import { LogboomError } from '../../base/errors.js';
-import type { ConfigChange } from '../../streams/index.js';
+import type { UpdateTopicRequest } from '../../proto/generated/logboom/v1/topics.js';
 import type { Exchange, Route } from './server/exchange.js';
 import { withProtoNames } from './server/proto-names.js';
 import { Query } from './server/query.js';
@@ -56,7 +56,7 @@ export function adminRoutes(api: Api): Route[] {
   ];
 }
 
-function configOf(body: z.infer<typeof topicChange>): ConfigChange {
+function configOf(body: z.infer<typeof topicChange>): Omit<UpdateTopicRequest, 'name' | 'shards'> {
   return {
     retentionAgeMs: body.retention_age_ms,
     retentionBytes: body.retention_bytes,
