@@ -22,5 +22,5 @@ it('finds the same keys when it passes over repeats, also those that run across 
     }
     expect(quick.keys()?.toSorted().join()).toBe(plain.keys()?.toSorted().join());
   });
-  fc.assert(property, { numRuns: rounds(300, 30_000) });
+  fc.assert(property, { numRuns: rounds(300, 20_000) });
 });

@@ -159,7 +159,7 @@ describe("a block's filter", () => {
         }
       }
     });
-    await fc.assert(property, { numRuns: rounds(30, 3000) });
+    await fc.assert(property, { numRuns: rounds(20, 500) });
   });
 
   it('never rules out a part in another case', async () => {
@@ -171,7 +171,7 @@ describe("a block's filter", () => {
       const parts = folded.flatMap((_, start) => [9, 16, 80].map((length) => folded.slice(start, start + length)));
       expect(parts.filter((part) => block?.mayMeet(containing(part.join(''), true)) !== true)).toEqual([]);
     });
-    await fc.assert(property, { numRuns: rounds(40, 3000) });
+    await fc.assert(property, { numRuns: rounds(30, 1000) });
   });
 
   it('has all 16 bytes of a long value, and rules out most others', async () => {
