@@ -1,13 +1,34 @@
 /** The metrics of the search index. */
 import type { Counter, Gauge, Metrics } from '../../base/ports/metrics.js';
+import type { FiledSegment } from './stream-index.js';
 
-type Totals<Value> = Readonly<Record<'bytes' | 'blocks' | 'unindexedRecords' | 'waitingStreams', Value>>;
+/** What one stream adds to the totals. */
+export interface Share {
+  readonly bytes: number;
+  readonly blocks: number;
+  /** Retained, and in a block. */
+  readonly records: number;
+}
+
+export const noShare: Share = { bytes: 0, blocks: 0, records: 0 };
+
+export function shareOf(segments: readonly FiledSegment[], firstSeq: number): Share {
+  return segments.reduce(
+    ({ bytes, blocks, records }, { fileBytes, blockCount, fromSeq, toSeq }) => ({
+      bytes: bytes + fileBytes,
+      blocks: blocks + blockCount,
+      records: records + Math.max(0, toSeq - Math.max(fromSeq, firstSeq)),
+    }),
+    noShare,
+  );
+}
 
 export class IndexMetrics {
   readonly rounds: Counter;
   readonly rebuilds: Counter;
   readonly failures: Counter;
-  readonly #gauges: Totals<Gauge>;
+  readonly #gauges: Readonly<Record<'bytes' | 'blocks' | 'unindexedRecords' | 'waitingStreams', Gauge>>;
+  readonly #total = { ...noShare };
 
   constructor(metrics: Metrics) {
     this.rounds = metrics.counter(
@@ -36,12 +57,17 @@ export class IndexMetrics {
     };
   }
 
-  report(totals: Totals<number>): void {
-    const { bytes, blocks, unindexedRecords, waitingStreams } = this.#gauges;
-    bytes.set(totals.bytes);
-    blocks.set(totals.blocks);
+  replace(before: Share, after: Share): void {
+    for (const field of ['bytes', 'blocks', 'records'] as const) this.#total[field] += after[field] - before[field];
+  }
+
+  /** @param records of all streams that are to have an index */
+  report({ records, waitingStreams }: { readonly records: number; readonly waitingStreams: number }): void {
+    const gauges = this.#gauges;
+    gauges.bytes.set(this.#total.bytes);
+    gauges.blocks.set(this.#total.blocks);
     // The streams were counted a moment before the blocks.
-    unindexedRecords.set(Math.max(0, totals.unindexedRecords));
-    waitingStreams.set(totals.waitingStreams);
+    gauges.unindexedRecords.set(Math.max(0, records - this.#total.records));
+    gauges.waitingStreams.set(waitingStreams);
   }
 }

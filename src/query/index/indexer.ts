@@ -1,10 +1,12 @@
 /** Builds the block index of every replica of this node behind the appends, one task at a time, and deletes what is not needed. */
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { isLogboomError } from '../../base/errors.js';
+import { sleep } from '../../base/ports/clock.js';
 import { isDiskError } from '../../base/ports/disk.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { LogFields } from '../../base/ports/logger.js';
 import { Rounds } from '../../base/rounds.js';
+import type { StateReader } from '../../base/state-machine.js';
 import { resumeMarkBytes } from '../../cluster/common/partition-options.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import type { Configuration } from '../../config/index.js';
@@ -12,7 +14,7 @@ import type { Workers } from '../../platform/worker-pool.js';
 import type { StreamView } from '../../streams/index.js';
 import { LogRate } from '../../transport/common/log-rate.js';
 import type { BlockIndex, Segment } from '../common/blocks.js';
-import { IndexMetrics } from './index-metrics.js';
+import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
 import { Interrupted, StreamIndex, type StreamIndexParts } from './stream-index.js';
 
 export interface IndexerParts {
@@ -36,6 +38,16 @@ interface Followed {
   settled: StreamView | undefined;
   failures: number;
   retryAtMs: number;
+  /** What the metrics hold of it. */
+  share: Share;
+}
+
+interface FollowedReplica {
+  readonly replica: StreamsReplica;
+  /** By id. */
+  readonly streams: Map<number, Followed>;
+  /** The state in which all its streams were last looked at. */
+  walked?: { readonly lsn: number; readonly reader: StateReader; readonly records: number };
 }
 
 /** Streams are taken to compress so well, at most. One that has grown by less than a block at this rate is left alone. */
@@ -44,6 +56,8 @@ const compressionMax = 32;
 const busyPauseMs = 50;
 /** In multiples of `query.indexIntervalMs`. */
 const intervals = { grace: 5, sweep: 60, retryMax: 600 };
+/** Without a pause, a look at a hundred thousand would hold up consensus. */
+const streamsPerTurn = 4096;
 const logEveryMs = 60_000;
 const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
 
@@ -56,14 +70,14 @@ export class Indexer implements BlockIndex {
   readonly #rounds: Rounds;
   readonly #metrics: IndexMetrics;
   readonly #logRates = new Map<string, LogRate>();
-  /** By folder. */
-  readonly #followed = new Map<string, Followed>();
+  /** By partition. */
+  readonly #replicas = new Map<number, FollowedReplica>();
+  /** They have work to come even if nothing is applied: a retry, a lost file, or replaced files. */
+  readonly #unsettled = new Set<Followed>();
   /** Taken from the front and put back at the end, so that streams take turns. */
   readonly #queue = new Set<Followed>();
   /** They had a block in the last interval, and until then are not left waiting for the next survey. */
   readonly #busy = new Map<Followed, number>();
-  /** As of the last walk over all streams of a replica. */
-  readonly #walked = new WeakMap<StreamsReplica, { readonly lsn: number; readonly records: number }>();
   #surveyAtMs = 0;
   #sweepAtMs = 0;
   #underWay = Promise.resolve();
@@ -114,8 +128,9 @@ export class Indexer implements BlockIndex {
       const replica = this.#parts.router.replicaOfStream(name);
       const stream = indexedStream({ replica, id, epoch });
       if (stream === undefined) return [];
-      if (stream.storedBytes < this.#growthBytes && !this.#followed.has(this.#folderOf(replica, stream))) return [];
-      return await this.#follow(replica, stream).index.segments(stream);
+      const own = this.#followReplica(replica);
+      if (stream.storedBytes < this.#growthBytes && !own.streams.has(id)) return [];
+      return await this.#follow(own, stream).index.segments(stream);
     } catch (error) {
       // The search goes on without the index, and meets by itself what is wrong with the replica.
       if (!isLogboomError(error)) this.#warn('the search index of a stream cannot be read', { stream: name, error });
@@ -124,8 +139,9 @@ export class Indexer implements BlockIndex {
   }
 
   discard(segment: Segment): void {
-    const followed = this.#followed.get(dirname(segment.path));
-    if (followed?.index.discard(segment) === true) followed.settled = undefined;
+    const owner = ownerOf(basename(dirname(segment.path)));
+    const followed = owner && this.#replicas.get(owner.partition)?.streams.get(owner.id);
+    if (followed?.index.discard(segment) === true) this.#unsettled.add(followed);
   }
 
   #inTurn(looksAtAll: boolean): Promise<void> {
@@ -157,80 +173,118 @@ export class Indexer implements BlockIndex {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#surveyAtMs = nowMs + this.#intervalMs;
     for (const [followed, untilMs] of this.#busy) if (untilMs <= nowMs) this.#busy.delete(followed);
-    const replicas = new Set(this.#parts.router.replicas());
-    for (const replica of replicas) unlessUnavailable(() => this.#walk(replica));
-    for (const [folder, followed] of this.#followed) {
-      if (replicas.has(followed.replica) && unlessUnavailable(() => !indexedStream(followed)) !== true) continue;
-      this.#unfollow(folder, followed);
-      this.#sweepAtMs = 0;
+    const present = new Set(Array.from(this.#parts.router.replicas(), (replica) => this.#followReplica(replica)));
+    for (const own of this.#replicas.values()) {
+      if (!present.has(own)) this.#unfollowReplica(own);
+      else await this.#walk(own, nowMs).catch((error: unknown) => this.#warnUnlessUnavailable(error));
     }
     if (this.#sweepAtMs <= nowMs) {
       this.#sweepAtMs = nowMs + intervals.sweep * this.#intervalMs;
-      await this.#sweep().catch((error: unknown) => this.#warn('the search index cannot be tidied', { error }));
+      await this.#sweep().catch((error: unknown) => this.#warnUnlessUnavailable(error));
     }
-    for (const followed of this.#followed.values()) this.#enqueueIfDue(followed, nowMs);
+    for (const followed of this.#unsettled) this.#enqueueIfDue(followed, nowMs);
     if (this.#queue.size > 0) this.#report();
   }
 
-  #walk(replica: StreamsReplica): void {
+  /** Finds the streams that have grown, changed or gone. */
+  async #walk(own: FollowedReplica, nowMs: number): Promise<void> {
+    const { clock, disk } = this.#parts.environment;
+    const { replica, streams } = own;
+    const { reader, machine } = replica;
     const lsn = replica.lsns.applied;
-    if (this.#walked.get(replica)?.lsn === lsn) return;
-    let records = 0;
-    for (const stream of replica.machine.streams()) {
+    if (own.walked?.lsn === lsn && own.walked.reader === reader) return;
+    const isSameStore = own.walked?.reader === reader;
+    let [records, looked, found] = [0, 0, 0];
+    for (const stream of machine.streams()) {
+      if (++looked % streamsPerTurn === 0) await sleep(clock, 0);
       if (isDisabled(stream)) continue;
       records += stream.nextSeq - stream.firstSeq;
-      if (stream.storedBytes >= this.#growthBytes) this.#follow(replica, stream);
+      const known = streams.get(stream.id);
+      if (known === undefined && stream.storedBytes < this.#growthBytes) continue;
+      found += 1;
+      if (known?.settled !== stream || !isSameStore) this.#enqueueIfDue(this.#follow(own, stream), nowMs);
     }
-    this.#walked.set(replica, { lsn, records });
+    for (const followed of found === streams.size ? [] : streams.values()) {
+      if (indexedStream(followed) !== undefined) continue;
+      this.#unfollow(own, followed);
+      await disk.removeTree(followed.index.folder);
+    }
+    own.walked = { lsn, reader, records };
   }
 
   /** Deletes the folders of what this node does not index, and notices those that somebody else has deleted. */
   async #sweep(): Promise<void> {
-    const { disk } = this.#parts.environment;
+    const { clock, disk } = this.#parts.environment;
     const names = await disk.list(this.#root).catch((error: unknown) => {
       if (isDiskError(error, 'ENOENT')) return [];
       throw error;
     });
-    const folders = new Set(names.map((name) => `${this.#root}/${name}`));
-    for (const [folder, { index }] of this.#followed) {
-      const [segment] = index.knownSegments;
-      if (segment !== undefined && !folders.has(folder)) this.discard(segment);
-    }
-    const replicas = new Map(Array.from(this.#parts.router.replicas(), (each) => [Number(each.partitionId), each]));
-    for (const name of names) {
-      const [, partition, id, epoch] = (folderPattern.exec(name) ?? []).map(Number);
-      if (id === undefined || epoch === undefined || this.#isStopped) continue;
-      const replica = replicas.get(partition ?? 0);
-      const isNeeded = (): boolean => {
-        const stream = replica && indexedStream({ replica, id, epoch });
-        if (replica && stream) this.#follow(replica, stream);
+    const withFolder = new Set<Followed>();
+    for (const [at, name] of names.entries()) {
+      if (at % streamsPerTurn === streamsPerTurn - 1) await sleep(clock, 0);
+      if (this.#isStopped) return;
+      const owner = ownerOf(name);
+      if (owner === undefined) continue;
+      const own = this.#replicas.get(owner.partition);
+      const isNeeded = unlessUnavailable(() => {
+        const stream = own && indexedStream({ ...owner, replica: own.replica });
+        if (own && stream) withFolder.add(this.#follow(own, stream));
         return stream !== undefined;
-      };
-      if (unlessUnavailable(isNeeded) === false) await disk.removeTree(`${this.#root}/${name}`);
+      });
+      if (isNeeded === false) await disk.removeTree(`${this.#root}/${name}`);
+    }
+    for (const { replica, streams } of this.#replicas.values()) {
+      if (unlessUnavailable(() => replica.machine) === undefined) continue;
+      for (const followed of streams.values()) {
+        const segment = followed.share.blocks > 0 && !withFolder.has(followed) && followed.index.knownSegments[0];
+        if (segment) this.discard(segment);
+      }
     }
   }
 
-  #folderOf(replica: StreamsReplica, { id, epoch }: StreamView): string {
-    return `${this.#root}/${replica.partitionId}-${id}-${epoch}`;
+  #followReplica(replica: StreamsReplica): FollowedReplica {
+    const known = this.#replicas.get(replica.partitionId);
+    if (known?.replica === replica) return known;
+    if (known !== undefined) this.#unfollowReplica(known);
+    const own = { replica, streams: new Map<number, Followed>() };
+    this.#replicas.set(replica.partitionId, own);
+    return own;
   }
 
-  #follow(replica: StreamsReplica, stream: StreamView): Followed {
-    const folder = this.#folderOf(replica, stream);
-    const known = this.#followed.get(folder);
-    if (known?.replica === replica) return known;
-    if (known !== undefined) this.#unfollow(folder, known);
-    const index = new StreamIndex(this.#streamParts, replica, folder);
-    const { id, epoch } = stream;
-    const followed = { replica, id, epoch, index, settled: undefined, failures: 0, retryAtMs: 0 };
-    this.#followed.set(folder, followed);
+  #unfollowReplica(own: FollowedReplica): void {
+    for (const followed of own.streams.values()) this.#unfollow(own, followed);
+    this.#replicas.delete(own.replica.partitionId);
+    this.#sweepAtMs = 0;
+  }
+
+  #follow(own: FollowedReplica, { id, epoch }: StreamView): Followed {
+    const { replica, streams } = own;
+    const known = streams.get(id);
+    if (known?.epoch === epoch) return known;
+    if (known !== undefined) {
+      this.#unfollow(own, known);
+      this.#sweepAtMs = 0;
+    }
+    const index = new StreamIndex(this.#streamParts, replica, `${this.#root}/${replica.partitionId}-${id}-${epoch}`);
+    const followed = { replica, id, epoch, index, settled: undefined, failures: 0, retryAtMs: 0, share: noShare };
+    streams.set(id, followed);
+    this.#unsettled.add(followed);
     return followed;
   }
 
-  #unfollow(folder: string, followed: Followed): void {
-    this.#followed.delete(folder);
-    this.#walked.delete(followed.replica);
-    this.#queue.delete(followed);
-    this.#busy.delete(followed);
+  #unfollow(own: FollowedReplica, followed: Followed): void {
+    own.streams.delete(followed.id);
+    for (const list of [this.#queue, this.#busy, this.#unsettled]) list.delete(followed);
+    this.#setShare(followed, noShare);
+  }
+
+  #isFollowed(followed: Followed): boolean {
+    return this.#replicas.get(followed.replica.partitionId)?.streams.get(followed.id) === followed;
+  }
+
+  #setShare(followed: Followed, share: Share): void {
+    this.#metrics.replace(followed.share, share);
+    followed.share = share;
   }
 
   #enqueueIfDue(followed: Followed, nowMs: number): void {
@@ -246,23 +300,27 @@ export class Indexer implements BlockIndex {
 
   /** Whether the stream is to have another turn. */
   async #step(followed: Followed): Promise<boolean> {
-    let stream: StreamView | undefined;
+    const { index } = followed;
+    const stream = this.#isFollowed(followed) ? unlessUnavailable(() => indexedStream(followed)) : undefined;
+    if (stream === undefined) return false;
+    followed.settled = undefined;
+    this.#unsettled.add(followed);
     try {
-      stream = this.#followed.get(followed.index.folder) === followed ? indexedStream(followed) : undefined;
-      if (stream === undefined) return false;
-      followed.settled = undefined;
-      const hasMore = await followed.index.step(stream);
+      const hasMore = await index.step(stream);
       followed.failures = 0;
       if (hasMore) this.#busy.set(followed, this.#parts.environment.clock.monotonicMs() + this.#intervalMs);
       else followed.settled = stream;
+      if (!hasMore && !index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
       return hasMore;
     } catch (error) {
       if (this.#isStopped || passes(error)) return false;
       const waitMs = this.#intervalMs * Math.min(intervals.retryMax, 2 ** followed.failures++);
       followed.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
       this.#metrics.failures.add(1);
-      this.#warn('the search index cannot be built for now: searches scan more', { stream: stream?.name, error });
+      this.#warn('the search index cannot be built for now: searches scan more', { stream: stream.name, error });
       return false;
+    } finally {
+      if (this.#isFollowed(followed)) this.#setShare(followed, shareOf(index.knownSegments, stream.firstSeq));
     }
   }
 
@@ -276,18 +334,13 @@ export class Indexer implements BlockIndex {
 
   #report(): void {
     let records = 0;
-    for (const replica of this.#parts.router.replicas()) records += this.#walked.get(replica)?.records ?? 0;
-    const totals = { bytes: 0, blocks: 0, unindexedRecords: records, waitingStreams: this.#queue.size };
-    for (const followed of this.#followed.values()) {
-      const firstSeq = unlessUnavailable(() => indexedStream(followed)?.firstSeq) ?? 0;
-      if (followed.failures > 0 && !this.#queue.has(followed)) totals.waitingStreams += 1;
-      for (const { fileBytes, blockCount, fromSeq, toSeq } of followed.index.knownSegments) {
-        totals.bytes += fileBytes;
-        totals.blocks += blockCount;
-        totals.unindexedRecords -= Math.max(0, toSeq - Math.max(fromSeq, firstSeq));
-      }
-    }
-    this.#metrics.report(totals);
+    for (const { walked } of this.#replicas.values()) records += walked?.records ?? 0;
+    const failed = [...this.#unsettled].filter((followed) => followed.failures > 0 && !this.#queue.has(followed));
+    this.#metrics.report({ records, waitingStreams: this.#queue.size + failed.length });
+  }
+
+  #warnUnlessUnavailable(error: unknown): void {
+    if (!isLogboomError(error)) this.#warn('files of the search index cannot be listed or deleted', { error });
   }
 
   #warn(message: string, fields: LogFields): void {
@@ -297,6 +350,11 @@ export class Indexer implements BlockIndex {
     const heldBack = rate.take(clock.monotonicMs());
     if (heldBack !== undefined) logger.warn(message, { ...fields, heldBack });
   }
+}
+
+function ownerOf(folder: string): { partition: number; id: number; epoch: number } | undefined {
+  const [, partition, id, epoch] = folderPattern.exec(folder) ?? [];
+  return epoch === undefined ? undefined : { partition: Number(partition), id: Number(id), epoch: Number(epoch) };
 }
 
 const isDisabled = ({ config }: StreamView): boolean => config.indexDisabled === true;

@@ -362,28 +362,31 @@ describe('an index is not taken for that of other records:', () => {
     const event = fc.tuple(fc.constantFrom('append', ...Object.keys(events)), fc.nat(1000));
     const when = fc.constantFrom('before a round', 'during a task', 'before a restart', 'alone');
     const directory = await temporaryDirectory();
-    const property = fc.asyncProperty(fc.array(fc.tuple(event, when), { minLength: 8, maxLength: 14 }), async (plan) => {
-      const bench = new Bench(directory);
-      rmSync(bench.root, { recursive: true, force: true });
-      await bench.append('web', 3);
-      for (const [[name, draw], moment] of plan) {
-        const happen = (): unknown => ((bench.duringTask = undefined), events[name]?.(bench, draw));
-        if (moment === 'during a task') {
-          bench.duringTask = happen;
-          await bench.append('web', 2);
-        } else await happen();
-        if (moment === 'before a restart') bench.restart();
-        if (moment !== 'alone') await bench.indexer.catchUp();
-        bench.duringTask = undefined;
-        await bench.indexed('web');
-      }
-      // Damage is found by searches, one file at a time.
-      for (let round = 0; round < 3; round += 1) await bench.indexed('web').then(() => bench.settle());
-      const { firstSeq, nextSeq } = bench.partition.view('web');
-      expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBeLessThanOrEqual(4);
-      expect(bench.files().sort()).toEqual((await bench.segments('web')).map(({ path }) => path).sort());
-      expect(bench.warnings.filter((warning) => !warning.includes('missing or damaged'))).toEqual([]);
-    });
+    const property = fc.asyncProperty(
+      fc.array(fc.tuple(event, when), { minLength: 8, maxLength: 14 }),
+      async (plan) => {
+        const bench = new Bench(directory);
+        rmSync(bench.root, { recursive: true, force: true });
+        await bench.append('web', 3);
+        for (const [[name, draw], moment] of plan) {
+          const happen = (): unknown => ((bench.duringTask = undefined), events[name]?.(bench, draw));
+          if (moment === 'during a task') {
+            bench.duringTask = happen;
+            await bench.append('web', 2);
+          } else await happen();
+          if (moment === 'before a restart') bench.restart();
+          if (moment !== 'alone') await bench.indexer.catchUp();
+          bench.duringTask = undefined;
+          await bench.indexed('web');
+        }
+        // Damage is found by searches, one file at a time.
+        for (let round = 0; round < 3; round += 1) await bench.indexed('web').then(() => bench.settle());
+        const { firstSeq, nextSeq } = bench.partition.view('web');
+        expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBeLessThanOrEqual(4);
+        expect(bench.files().sort()).toEqual((await bench.segments('web')).map(({ path }) => path).sort());
+        expect(bench.warnings.filter((warning) => !warning.includes('missing or damaged'))).toEqual([]);
+      },
+    );
     await fc.assert(property, { numRuns: rounds(5, 200) });
   });
 });
