@@ -160,9 +160,10 @@ export class Indexer implements BlockIndex {
     for (const followed of this.#queue) {
       if (this.#isStopped) return;
       const hasMore = await this.#step(followed);
-      if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
+      // Before the survey, which may find that the stream has grown during its step.
       this.#queue.delete(followed);
       if (hasMore) this.#queue.add(followed);
+      if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
     }
     if (!isWhole) return;
     this.#report();
@@ -301,13 +302,15 @@ export class Indexer implements BlockIndex {
   /** Whether the stream is to have another turn. */
   async #step(followed: Followed): Promise<boolean> {
     const { index } = followed;
-    const stream = this.#isFollowed(followed) ? unlessUnavailable(() => indexedStream(followed)) : undefined;
-    if (stream === undefined) return false;
+    if (!this.#isFollowed(followed)) return false;
     followed.settled = undefined;
     this.#unsettled.add(followed);
+    const stream = unlessUnavailable(() => indexedStream(followed));
+    if (stream === undefined) return false;
     try {
       const hasMore = await index.step(stream);
       followed.failures = 0;
+      if (!this.#isFollowed(followed)) return false;
       if (hasMore) this.#busy.set(followed, this.#parts.environment.clock.monotonicMs() + this.#intervalMs);
       else followed.settled = stream;
       if (!hasMore && !index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);

@@ -209,6 +209,19 @@ describe('the indexer', () => {
     expect(await bench.segments('web')).toMatchObject([{ blockCount: 2 }]);
   });
 
+  it('misses no growth during a step that found nothing to do', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    await bench.append('web', 1, 100);
+    const more = await bench.partition.appendCommand('web', ['x'.repeat(2000)]);
+    bench.partition.store.beforeRead = () => {
+      bench.partition.store.beforeRead = undefined;
+      bench.partition.run(more);
+      bench.clock.nowMs += hourMs;
+    };
+    await bench.settle();
+    expect(await bench.indexed('web')).toBe(3);
+  });
+
   it('lets streams take turns', async () => {
     const bench = new Bench(await temporaryDirectory());
     await bench.append('large', 97);
