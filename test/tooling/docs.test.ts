@@ -45,6 +45,7 @@ test('the table of rights in docs/security.md has every call, with the right tha
 /** The rows in which a method stands: those that take any token tell more to those who have a right. */
 function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListStreams' || name === 'ListTopics') return ['any of them', 'any valid token'];
+  if (name === 'Query' || name === 'TailQuery' || name === 'ListSources') return ['read'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;
   const least = requirement.anyOf.includes('read') ? 'read' : requirement.anyOf[0];
