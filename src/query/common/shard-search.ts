@@ -37,6 +37,8 @@ export interface HitsSearch {
   readonly direction: Direction;
   /** Only hits that come after this one in `direction`. */
   readonly after?: HitKey | undefined;
+  /** Hits beyond this time in `direction` are left for a later page. */
+  readonly untilNanos?: bigint | undefined;
   readonly limit: number;
   readonly bytesMax: number;
 }
@@ -67,8 +69,10 @@ export type Work = Omit<QueryStats, 'shards' | 'elapsedMs'>;
 export interface ShardResult {
   /** In the search's direction. */
   readonly hits: readonly EncodedHit[];
-  /** False when it is certain that the shard has no further hit. */
+  /** The hits reached `limit` or `bytesMax`, and there may be further ones. */
   readonly hasMore: boolean;
+  /** No hit that was left out has a lower seq. The end of the range when it is certain that there is none. */
+  readonly restFromSeq: number;
   /** Samples: a partial result of metrics/. Sources: a ListSourcesResponse. Only worker threads look into it. */
   readonly partial: Uint8Array;
   readonly work: Work;

@@ -1,6 +1,6 @@
 /** One page of hits, put together from those of the shards in whatever order they answer. It never holds more than the page. */
 import type { Direction } from '../../streams/index.js';
-import type { EncodedHit, TimeRange } from '../common/records.js';
+import type { EncodedHit } from '../common/records.js';
 import type { HitKey, ShardResult } from '../common/shard-search.js';
 import type { PageKey } from './page-token.js';
 
@@ -19,8 +19,8 @@ export class HitMerge {
   #hits: RankedHit[] = [];
   /** Set once a hit is known or suspected behind this one. The page must not go beyond it, or that hit would be skipped. */
   #end: PageKey | undefined;
-  /** The last hit of each shard that has no further ones; undefined when it had none at all. */
-  readonly #finals = new Map<number, PageKey | undefined>();
+  /** By rank. */
+  readonly #restFromSeqs = new Map<number, number>();
 
   constructor(limits: PageLimits) {
     this.#limits = limits;
@@ -36,32 +36,25 @@ export class HitMerge {
     return this.#end;
   }
 
-  /** The part of `time` in which a hit can still get onto the page: `time` itself as long as that is all of it. */
-  narrowed(time: TimeRange): TimeRange {
-    if (this.#end === undefined) return time;
-    const { timeNanos } = this.#end;
-    return this.#sign > 0 ? { ...time, endNanos: timeNanos + 1n } : { ...time, startNanos: timeNanos };
+  /** Later pages need nothing of the shard below this seq. Undefined for one that has not answered. */
+  restFromSeq(rank: number): number | undefined {
+    return this.#restFromSeqs.get(rank);
   }
 
-  /** Whether later pages need not search the shard. */
-  isExhausted(rank: number): boolean {
-    const final = this.#finals.get(rank);
-    if (final === undefined) return this.#finals.has(rank);
-    return this.#end === undefined || this.#compare(final, this.#end) <= 0;
-  }
-
-  /** @param wasNarrowed the shard was searched in a part of the query's time only */
-  add(rank: number, { hits, hasMore }: Pick<ShardResult, 'hits' | 'hasMore'>, wasNarrowed: boolean): void {
+  add(rank: number, { hits, hasMore, restFromSeq }: Pick<ShardResult, 'hits' | 'hasMore' | 'restFromSeq'>): void {
+    this.#restFromSeqs.set(rank, restFromSeq);
     const last = hits.at(-1);
-    const lastKey = last && { timeNanos: last.timeNanos, seq: last.seq, rank };
-    if (!hasMore && !wasNarrowed) this.#finals.set(rank, lastKey);
-    if (lastKey === undefined) return;
+    if (last === undefined) return;
+    const lastKey = { timeNanos: last.timeNanos, seq: last.seq, rank };
     if (hasMore && (this.#end === undefined || this.#compare(lastKey, this.#end) < 0)) this.#end = lastKey;
     // Two sorted runs, which the sort merges in linear time.
     const all = [...this.#hits, ...hits.map(({ timeNanos, seq, bytes }) => ({ timeNanos, seq, rank, bytes }))];
     all.sort((left, right) => this.#compare(left, right));
     this.#hits = this.#cut(all).map((hit) => (hit.rank === rank ? detached(hit) : hit));
     if (this.#hits.length < all.length) this.#end = this.#hits.at(-1);
+    for (const hit of all.slice(this.#hits.length)) {
+      if (hit.seq < (this.#restFromSeqs.get(hit.rank) ?? 0)) this.#restFromSeqs.set(hit.rank, hit.seq);
+    }
   }
 
   #cut(hits: readonly RankedHit[]): RankedHit[] {

@@ -3,6 +3,7 @@ import { LogboomError } from '../../base/errors.js';
 import { ProtobufWriter } from '../../base/protobuf.js';
 import { ResultType, type QueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
+import type { SeqRange } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { HitMerge, keyInShard, type RankedHit } from './hit-merge.js';
 import { decodeQueryPageToken, encodeQueryPageToken, type PagePosition, type PageScope } from './page-token.js';
@@ -30,30 +31,40 @@ export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRe
     pageToken === '' ? await firstStart(parts, run, request, log) : laterStart(run, scope, request);
 
   const merge = new HitMerge({ direction, limit, bytesMax });
-  const retainedFrom = new Map<PinnedShard, number>();
-  const jobOf = (shard: PinnedShard, rank: number): ShardJob => {
-    let searched = time;
-    return {
-      shard,
-      search: () => {
-        searched = merge.narrowed(time);
-        const after = last && keyInShard(last, rank);
-        return { type: 'hits', query, time: searched, direction, after, limit, bytesMax };
-      },
-      take: (result) => {
-        merge.add(rank, result, searched !== time);
-        retainedFrom.set(shard, Math.max(shard.firstSeq, ...result.trimmed.map(({ toSeq }) => toSeq)));
-      },
-    };
-  };
+  const trimmed = new Map<number, readonly SeqRange[]>();
+  const jobOf = (shard: PinnedShard, rank: number): ShardJob => ({
+    shard,
+    search: () => {
+      const after = last && keyInShard(last, rank);
+      return { type: 'hits', query, time, direction, after, untilNanos: merge.next?.timeNanos, limit, bytesMax };
+    },
+    take: (result) => {
+      merge.add(rank, result);
+      trimmed.set(rank, result.trimmed);
+    },
+  });
   await run.search(shards.map(jobOf));
 
-  // So that later pages neither search in vain nor report a gap again.
-  const rest = shards.map((shard, rank) => {
-    const isOver = merge.isExhausted(rank) || run.isDeleted(shard);
-    return { ...shard, firstSeq: isOver ? shard.nextSeq : (retainedFrom.get(shard) ?? shard.firstSeq) };
-  });
   const { next } = merge;
+  const lowestHits = new Map<number, number>();
+  for (const { rank, seq } of merge.hits) lowestHits.set(rank, Math.min(seq, lowestHits.get(rank) ?? seq));
+  // Each range moves past what is passed or ruled out: later pages do not search it, and retention may take it without a gap.
+  const rest = shards.map((shard, rank) => {
+    const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (merge.restFromSeq(rank) ?? shard.firstSeq);
+    const lost = trimmed.get(rank) ?? [];
+    const fromSeq = Math.min(restFromSeq, lost[0]?.fromSeq ?? Infinity);
+    const toSeq = lost.at(-1)?.toSeq ?? 0;
+    const firstSeq = Math.max(restFromSeq, toSeq);
+    // A first page without a hit from before the deletion is what the query would have found a moment later.
+    if (lost.length === 0 || (last === undefined && toSeq <= (lowestHits.get(rank) ?? toSeq))) {
+      return { ...shard, firstSeq };
+    }
+    // Going backward the oldest records come last, and most readers never get there.
+    if (direction === 'backward' && next !== undefined && firstSeq < shard.nextSeq)
+      return { ...shard, firstSeq: fromSeq };
+    run.lose(shard, { fromSeq, toSeq });
+    return { ...shard, firstSeq };
+  });
   return {
     type: ResultType.RESULT_TYPE_HITS,
     messages: messagesOf(merge.hits),

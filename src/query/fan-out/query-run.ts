@@ -4,6 +4,7 @@ import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Gap, QueryStats, ResultType } from '../../proto/generated/logboom/v1/query.js';
+import type { SeqRange } from '../common/records.js';
 import type { ShardResult, ShardSearch } from '../common/shard-search.js';
 import { inParallel } from './in-parallel.js';
 import { shardsAtOnce } from './local-searches.js';
@@ -70,6 +71,12 @@ export class QueryRun {
     this.#note(gap);
   }
 
+  /** Notes records that could have been in the answer, had retention not deleted them. */
+  lose(shard: PinnedShard, { fromSeq, toSeq }: SeqRange): void {
+    const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the query began.`;
+    this.#note({ ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq });
+  }
+
   /** Empty shards are skipped. */
   async search(all: readonly ShardJob[]): Promise<void> {
     const jobs = all.filter(({ shard }) => recordsOf(shard) > 0);
@@ -94,9 +101,9 @@ export class QueryRun {
     });
     onProgress({ ...(result?.work ?? noWork), recordsDone: recordsOf(shard) });
     if (result === undefined) return;
-    for (const { fromSeq, toSeq } of result.trimmed) {
-      const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the query began.`;
-      this.#note({ ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq });
+    // A count that lacks only the beginning of a shard is what it would have been a moment later. Pages judge for themselves.
+    for (const range of search.type === 'hits' ? [] : result.trimmed) {
+      if (range.fromSeq > shard.firstSeq) this.lose(shard, range);
     }
     await job.take(result);
   }

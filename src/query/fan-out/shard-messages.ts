@@ -28,10 +28,10 @@ export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<Se
   const range = { stream: shard.stream, epoch: shard.epoch, fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
   switch (search.type) {
     case 'hits': {
-      const { query, time, direction, after, limit, bytesMax } = search;
+      const { query, time, direction, after, untilNanos, limit, bytesMax } = search;
       const key = after && { afterUnixNanos: String(after.timeNanos), afterSeq: after.seq };
       const hits = { direction: direction === 'forward' ? 0 : 1, limit, maxBytes: bytesMax, ...key } as const;
-      return { ...range, ...boundsOf(time), query, hits };
+      return { ...range, ...boundsOf(time), query, hits: { ...hits, untilUnixNanos: untilNanos?.toString() } };
     }
     case 'samples': {
       const { query, leaf, steps } = search;
@@ -73,10 +73,11 @@ export function shardSearchOf(
   const time = timeOf(request);
   const within = (value: number, max: number): number => Math.max(1, Math.min(value, max));
   if (hits !== undefined) {
-    const { afterUnixNanos, afterSeq } = hits;
+    const { afterUnixNanos, afterSeq, untilUnixNanos } = hits;
+    const untilNanos = untilUnixNanos === undefined ? undefined : BigInt(untilUnixNanos);
     const after = afterUnixNanos === undefined ? undefined : { timeNanos: BigInt(afterUnixNanos), seq: afterSeq };
     const page = { limit: within(hits.limit, limits.hits), bytesMax: within(hits.maxBytes, limits.resultBytes) };
-    return { type: 'hits', query, time, direction: directionOf(hits.direction), after, ...page };
+    return { type: 'hits', query, time, direction: directionOf(hits.direction), after, untilNanos, ...page };
   }
   if (samples !== undefined) {
     const { leaf, stepMs, steps: count } = samples;
@@ -89,7 +90,7 @@ export function shardSearchOf(
 }
 
 export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {
-  const { partial, hasMore, trimmed, work } = result;
+  const { partial, hasMore, restFromSeq, trimmed, work } = result;
   for (const hits of inMessages(result.hits)) {
     yield {
       hits: hits.map(({ timeNanos, seq, bytes }) => ({ timeUnixNanos: String(timeNanos), seq, hit: asBuffer(bytes) })),
@@ -97,7 +98,7 @@ export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchSha
   }
   for (let at = 0; at < partial.length; at += messageBytes)
     yield { partial: asBuffer(partial.subarray(at, at + messageBytes)) };
-  yield { done: true, hasMore, trimmed, stats: work };
+  yield { done: true, hasMore, restFromSeq, trimmed, stats: work };
 }
 
 /** Puts a result together from its messages. */
@@ -108,12 +109,19 @@ export class ShardResponses {
   /** Undefined before the last message. */
   result: ShardResult | undefined;
 
-  add({ hits, partial, stats, done, hasMore, trimmed }: SearchShardResponse): void {
+  add({ hits, partial, stats, done, hasMore, restFromSeq, trimmed }: SearchShardResponse): void {
     for (const { timeUnixNanos, seq, hit } of hits)
       this.#hits.push({ timeNanos: BigInt(timeUnixNanos), seq, bytes: hit });
     this.#partial.push(partial);
     this.work = stats ?? this.work;
     if (!done) return;
-    this.result = { hits: this.#hits, hasMore, partial: Buffer.concat(this.#partial), work: this.work, trimmed };
+    this.result = {
+      hits: this.#hits,
+      hasMore,
+      restFromSeq,
+      partial: Buffer.concat(this.#partial),
+      work: this.work,
+      trimmed,
+    };
   }
 }

@@ -21,8 +21,8 @@ export interface ScanInput extends Subject {
 
 export interface ScanOutput {
   readonly hits: PackedHits;
-  /** As `HitPage.isCut`. */
-  readonly isCut: boolean;
+  /** As in HitPage. */
+  readonly restFromSeq: number;
   readonly partial: Uint8Array;
   readonly elapsedMs: number;
 }
@@ -33,7 +33,7 @@ export function scanBatches(input: ScanInput): ScanOutput {
   const found = input.search.type === 'hits' ? findHits(input, input.search, goal) : collect(input, goal);
   return {
     hits: packHits([]),
-    isCut: false,
+    restFromSeq: Infinity,
     partial: new Uint8Array(0),
     ...found,
     elapsedMs: performance.now() - startMs,
@@ -69,7 +69,7 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal
       key.timeNanos = reader.timeNanos();
       key.seq = reader.seq;
       if (!isIn(key.timeNanos, time) || (after !== undefined && order(key, after) <= 0)) continue;
-      if (page.bound !== undefined && order(key, page.bound) > 0) page.isCut = true;
+      if (page.bound !== undefined && order(key, page.bound) > 0) page.leaveOut(key.seq);
       else if (pipeline.run(reader) !== undefined)
         matches.push({ timeNanos: key.timeNanos, seq: key.seq, place: reader.place() });
     }
@@ -83,10 +83,10 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal
       hits.push(hit);
       bytes += hit.bytes.length;
     }
-    page.isCut ||= hits.length < matches.length;
+    for (const { seq } of matches.slice(hits.length)) page.leaveOut(seq);
     page.add(hits);
   }
-  return { hits: packHits(page.settle()), isCut: page.isCut };
+  return { hits: packHits(page.settle()), restFromSeq: page.restFromSeq };
 }
 
 export interface FilterInput {

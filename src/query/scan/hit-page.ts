@@ -17,10 +17,11 @@ const unsortedShare = 1 / 8;
 const droppedBytesMin = 8 * 2 ** 20;
 
 export class HitPage {
-  /** The last hit of a full page. Nothing that comes after it is needed. */
+  /** Nothing that comes after it is needed: the last hit of a full page, or before that the search's `untilNanos`. */
   bound: HitKey | undefined;
-  /** A hit was left out, or something that may have been one. */
-  isCut = false;
+  isFull = false;
+  /** The lowest seq of the hits that were left out, and of whatever may have been one. */
+  restFromSeq = Infinity;
   readonly #search: HitsSearch;
   readonly #hits: EncodedHit[] = [];
   #unsorted = 0;
@@ -28,8 +29,14 @@ export class HitPage {
   #droppedBytes = 0;
 
   constructor(search: HitsSearch, bound?: HitKey) {
+    const { untilNanos, direction } = search;
+    const seq = direction === 'forward' ? Number.MAX_SAFE_INTEGER : -1;
     this.#search = search;
-    this.bound = bound;
+    this.bound = bound ?? (untilNanos === undefined ? undefined : { timeNanos: untilNanos, seq });
+  }
+
+  leaveOut(seq: number): void {
+    if (seq < this.restFromSeq) this.restFromSeq = seq;
   }
 
   add(hits: readonly EncodedHit[]): void {
@@ -53,8 +60,11 @@ export class HitPage {
     const last = hits[index];
     if (last === undefined) return hits;
     this.bound = { timeNanos: last.timeNanos, seq: last.seq };
-    this.isCut ||= hits.length > index + 1;
-    for (const dropped of hits.splice(index + 1)) this.#droppedBytes += dropped.bytes.length;
+    this.isFull = true;
+    for (const dropped of hits.splice(index + 1)) {
+      this.leaveOut(dropped.seq);
+      this.#droppedBytes += dropped.bytes.length;
+    }
     if (this.#droppedBytes > Math.max(bytes, droppedBytesMin)) {
       this.#droppedBytes = 0;
       unpackHits(packHits(hits)).forEach((hit, at) => (hits[at] = hit));

@@ -134,11 +134,15 @@ class Search {
     });
     signal.throwIfAborted();
 
-    const isCut = this.#skip(() => true) > 0 || this.#page?.isCut === true;
+    const page = this.#page;
+    for (const { fromSeq } of this.#skip(() => true)) page?.leaveOut(fromSeq);
+    const hits = page?.settle() ?? [];
+    const restFromSeq = Math.min(range.toSeq, page?.restFromSeq ?? Infinity);
     const partial = await this.#partials.merged();
     return {
-      hits: this.#page?.settle() ?? [],
-      hasMore: isCut,
+      hits,
+      hasMore: page?.isFull === true && restFromSeq < range.toSeq,
+      restFromSeq,
       partial,
       work: this.#work,
       trimmed: joined(this.#trimmed),
@@ -222,7 +226,7 @@ class Search {
   async #scanBatches(batches: readonly Batch[], part: RecordsPart): Promise<void> {
     const range = overlap(part, rangeOf(batches));
     const packed = packBatches(batches);
-    const { hits, isCut, partial, elapsedMs } = await this.#options.workers.run<ScanInput, ScanOutput>(
+    const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run<ScanInput, ScanOutput>(
       scanTask,
       { ...this.#subject, batches: packed, range, bound: this.#page?.bound },
       [packed.headers.buffer, packed.payloads.buffer],
@@ -231,7 +235,7 @@ class Search {
     if (this.#page !== undefined) {
       this.#page.add(unpackHits(hits));
       this.#page.settle();
-      this.#page.isCut ||= isCut;
+      this.#page.leaveOut(restFromSeq);
     }
     const bytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
     const work = this.#work;
@@ -256,14 +260,14 @@ class Search {
     return { fromSeq: firstSeq, toSeq };
   }
 
-  /** Answers how many parts it skipped. */
-  #skip(isUnwanted: (part: Part) => boolean): number {
+  /** Answers the parts that it skipped. */
+  #skip(isUnwanted: (part: Part) => boolean): Part[] {
     const parts = this.#frontier.remove(isUnwanted);
     for (const part of parts) {
       this.#work.blocksSkipped += part.blockCount;
       this.#work.recordsDone += recordsIn(part);
     }
-    return parts.length;
+    return parts;
   }
 
   #report(): void {

@@ -141,6 +141,39 @@ test('pages, tokens and gaps', async () => {
   }
 });
 
+test('retention makes a gap only of records that a later page could have had', async () => {
+  const node = await startTestNode({ flags: ['--query-threads=1', '--retention-check-interval-ms=100'] });
+  const { api } = node.node;
+  const client = clientOf(node);
+  await expect.poll(() => client.topics.create('web')).toBeDefined();
+  for (let time = 0n; time < 10n; time += 1n) await client.append('web', at(time, String(time).padEnd(1000)));
+  const pager = async (request: Partial<Request>): Promise<(limit: number) => Promise<Answer>> => {
+    let { nextPageToken: pageToken } = await ask(api, { query: '{}', limit: 4, ...request });
+    return async (limit) => {
+      const page = await ask(api, { query: '{}', ...request, limit, pageToken });
+      pageToken = page.nextPageToken;
+      return page;
+    };
+  };
+  const passed = await pager({});
+  const overtaken = await pager({ limit: 1 });
+  const outside = await pager({ direction: 1, startUnixNanos: '4' });
+  const backward = await pager({ direction: 1 });
+  const { storedBytes } = await client.streams.get('web');
+  await client.topics.update('web', { retentionBytes: Math.round(0.75 * storedBytes) });
+  await expect.poll(async () => (await client.streams.get('web')).firstSeq).toBeGreaterThan(1);
+  const { firstSeq } = await client.streams.get('web');
+
+  const seqsFrom = (from: number, to: number): { seq: number }[] =>
+    Array.from({ length: Math.abs(to - from) + 1 }, (_, step) => ({ seq: from + Math.sign(to - from) * step }));
+  const gapFrom = (fromSeq: number): object[] => [{ reason: 'RECORD_TRIMMED', fromSeq, toSeq: firstSeq }];
+  expect(await passed(9)).toMatchObject({ hits: seqsFrom(4, 9), gaps: [] });
+  expect(await outside(9)).toMatchObject({ hits: seqsFrom(5, 4), gaps: [] });
+  expect(await overtaken(9)).toMatchObject({ hits: seqsFrom(firstSeq, 9), gaps: gapFrom(1) });
+  expect(await backward(1)).toMatchObject({ hits: [{ seq: 5 }], gaps: [] });
+  expect(await backward(9)).toMatchObject({ hits: seqsFrom(4, firstSeq), gaps: gapFrom(0), nextPageToken: '' });
+});
+
 test('rights and turns', async () => {
   const node = await startSecuredNode(
     {

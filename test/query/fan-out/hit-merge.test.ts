@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { allTime, type EncodedHit } from '../../../src/query/common/records.js';
+import type { EncodedHit } from '../../../src/query/common/records.js';
 import { HitMerge, keyInShard } from '../../../src/query/fan-out/hit-merge.js';
 import type { PageKey } from '../../../src/query/fan-out/page-token.js';
 import { Partials } from '../../../src/query/fan-out/partials.js';
@@ -29,28 +29,33 @@ test('pages have every hit once and in order, wherever shards end theirs and in 
         seq,
         bytes: Buffer.alloc(size),
       }));
-      return { ...shard, rank, hits: hits.toSorted(order) };
+      return { ...shard, rank, hits: hits.toSorted(order), firstSeq: 0 };
     });
     const found: PageKey[] = [];
     let left = shards.toSorted((a, b) => a.answersAt - b.answersAt);
     let last: PageKey | undefined;
     do {
       const merge = new HitMerge(limits);
-      for (const { rank, hits, bytesMax } of left) {
-        const time = merge.narrowed(allTime);
+      for (const { rank, hits, bytesMax, firstSeq } of left) {
+        const until = merge.next?.timeNanos;
         const after = last && keyInShard(last, rank);
-        const rest = hits.filter(
-          (hit) =>
-            hit.timeNanos >= time.startNanos && hit.timeNanos < time.endNanos && (!after || order(hit, after) > 0),
-        );
-        const page = rest.slice(0, limits.limit).filter((_, at) => bytesOf(rest.slice(0, at)) < bytesMax);
-        merge.add(rank, { hits: page, hasMore: page.length < rest.length }, time !== allTime);
+        const rest = hits.filter((hit) => hit.seq >= firstSeq && (!after || order(hit, after) > 0));
+        const page = rest
+          .filter(({ timeNanos }) => until === undefined || sign * Number(timeNanos - until) <= 0)
+          .filter((_, at) => at < limits.limit && bytesOf(rest.slice(0, at)) < bytesMax);
+        const isFull = page.length === limits.limit || bytesOf(page) >= bytesMax;
+        const restFromSeq = Math.min(hits.length, ...rest.slice(page.length).map(({ seq }) => seq));
+        merge.add(rank, { hits: page, hasMore: isFull && page.length < rest.length, restFromSeq });
       }
       expect(merge.hits.length).toBeLessThanOrEqual(limits.limit);
       expect(bytesOf(merge.hits.slice(0, -1))).toBeLessThan(limits.bytesMax);
       if (last !== undefined) expect(merge.hits).not.toEqual([]);
       found.push(...merge.hits);
-      left = left.filter(({ rank }) => !merge.isExhausted(rank));
+      left = left.map((shard) => ({ ...shard, firstSeq: merge.restFromSeq(shard.rank)! }));
+      for (const { rank, hits, firstSeq } of left) {
+        const unseen = hits.filter(({ seq }) => !found.some((hit) => hit.rank === rank && hit.seq === seq));
+        expect(firstSeq).toBe(Math.min(hits.length, ...unseen.map(({ seq }) => seq)));
+      }
       last = merge.next;
     } while (last !== undefined);
     const all = shards.flatMap(({ rank, hits }) => hits.map((hit) => ({ ...hit, rank })));

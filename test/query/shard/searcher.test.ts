@@ -140,6 +140,25 @@ describe('with any layout of batches and any state of the index', () => {
     await fc.assert(property, { numRuns: rounds(60, 3000) });
   });
 
+  test('hits beyond a time are left out, and none of them lies below the seq that is told', async () => {
+    const directions = fc.constantFrom('forward' as const, 'backward' as const);
+    const property = fc.asyncProperty(cases, directions, seconds, small, async (given, direction, untilNanos, few) => {
+      const { shard, range, matches } = setUp(given, given.time);
+      const all = matches.toSorted((a, b) => Number(a.timeNanos - b.timeNanos));
+      if (direction === 'backward') all.reverse();
+      const limit = few ** 3;
+      const search = hitsOf({ query: given.query, time: given.time, direction, untilNanos, limit });
+      const { hits, hasMore, restFromSeq } = await run(shard, search, range);
+      const wanted = all.filter(({ timeNanos }) =>
+        direction === 'forward' ? timeNanos <= untilNanos : timeNanos >= untilNanos,
+      );
+      expect(hits.map(({ seq }) => seq)).toEqual(wanted.slice(0, limit).map(({ seq }) => seq));
+      if (wanted.length !== limit) expect(hasMore).toBe(wanted.length > limit);
+      expect(restFromSeq).toBeLessThanOrEqual(Math.min(range.toSeq, ...all.slice(hits.length).map(({ seq }) => seq)));
+    });
+    await fc.assert(property, { numRuns: rounds(40, 3000) });
+  });
+
   test('sources are counted as the records are', async () => {
     const property = fc.asyncProperty(cases, small, async (given, limit) => {
       const { query: selector, time } = given;

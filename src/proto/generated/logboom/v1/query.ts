@@ -231,6 +231,8 @@ export interface ShardHitsSearch {
   /** Only hits that come after this time and seq in the direction. */
   readonly afterUnixNanos?: string | undefined;
   readonly afterSeq: number;
+  /** Hits beyond this time in the direction are left for a later page. */
+  readonly untilUnixNanos?: string | undefined;
 }
 
 export interface ShardSamplesSearch {
@@ -257,10 +259,12 @@ export interface SearchShardResponse {
     | undefined;
   /** The fields from here on are set in the last message only. */
   readonly done: boolean;
-  /** There may be further hits. */
+  /** The hits reached limit or max_bytes, and there may be further ones. */
   readonly hasMore: boolean;
   /** What retention deleted before it was searched. */
   readonly trimmed: readonly ShardSeqRange[];
+  /** No hit that was left out has a lower seq. */
+  readonly restFromSeq: number;
 }
 
 export interface ShardHit {
@@ -2026,7 +2030,7 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
 };
 
 function createBaseShardHitsSearch(): ShardHitsSearch {
-  return { direction: 0, limit: 0, maxBytes: 0, afterUnixNanos: undefined, afterSeq: 0 };
+  return { direction: 0, limit: 0, maxBytes: 0, afterUnixNanos: undefined, afterSeq: 0, untilUnixNanos: undefined };
 }
 
 export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
@@ -2045,6 +2049,9 @@ export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
     }
     if (message.afterSeq !== 0) {
       writer.uint32(40).int64(message.afterSeq);
+    }
+    if (message.untilUnixNanos !== undefined) {
+      writer.uint32(49).sfixed64(message.untilUnixNanos);
     }
     return writer;
   },
@@ -2102,6 +2109,14 @@ export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
             message.afterSeq = longToNumber(reader.int64());
             continue;
           }
+          case 6: {
+            if (tag !== 49) {
+              break;
+            }
+
+            message.untilUnixNanos = reader.sfixed64().toString();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2124,6 +2139,7 @@ export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
     message.maxBytes = object.maxBytes ?? 0;
     message.afterUnixNanos = object.afterUnixNanos ?? undefined;
     message.afterSeq = object.afterSeq ?? 0;
+    message.untilUnixNanos = object.untilUnixNanos ?? undefined;
     return message;
   },
 };
@@ -2287,7 +2303,15 @@ export const ShardSourcesSearch: MessageFns<ShardSourcesSearch> = {
 };
 
 function createBaseSearchShardResponse(): SearchShardResponse {
-  return { hits: [], partial: Buffer.alloc(0), stats: undefined, done: false, hasMore: false, trimmed: [] };
+  return {
+    hits: [],
+    partial: Buffer.alloc(0),
+    stats: undefined,
+    done: false,
+    hasMore: false,
+    trimmed: [],
+    restFromSeq: 0,
+  };
 }
 
 export const SearchShardResponse: MessageFns<SearchShardResponse> = {
@@ -2309,6 +2333,9 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     }
     for (const v of message.trimmed) {
       ShardSeqRange.encode(v!, writer.uint32(50).fork()).join();
+    }
+    if (message.restFromSeq !== 0) {
+      writer.uint32(56).uint64(message.restFromSeq);
     }
     return writer;
   },
@@ -2374,6 +2401,14 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
             message.trimmed.push(ShardSeqRange.decode(reader, reader.uint32()));
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.restFromSeq = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2399,6 +2434,7 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     message.done = object.done ?? false;
     message.hasMore = object.hasMore ?? false;
     message.trimmed = object.trimmed?.map((e) => ShardSeqRange.fromPartial(e)) || [];
+    message.restFromSeq = object.restFromSeq ?? 0;
     return message;
   },
 };
