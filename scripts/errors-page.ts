@@ -7,14 +7,13 @@ const introduction = `# Errors
 
 Every failed call carries a \`google.rpc.Status\` in the trailer \`grpc-status-details-bin\`, with
 
-- a \`google.rpc.ErrorInfo\`: \`domain\` is \`logboom\`, \`reason\` is one of the below, \`metadata\` holds the facts needed to act on
-  it, such as the limit that was exceeded or the next expected number;
-- a \`google.rpc.RetryInfo\` exactly where the same request may be sent again; its \`retry_delay\`, where it has one, is how long to
-  wait first.
+- a \`google.rpc.ErrorInfo\`. Its \`domain\` is \`logboom\`, its \`reason\` is one of those below, and its \`metadata\` has details,
+  such as the limit that was exceeded or the next expected number;
+- a \`google.rpc.RetryInfo\`, if and only if the request may be retried. Its \`retry_delay\`, if set, is how long to wait first.
 
-A refused append of an \`AppendSession\` carries the same in its \`AppendError\`. Reasons are never renamed and never change their
-meaning. "Retry" says whether the very same request can succeed when it is simply sent again. Calls that fail before the
-server sees them, or that gRPC itself ends at their deadline, carry the gRPC status alone.
+A rejected append in an \`AppendSession\` has the same information in its \`AppendError\`. Reasons are never renamed and never
+change their meaning. The column "retry" says whether the same request can succeed if it is sent again. A call that fails
+before it reaches the server, or that gRPC itself ends at its deadline, has only the gRPC status.
 `;
 
 /** \`resourceExhausted\` to \`RESOURCE_EXHAUSTED\`, the name in the specification of gRPC. */

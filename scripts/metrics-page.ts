@@ -20,12 +20,15 @@ const components: readonly (readonly [prefix: string, title: string])[] = [
   ['logboom_ingest_', 'Ingest'],
   ['logboom_read_', 'Reads'],
   ['logboom_tail', 'Tails'],
+  ['logboom_query_', 'Queries'],
+  ['logboom_index_', 'Search index'],
   ['logboom_grpc_', 'gRPC'],
   ['logboom_partition_', 'Partitions'],
+  ['logboom_state_comparisons_', 'Consistency checks'],
   ['logboom_snapshot', 'Snapshots'],
-  ['logboom_bootstrap', 'Replicas that begin with a snapshot'],
+  ['logboom_bootstrap', 'Snapshot installation'],
   ['logboom_retention_', 'Retention'],
-  ['logboom_link_', 'Links between nodes'],
+  ['logboom_link_', 'Peer connections'],
   ['logboom_wal_', 'Write-ahead log'],
   ['logboom_state_store_', 'State stores'],
   ['logboom_disk_', 'Disk'],
@@ -37,16 +40,18 @@ const introduction = `# Metrics
 
 <!-- Made by scripts/generate-docs.ts from the sources; do not edit. -->
 
-A node serves these as \`/metrics\` in the Prometheus text format, on its HTTP port (\`httpPort\`, by default the gRPC port + 1),
-beside the usual \`process_\` and \`nodejs_\` metrics. A metric appears with its first value. Units are in the names: bytes,
-seconds, and LSNs for positions in a partition's log. The persisted LSN of a partition is
-\`logboom_partition_lsn{kind="persisted"}\`: what it has below the applied LSN would be replayed after power loss.
-Of a partition that is quiet, gauges are up to thirty seconds old; when its replica has left the node, its series are gone.
-The delay of the event loop (\`nodejs_eventloop_lag_*\`) is measured every 100 ms, which is where its values begin.
-The three \`nodejs_active_*_total\` go up and down like gauges; they are \`untyped\` because of their suffix.
+A node serves these metrics and the usual \`process_\` and \`nodejs_\` metrics at \`/metrics\`, in the Prometheus text format,
+on \`httpPort\` (by default the gRPC port + 1).
 
-On the same port \`/healthz\` tells whether the node lives (503 when a partition has applied nothing for 30 s although it has
-something to apply) and \`/readyz\` whether it serves, with reasons. \`grpc.health.v1.Health\` follows \`/readyz\`.
+- A metric appears once it has a value. Its name includes its unit. An LSN is a position in a partition's Raft log.
+- \`logboom_partition_lsn{kind="persisted"}\` is a replica's persisted LSN. After a power loss, the entries between it and
+  the applied LSN are replayed.
+- The gauges of a quiesced partition are up to thirty seconds old. A replica's series are removed when it leaves the node.
+- Event loop delay (\`nodejs_eventloop_lag_*\`) is sampled every 100 ms, and its values include these 100 ms.
+- The three \`nodejs_active_*_total\` metrics behave like gauges. They are \`untyped\` because of their suffix.
+
+The same port serves health checks. \`/healthz\` reports liveness: it returns 503 if a partition has entries to apply and has
+applied none for 30 s. \`/readyz\` reports readiness, with reasons. \`grpc.health.v1.Health\` follows \`/readyz\`.
 `;
 
 export async function metricsPage(sourceDirectory: string): Promise<string> {

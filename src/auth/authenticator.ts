@@ -67,9 +67,9 @@ export class TokenAuthenticator implements Authenticator {
     this.#environment = environment;
     this.#refused = environment.metrics.counter(
       'logboom_security_refused_total',
-      'Calls, and appends of sessions, that were refused for lack of a valid token or of a right, by reason.',
+      'Calls, and appends within sessions, rejected for lack of a valid token or a permission, by reason.',
     );
-    this.#tokens = environment.metrics.gauge('logboom_security_tokens', 'Tokens that the tokens file in force has.');
+    this.#tokens = environment.metrics.gauge('logboom_security_tokens', 'Tokens in the currently loaded tokens file.');
     this.#table = table;
     this.#tokens.set(table.size);
   }

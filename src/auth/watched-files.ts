@@ -39,7 +39,7 @@ export class WatchedFiles<Content> {
     this.#options = options;
     this.#reloads = environment.metrics.counter(
       'logboom_security_reloads_total',
-      'Changes of files of tokens and certificates that were found while the node ran, by file and by outcome: in force or refused.',
+      'Reloads of changed token and certificate files, by file and outcome (in-force or refused).',
     );
   }
 

@@ -38,23 +38,23 @@ export const errorRegistry = {
   BATCH_MALFORMED: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'The bytes of a record batch are not a valid encoding, or do not hold what its header says.',
+    explanation: 'A record batch is not validly encoded, or its content does not match its header.',
   },
   BATCH_EMPTY: { status: GrpcStatus.invalidArgument, retryable: false, explanation: 'An append holds no record.' },
   BATCH_TOO_LARGE: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'A batch exceeds the limit of bytes or of records; split it.',
+    explanation: 'A batch exceeds limits.batchBytes or limits.batchRecords; split it.',
   },
   RECORD_TOO_LARGE: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'A record exceeds the limit of a record.',
+    explanation: 'A record exceeds limits.recordBytes, or is too large for any batch.',
   },
   ATTRIBUTES_TOO_LARGE: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'The attributes of a record exceed their limit of number or bytes.',
+    explanation: "A record's attributes exceed the limit on their number or size.",
   },
   CODEC_NOT_SUPPORTED: {
     status: GrpcStatus.invalidArgument,
@@ -89,7 +89,7 @@ export const errorRegistry = {
   QUERY_FAILED: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'A metric query met records that a stage failed on, or series that cannot be matched.',
+    explanation: 'In a metric query, a pipeline stage failed on a record, or an operator could not match its series.',
   },
   STREAM_NAME_INVALID: {
     status: GrpcStatus.invalidArgument,
@@ -100,12 +100,12 @@ export const errorRegistry = {
   STREAM_ALREADY_EXISTS: {
     status: GrpcStatus.alreadyExists,
     retryable: false,
-    explanation: 'A stream of this name exists with another configuration.',
+    explanation: 'A stream of this name exists with a different configuration.',
   },
   STREAM_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
-    explanation: 'The node holds as many streams as it is configured for.',
+    explanation: 'The number of streams has reached limits.streams.',
   },
   STREAM_IS_SHARD: {
     status: GrpcStatus.failedPrecondition,
@@ -116,7 +116,7 @@ export const errorRegistry = {
   TOPIC_CHANGE_INTERRUPTED: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'A change of a topic has begun, and has not reached all of its shards. The same request finishes it.',
+    explanation: 'A topic change was applied to only some of its shards. Send the same request again to finish it.',
   },
   TOPIC_SHARD_MISSING: {
     status: GrpcStatus.failedPrecondition,
@@ -127,49 +127,48 @@ export const errorRegistry = {
   STREAM_EPOCH_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation:
-      'The stream was deleted and created again, or its history forked in a restore, since the caller last saw it.',
+    explanation: 'The stream was deleted and re-created, or restored from a snapshot, since the caller last saw it.',
   },
   SEQ_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The stream does not end where the conditional append expected it to.',
+    explanation: "The stream's next seq is not the one that the conditional append expected.",
   },
   FENCING_TOKEN_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The stream carries another fencing token than the append.',
+    explanation: "The request's fencing token does not match the stream's.",
   },
   PRODUCER_CONFLICT: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'These record numbers of the producer are stored already, with other content.',
+    explanation: 'The producer has already stored these record numbers, with different content.',
   },
   PRODUCER_GAP: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'Record numbers between the last stored one of the producer and this batch are missing.',
+    explanation: "The batch skips record numbers after the producer's last stored record.",
   },
   PRODUCER_OVERLAP: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      'The batch repeats some record numbers of the producer and adds others; go on from the next expected number.',
+      "Some of the batch's record numbers are already stored and others are new; continue from the next expected number.",
   },
   PRODUCER_FENCED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'A newer incarnation of this producer has appended with a higher epoch.',
+    explanation: 'A newer instance of this producer has appended with a higher epoch.',
   },
   PRODUCER_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
-    explanation: 'The stream has as many producers as it may have.',
+    explanation: 'The stream has reached limits.producersPerStream.',
   },
   PRODUCER_NOT_FOUND: {
     status: GrpcStatus.notFound,
     retryable: false,
-    explanation: 'The stream has no records of this producer that could give a context.',
+    explanation: 'The context of the same producer was requested for a record that was appended without a producer id.',
   },
   PAGE_TOKEN_INVALID: {
     status: GrpcStatus.invalidArgument,
@@ -189,7 +188,7 @@ export const errorRegistry = {
   RECORD_TRIMMED: {
     status: GrpcStatus.outOfRange,
     retryable: false,
-    explanation: 'The position is below what retention has left of the stream.',
+    explanation: 'Retention has deleted the record at this position.',
   },
   SEQ_BEYOND_END: {
     status: GrpcStatus.outOfRange,
@@ -199,23 +198,24 @@ export const errorRegistry = {
   NOT_LEADER: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'This replica does not lead the partition; the hint says who does.',
+    explanation: "This replica is not the partition's leader. The error names the leader if it is known.",
   },
   LEADERSHIP_LOST: {
     status: GrpcStatus.unavailable,
     retryable: true,
     explanation:
-      'The outcome of the append is unknown: the replica lost its leadership while it was under way. Retrying is safe with a producer id.',
+      'The replica lost its leadership while the append was in flight, so the outcome is unknown. Retrying is safe with a producer id.',
   },
   QUEUE_FULL: {
     status: GrpcStatus.resourceExhausted,
     retryable: true,
-    explanation: 'A bounded queue is full; send again after the retry hint.',
+    explanation: 'A queue has reached its limit; retry after the delay that the error gives.',
   },
   DISK_FULL: {
     status: GrpcStatus.resourceExhausted,
     retryable: true,
-    explanation: 'The disk has reached its low-water mark; appends are refused until there is space, reads go on.',
+    explanation:
+      'Free disk space is below disk.lowWaterMarkBytes, or too small for the operation. Appends are rejected until there is space again; reads continue.',
   },
   DATA_CORRUPT: {
     status: GrpcStatus.dataLoss,
@@ -230,29 +230,28 @@ export const errorRegistry = {
   PARTITION_STOPPED: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'The partition has stopped after a fault that the log names.',
+    explanation: "The partition has stopped after a fault. The node's log gives the cause.",
   },
   SHUTTING_DOWN: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'The node is stopping; another attempt may meet it running again.',
+    explanation: 'The node is shutting down; retry on another node, or after the restart.',
   },
   DEADLINE_EXCEEDED: {
     status: GrpcStatus.deadlineExceeded,
     retryable: true,
-    explanation:
-      'The deadline passed first. An append may still have been stored; retrying is safe with a producer id.',
+    explanation: 'The deadline expired. An append may still have been stored; retrying is safe with a producer id.',
   },
-  CANCELLED: { status: GrpcStatus.cancelled, retryable: false, explanation: 'The caller gave up.' },
+  CANCELLED: { status: GrpcStatus.cancelled, retryable: false, explanation: 'The caller cancelled the call.' },
   UNIMPLEMENTED: {
     status: GrpcStatus.unimplemented,
     retryable: false,
-    explanation: 'This build does not do that yet.',
+    explanation: 'This version of the server does not implement the call.',
   },
   INTERNAL: {
     status: GrpcStatus.internal,
     retryable: false,
-    explanation: 'A bug or a fault of the node; its log has the details.',
+    explanation: "A bug or an unexpected failure on the node. The node's log has the details.",
   },
   CONFIGURATION_INVALID: {
     status: GrpcStatus.invalidArgument,
@@ -267,12 +266,13 @@ export const errorRegistry = {
   DATA_DIRECTORY_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The data directory belongs to another node or was written by a newer format.',
+    explanation: 'The data directory belongs to another node, or has a newer format than this version reads.',
   },
   WAL_CORRUPT: {
     status: GrpcStatus.dataLoss,
     retryable: false,
-    explanation: 'The write-ahead log is damaged before its end; the node does not start on it.',
+    explanation:
+      'The write-ahead log is corrupt, and the cause is not a torn write at its end. The node does not start.',
   },
   WAL_FAILED: {
     status: GrpcStatus.unavailable,
@@ -282,7 +282,7 @@ export const errorRegistry = {
   STATE_STORE_CORRUPT: {
     status: GrpcStatus.dataLoss,
     retryable: false,
-    explanation: 'A state store does not fit the log, or a value in it fails its checksum.',
+    explanation: 'A state store is inconsistent with the Raft log, or a value in it is corrupt.',
   },
   STATE_STORE_FAILED: {
     status: GrpcStatus.unavailable,
@@ -297,7 +297,7 @@ export const errorRegistry = {
   CLUSTER_ALREADY_INITIALIZED: {
     status: GrpcStatus.alreadyExists,
     retryable: false,
-    explanation: 'The cluster has been formed, under another cluster id than the request names.',
+    explanation: 'The cluster is already formed, with a different cluster id than the one in the request.',
   },
   NODE_NOT_FOUND: {
     status: GrpcStatus.notFound,
@@ -308,19 +308,19 @@ export const errorRegistry = {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      'This incarnation of the node was removed or replaced; it joins again only with an empty data directory.',
+      'The node was removed from the cluster or replaced. It can join again only with an empty data directory.',
   },
   NODE_INCARNATION_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      'The node id belongs to another data directory: two nodes have the same id, or the disk was wiped. A node that lost its disk is to be replaced.',
+      'The node id is registered with a different data directory: two nodes have the same id, or the disk was wiped. Replace a node that lost its disk with `logboom cluster replace`.',
   },
   NODE_RUNS_TWICE: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      'Two processes run with copies of one data directory, as the same node. The one that was started with the copy is to be stopped, and the copy deleted.',
+      'Two processes run as the same node, with copies of one data directory. Stop the one that uses the copy, and delete the copy.',
   },
   NODE_HAS_REPLICAS: {
     status: GrpcStatus.failedPrecondition,
@@ -330,12 +330,12 @@ export const errorRegistry = {
   NODE_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
-    explanation: 'The cluster has as many nodes as it may have.',
+    explanation: 'The cluster has reached the maximum number of nodes.',
   },
   QUORUM_WOULD_BE_LOST: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The change would take a majority of the voters from a partition.',
+    explanation: 'The change would leave a partition without a quorum.',
   },
   REPLICATION_FACTOR_TOO_HIGH: {
     status: GrpcStatus.failedPrecondition,
@@ -345,7 +345,7 @@ export const errorRegistry = {
   PLACEMENT_INVALID: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The replicas that were asked for cannot be placed so.',
+    explanation: 'The requested placement of replicas is not valid. The error says why.',
   },
   PLACEMENT_IN_PROGRESS: {
     status: GrpcStatus.failedPrecondition,
@@ -361,44 +361,44 @@ export const errorRegistry = {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      'The node whose replica is to lead or to be verified has none of that partition, or there is no other replica to lead it.',
+      'The node chosen for a leadership transfer or a verification has no replica of the partition, or no other replica exists to become leader.',
   },
   REPLICA_IS_LEARNER: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The replica that is to lead a partition does not vote in it, or not yet.',
+    explanation: 'The target of a leadership transfer is a learner, not a voter.',
   },
   REPLICA_NOT_ANSWERING: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'The replica that is to lead a partition, or to be verified, does not answer the node that asks it.',
+    explanation: 'The target of a leadership transfer or a verification does not respond.',
   },
   REPLICA_BEHIND: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'The replica that is to lead a partition lacks too many entries of its log; it catches up by itself.',
+    explanation: 'The target of a leadership transfer is too far behind the leader. It catches up automatically.',
   },
   REPLICA_LAGGING: {
     status: GrpcStatus.unavailable,
     retryable: true,
     explanation:
-      'The replica that was asked has not applied the LSN that the read names, or is fetching a snapshot; another one may be further.',
+      "The replica has not yet applied the read's minimum LSN, or is installing a snapshot. Another replica may be able to answer.",
   },
   TRANSFER_IN_PROGRESS: {
     status: GrpcStatus.aborted,
     retryable: true,
-    explanation: 'The leadership of the partition is being handed to another replica.',
+    explanation: 'A leadership transfer to another replica is in progress.',
   },
   TRANSFER_FAILED: {
     status: GrpcStatus.unavailable,
     retryable: true,
     explanation:
-      'The leadership of the partition was not handed over in time; the leader before leads on, or another replica was elected.',
+      'The leadership transfer did not finish in time. The old leader remains, or another replica was elected.',
   },
   METADATA_VERSION_MISMATCH: {
     status: GrpcStatus.aborted,
     retryable: false,
-    explanation: 'What is to be changed has changed since the caller read it; read again and decide anew.',
+    explanation: 'The metadata was modified after the caller read it. Read it again before repeating the change.',
   },
   FEATURE_LEVEL_UNSUPPORTED: {
     status: GrpcStatus.failedPrecondition,
@@ -413,24 +413,23 @@ export const errorRegistry = {
   REPOSITORY_UNAVAILABLE: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'The snapshot repository was not reached or gave no answer in time.',
+    explanation: 'The snapshot repository is unreachable or timed out.',
   },
   REPOSITORY_REFUSED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation:
-      'The snapshot repository denies access, is full, or is not set up as it must be; somebody has to change that.',
+    explanation: 'The snapshot repository denies access, is full, or is misconfigured. An operator must fix it.',
   },
   SNAPSHOT_CORRUPT: {
     status: GrpcStatus.dataLoss,
     retryable: false,
     explanation:
-      'An object of the snapshot repository is damaged or missing, or objects do not fit together; an older snapshot may be whole.',
+      'An object in the snapshot repository is corrupt, missing or inconsistent with others. An older snapshot may be intact.',
   },
   SNAPSHOT_NOT_FOUND: {
     status: GrpcStatus.notFound,
     retryable: false,
-    explanation: 'The snapshot repository has no such snapshot, or none any more.',
+    explanation: 'The snapshot does not exist in the repository, or was deleted.',
   },
   SNAPSHOT_VERSION_UNSUPPORTED: {
     status: GrpcStatus.failedPrecondition,
@@ -441,13 +440,13 @@ export const errorRegistry = {
     status: GrpcStatus.aborted,
     retryable: true,
     explanation:
-      'Writing a snapshot took longer than half the grace period of collection, after which its chunks are not safe from it any more.',
+      'Writing a snapshot took longer than half of snapshots.collectGraceMs, so garbage collection could delete its chunks. The snapshot was abandoned.',
   },
   NODE_UNREACHABLE: {
     status: GrpcStatus.unavailable,
     retryable: true,
     explanation:
-      'The node that was asked has no working link to the node that can answer. When the fact `outcome` is `unknown`, the request had left already and may have been carried out.',
+      "The node that received the request has no working peer connection to the node that can answer it. If the error's `outcome` is `unknown`, the request was already forwarded and may have been executed.",
   },
   REPOSITORY_NOT_CONFIGURED: {
     status: GrpcStatus.failedPrecondition,
@@ -458,7 +457,7 @@ export const errorRegistry = {
     status: GrpcStatus.unavailable,
     retryable: true,
     explanation:
-      'A node that was alone and has trimmed its log takes snapshots, where it has a repository, before a second one can join it.',
+      'A single node that has trimmed its log and has a repository must take snapshots before a second node can join. They are not finished yet.',
   },
   SNAPSHOT_NOT_CONFIRMED: {
     status: GrpcStatus.unavailable,
@@ -470,12 +469,12 @@ export const errorRegistry = {
     status: GrpcStatus.dataLoss,
     retryable: false,
     explanation:
-      'The state of a replica is not that of the majority of its group; it stops serving and is made anew under another id.',
+      "A replica's state differs from that of the majority. It stops serving and is rebuilt with a new replica id.",
   },
   STATE_DISPUTED: {
     status: GrpcStatus.dataLoss,
     retryable: false,
-    explanation: 'The replicas of a partition have different states, and none of them a majority; the partition stops.',
+    explanation: 'The replicas of a partition have different states, and no state has a majority. The partition stops.',
   },
   CLUSTER_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
@@ -490,48 +489,49 @@ export const errorRegistry = {
   NODE_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'Another node answers at the address than the one that is expected there.',
+    explanation: 'The node at this address is not the expected one.',
   },
   LINK_VERSION_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The two nodes have no version of the protocol of links in common; upgrade the older one.',
+    explanation: 'The two nodes have no version of the peer protocol in common; upgrade the older one.',
   },
   LINK_CORRUPT: {
     status: GrpcStatus.unavailable,
     retryable: true,
     explanation:
-      'Bytes between two nodes were damaged on their way, or do not come from a node; the link starts again.',
+      'Data on a peer connection was corrupted in transit, or does not come from a Logboom node. The connection is reopened.',
   },
   TOKEN_MISSING: {
     status: GrpcStatus.unauthenticated,
     retryable: false,
-    explanation: 'The node admits calls with a token only, and the call carries none.',
+    explanation: 'The node requires a token, and the call has none.',
   },
   TOKEN_INVALID: {
     status: GrpcStatus.unauthenticated,
     retryable: false,
-    explanation: 'The node does not know the token of the call: it is misspelt, was never given out, or was withdrawn.',
+    explanation: 'The node does not know the token: it is mistyped, was never issued, or was revoked.',
   },
   TOKEN_EXPIRED: {
     status: GrpcStatus.unauthenticated,
     retryable: false,
-    explanation: 'The token of the call was valid until the time that the error names.',
+    explanation: 'The token has expired. The error says when.',
   },
   PERMISSION_DENIED: {
     status: GrpcStatus.permissionDenied,
     retryable: false,
-    explanation: 'The token of the call does not have the right that the error names, on the stream or the cluster.',
+    explanation:
+      'The token lacks the permission that the error names, on the stream or the cluster. The HTTP API also gives this reason for a disallowed Origin or Host header.',
   },
   NODE_CERTIFICATE_MISMATCH: {
     status: GrpcStatus.permissionDenied,
     retryable: false,
-    explanation: 'The certificate that the other side of a link showed is not one of the node that it claims to be.',
+    explanation: "A peer's certificate does not match the node that the peer claims to be.",
   },
   MESSAGE_TOO_LARGE: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'A request or an answer between nodes exceeds its limit of bytes.',
+    explanation: 'A request or response between nodes exceeds the size limit.',
   },
 } as const satisfies Record<string, ErrorClass>;
 

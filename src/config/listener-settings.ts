@@ -24,7 +24,7 @@ function addressSettings(name: ListenerName, what: string): AddressSettings {
   return {
     enabled: flagOrAuto({
       default: false,
-      description: `Listens for ${what}. With auto, as in "logboom dev", the node does without it where its port is taken or it would not be secured.`,
+      description: `Enables the listener for ${what}. With auto, which "logboom dev" uses, the node skips the listener if its port is in use or it would not be secured.`,
     }),
     host: text({ default: '', defaultText: 'host', description: `Address to listen on for ${what}.` }),
     port: optionalInteger({
@@ -32,14 +32,14 @@ function addressSettings(name: ListenerName, what: string): AddressSettings {
       min: 0,
       max: 65_535,
       defaultText: `port + ${listenerPortOffsets[name]}`,
-      description: `Port for ${what}; 0 takes any free one.`,
+      description: `Port for ${what}; 0 picks a free port.`,
     }),
   };
 }
 
 function identitySetting(what: string): Setting<string> {
   return file({
-    description: `File with the token that ${what} appends with, as its senders show none. Needed with security.tokensFile.`,
+    description: `File with the token that authorizes appends from ${what}, whose senders cannot present one. Required if security.tokensFile is set.`,
   });
 }
 
@@ -54,11 +54,11 @@ export const listenerSettings = {
       default: '',
       lengthMax: 4096,
       description:
-        'Host names, with commas between, that the HTTP API answers to beside localhost and addresses while it has neither tokens nor TLS.',
+        'Comma-separated host names that the HTTP API accepts in the Host header, in addition to localhost and IP addresses. Applies only if the API has neither tokens nor TLS.',
     }),
   },
   otlp: {
-    grpc: flag({ default: false, description: 'Takes OTLP logs on the port of gRPC. "logboom dev" switches it on.' }),
+    grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),
   },
   syslog: {
     ...addressSettings('syslog', 'syslog'),
@@ -67,26 +67,26 @@ export const listenerSettings = {
     tls: tlsSetting('syslog over TCP'),
     udp: flagOrAuto({
       default: 'auto',
-      description: 'Whether syslog is also taken over UDP, on the same port. With auto it is, unless TCP uses TLS.',
+      description: 'Also accepts syslog over UDP, on the same port. auto: only if syslog over TCP does not use TLS.',
     }),
     timeZone: text({
       default: 'local',
       min: 1,
       description:
-        'Zone of syslog times that name none (RFC 3164): local, an offset such as +05:30, or a name such as Europe/Berlin.',
+        'Time zone for syslog timestamps that have none (RFC 3164): local, an offset such as +05:30, or a name such as Europe/Berlin.',
     }),
     messageBytes: bytes({
       default: 128 * kib,
       min: 480,
       max: 16 * mib,
-      description: 'Bytes of one syslog message. A longer one is cut, and marked with truncated_bytes.',
+      description: 'Maximum size of a syslog message. A longer message is truncated and marked with truncated_bytes.',
     }),
     queueBytes: bytes({
       default: 32 * mib,
       min: kib,
       max: 16 * gib,
       description:
-        'Bytes of syslog messages that wait to be stored. Beyond it UDP messages are dropped; TCP senders wait earlier.',
+        'Maximum bytes of syslog messages that wait to be stored. At the limit, UDP messages are dropped. TCP senders are slowed down before it is reached.',
     }),
   },
   lumberjack: {
@@ -96,20 +96,25 @@ export const listenerSettings = {
     tls: tlsSetting('Lumberjack'),
   },
   ingest: {
-    topic: text({ default: 'logs', min: 1, description: 'Topic of senders that name none.' }),
+    topic: text({ default: 'logs', min: 1, description: 'Default topic, for senders that do not name one.' }),
     bodyBytes: bytes({
       default: 64 * mib,
       min: kib,
       max: 512 * mib,
-      description: 'Bytes of one request of a sender, before and after decompression.',
+      description: 'Maximum size of an ingest request, both before and after decompression.',
     }),
-    nesting: integer({ default: 64, min: 1, max: 1000, description: 'Levels of objects and arrays in one record.' }),
+    nesting: integer({
+      default: 64,
+      min: 1,
+      max: 1000,
+      description: 'Maximum nesting depth of objects and arrays in a record.',
+    }),
     inFlightBytes: bytes({
       default: 64 * mib,
       min: kib,
       max: 16 * gib,
       description:
-        'Bytes of requests of senders that the node holds at a time. Further ones wait; a larger one passes alone.',
+        'Maximum bytes of ingest requests in flight on the node. Further requests wait. A request larger than this runs alone.',
     }),
     waitMs: durationMs({
       default: 20 * secondMs,
@@ -122,13 +127,13 @@ export const listenerSettings = {
       default: 4096,
       min: 1,
       max: 1_000_000,
-      description: 'Connections at the same time, on each listener for senders.',
+      description: 'Maximum number of concurrent connections per ingest listener.',
     }),
     receiveTimeoutMs: durationMs({
       default: minuteMs,
       min: 100,
       max: 60 * minuteMs,
-      description: 'How long a sender may take over a request, message or window that it has begun.',
+      description: 'Timeout for receiving the rest of a request, message or Lumberjack window once it has begun.',
     }),
   },
   newTopics: {
@@ -136,19 +141,20 @@ export const listenerSettings = {
       default: 1,
       min: 1,
       max: topicShardsMax,
-      description: 'Shards of a topic that a sender creates by writing to it.',
+      description: 'Number of shards for a topic that is created automatically on ingest.',
     }),
     retentionAgeMs: durationMs({
       default: 0,
       min: 0,
       max: 36_500 * dayMs,
-      description: 'Retention by age of a topic that a sender creates; 0 keeps its records.',
+      description: 'Retention by age for a topic that is created automatically on ingest; 0 means no limit.',
     }),
     retentionBytes: bytes({
       default: 0,
       min: 0,
       max: 2 ** 50,
-      description: 'Retention by size of a topic that a sender creates; 0 keeps its records.',
+      description:
+        'Retention by size, per shard, for a topic that is created automatically on ingest; 0 means no limit.',
     }),
   },
   workers: {
@@ -156,13 +162,14 @@ export const listenerSettings = {
       default: 2,
       min: 1,
       max: 256,
-      description: 'Threads that parse and render records, at most. They start when there is work.',
+      description: 'Maximum number of worker threads that parse and render records. They start on demand.',
     }),
     heapBytes: bytes({
       default: 512 * mib,
       min: 32 * mib,
       max: 16 * gib,
-      description: 'JavaScript heap of one worker thread. A request that needs more fails, and the thread is replaced.',
+      description:
+        'JavaScript heap limit per worker thread. A request that needs more fails, and the thread is replaced.',
     }),
     timeoutMs: durationMs({
       default: minuteMs,

@@ -36,7 +36,7 @@ export const settings = {
     min: 1,
     max: 65_535,
     description:
-      'Number of the node in its cluster. A data directory belongs to one node id once its node is in a cluster.',
+      'Id of the node, unique in its cluster. Once the node is in a cluster, its data directory is tied to this id.',
   }),
   nodeName: text({
     default: '',
@@ -54,72 +54,74 @@ export const settings = {
     isPath: true,
     min: 1,
     lengthMax: 1024,
-    description: 'Directory of everything the node stores. Relative paths start at the working directory.',
+    description: 'Directory for all data of the node. A relative path is resolved against the working directory.',
   }),
   host: text({
     default: '127.0.0.1',
     min: 1,
-    description: 'Address that gRPC listens on. Beyond loopback it needs tls and security.tokensFile.',
+    description:
+      'Listen address for gRPC. A non-loopback address requires tls.certificateFile, and security.tokensFile or tls.clientCaFile.',
   }),
-  port: integer({ default: 7400, min: 0, max: 65_535, description: 'Port of gRPC; 0 takes any free one.' }),
+  port: integer({ default: 7400, min: 0, max: 65_535, description: 'Port for gRPC; 0 picks a free port.' }),
   httpHost: text({
     default: '127.0.0.1',
     min: 1,
     description:
-      'Address that HTTP (metrics and health) listens on. It is never encrypted: beyond loopback see security.allowInsecureListen.',
+      'Listen address for metrics and health checks. This listener is never encrypted; for a non-loopback address, see security.allowInsecureListen.',
   }),
   httpPort: optionalInteger({
     default: undefined,
     min: 0,
     max: 65_535,
     defaultText: 'port + 1',
-    description: 'Port of HTTP (metrics and health); 0 takes any free one.',
+    description: 'Port for metrics and health checks; 0 picks a free port.',
   }),
   advertisedAddresses: addresses({
     default: [],
     defaultText: 'the listen address',
-    description: 'Addresses that clients are told to connect to, where they differ from the listen address.',
+    description: 'Addresses that the node advertises to clients, if they differ from the listen address.',
   }),
   partitions: integer({
     default: 8,
     min: 1,
     max: 1024,
-    description: 'Number of stream partitions. Fixed when the data directory is made.',
+    description: 'Number of partitions that hold streams. Fixed when the data directory is created.',
   }),
   cluster: {
     nodes: listedNodes({
       default: [],
       description:
-        'The nodes that form a cluster, this one included, each with the address of its links. The same list on every node; once the cluster is formed, who belongs to it is in its metadata. Neither this nor cluster.join: one node alone.',
+        'Initial members of a new cluster, including this node, each with its peer address. Use the same list on every node. Once the cluster is formed, its metadata defines the membership. Without this and cluster.join, the node is a single-node cluster.',
     }),
     join: addresses({
       default: [],
       defaultText: 'none',
       description:
-        'Addresses of links of members of a cluster, any of them. An empty node asks them to be let in; a member looks there for the others when it finds them nowhere else.',
+        'Peer addresses of one or more members of an existing cluster. A node with an empty data directory joins through them. A member falls back on them when it cannot find its peers.',
     }),
     linkHost: text({
       default: '',
       defaultText: 'host',
-      description: 'Address that links between nodes listen on. Beyond loopback it needs cluster.linkCertificateFile.',
+      description:
+        'Listen address for peer connections (links) between nodes. A non-loopback address requires cluster.linkCertificateFile.',
     }),
     linkPort: optionalInteger({
       default: undefined,
       min: 1,
       max: 65_535,
       defaultText: 'port + 2',
-      description: 'Port of links between nodes.',
+      description: 'Port for peer connections.',
     }),
     linkCertificateFile: file({
       description:
-        'Certificate that the node shows on links, PEM, with those between it and its authority. With it links are mutual TLS; on all nodes or on none.',
+        'PEM certificate chain for peer connections (leaf first, then intermediates). Setting it enables mutual TLS between nodes. Set it on all nodes or on none.',
     }),
-    linkKeyFile: file({ description: 'Private key of cluster.linkCertificateFile, PEM.' }),
-    linkCaFile: file({ description: 'Authorities that certificates of other nodes on links must be signed by, PEM.' }),
+    linkKeyFile: file({ description: 'PEM private key for cluster.linkCertificateFile.' }),
+    linkCaFile: file({ description: 'PEM CA certificates for verifying other nodes on peer connections.' }),
     linkServerName: text({
       default: '',
       defaultText: 'the host of each node in cluster.nodes',
-      description: 'Name that the certificates of all nodes on links carry, where it is not their host.',
+      description: "Name to expect in every node's peer certificate, instead of that node's host.",
     }),
     replicationFactor: optionalInteger({
       default: undefined,
@@ -127,20 +129,20 @@ export const settings = {
       max: 7,
       defaultText: '3, or the number of nodes when that is less',
       description:
-        'Replicas of each partition when the cluster is formed; later "logboom cluster set replication-factor N".',
+        'Replicas per partition when the cluster is formed. Change it later with "logboom cluster set replication-factor N".',
     }),
     heartbeatMs: durationMs({
       default: 100,
       min: 10,
       max: 10 * secondMs,
-      description: 'How often the leader of a partition tells the other replicas that it is there.',
+      description: "Interval between heartbeats from a partition's leader to its followers.",
     }),
     electionTimeoutMs: durationMs({
       default: 500,
       min: 50,
       max: minuteMs,
       description:
-        'How long a replica hears nothing of its leader before it stands for election; by chance up to twice as long.',
+        'Time without a leader heartbeat before a follower starts an election. Randomized between one and two times this value.',
     }),
     leaseDriftBound: optionalInteger({
       default: undefined,
@@ -148,34 +150,34 @@ export const settings = {
       max: 4,
       defaultText: 'none: a quorum confirms every read',
       description:
-        'Lets leaders answer reads without asking the others, as long as the fastest clock of the cluster runs at most so many times as fast as the slowest. Beyond it a read may miss what was just appended (docs/cluster.md). The same on every node.',
+        'Enables leader leases, so that a leader answers reads without contacting a quorum. The value is the maximum ratio between the rates of the fastest and the slowest clock in the cluster. If clocks drift more, a read may miss an acknowledged append (docs/cluster.md). Use the same value on every node.',
     }),
   },
   security: {
     tokensFile: file({
       description:
-        'Tokens file: who may do what (docs/security.md). With it gRPC calls need a token; changes are in force within a second or two.',
+        'File that lists the tokens and their permissions (docs/security.md). Setting it makes gRPC and the HTTP API require a token. Changes take effect within a second or two.',
     }),
     allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'syslog', 'lumberjack'], {
       default: [],
       description:
-        'Listeners that may be reached from other machines although they are not secured: whoever reaches grpc, api or links can then read, write and delete everything, or replace it; syslog and lumberjack take records; http shows metrics.',
+        'Listeners that may use a non-loopback address without being secured. Anyone who reaches grpc, api or links can then read, write, delete or replace all data. Anyone who reaches syslog or lumberjack can write records, and http exposes metrics.',
     }),
   },
   tls: {
     certificateFile: file({
       description:
-        'Certificate of gRPC, PEM, with those between it and its authority. With it gRPC is TLS. Changes are in force within a second or two.',
+        'PEM certificate chain (leaf first, then intermediates). Setting it enables TLS for gRPC and the HTTP API, and by default for syslog over TCP and Lumberjack. Changes take effect within a second or two.',
     }),
-    keyFile: file({ description: 'Private key of tls.certificateFile, PEM.' }),
+    keyFile: file({ description: 'PEM private key for tls.certificateFile.' }),
     clientCaFile: file({
       description:
-        'Authorities that certificates of clients must be signed by, PEM. With it a client without one is refused (mutual TLS).',
+        'PEM CA certificates for verifying clients. Setting it enables mutual TLS: clients without a valid certificate are rejected.',
     }),
     nodeCaFile: file({
-      defaultText: 'the authorities that Node.js knows',
+      defaultText: 'the CAs that Node.js trusts',
       description:
-        'Authorities that certificates of gRPC of other nodes must be signed by where requests are forwarded to them, PEM.',
+        "PEM CA certificates for verifying another node's gRPC certificate when a request is forwarded to it.",
     }),
   },
   ...listenerSettings,
@@ -185,29 +187,50 @@ export const settings = {
       default: mib,
       min: kib,
       max: largestBatchBytes,
-      description: 'Encoded bytes of one record.',
+      description: 'Maximum encoded size of a record.',
     }),
     batchBytes: bytes({
       default: 8 * mib,
       min: kib,
       max: largestBatchBytes,
-      description: 'Bytes of one batch, encoded and uncompressed.',
+      description: 'Maximum encoded size of a batch, before compression.',
     }),
-    batchRecords: integer({ default: 10_000, min: 1, max: 1_000_000, description: 'Records of one batch.' }),
-    attributesPerRecord: integer({ default: 64, min: 0, max: 10_000, description: 'Attributes of one record.' }),
+    batchRecords: integer({
+      default: 10_000,
+      min: 1,
+      max: 1_000_000,
+      description: 'Maximum number of records in a batch.',
+    }),
+    attributesPerRecord: integer({
+      default: 64,
+      min: 0,
+      max: 10_000,
+      description: 'Maximum number of attributes per record.',
+    }),
     attributeBytesPerRecord: bytes({
       default: 16 * kib,
       min: 0,
       max: mib,
-      description: 'Bytes of keys and values of the attributes of one record.',
+      description: "Maximum total size of a record's attribute keys and values.",
     }),
-    pageRecords: integer({ default: 10_000, min: 1, max: 10_000, description: 'Records of one page of a read.' }),
-    streams: integer({ default: 20_000, min: 1, max: 10_000_000, description: 'Streams that the node holds.' }),
+    pageRecords: integer({
+      default: 10_000,
+      min: 1,
+      max: 10_000,
+      description: 'Maximum number of records in one page of a read.',
+    }),
+    streams: integer({
+      default: 20_000,
+      min: 1,
+      max: 10_000_000,
+      description: 'Maximum number of streams on the node.',
+    }),
     producersPerStream: integer({
       default: 100_000,
       min: 1,
       max: 10_000_000,
-      description: 'Producers of one stream that have appended within producers.expiryMs.',
+      description:
+        'Maximum number of producers per stream. Only those that have appended within producers.expiryMs count.',
     }),
   },
   append: {
@@ -215,26 +238,27 @@ export const settings = {
       default: 64 * mib,
       min: kib,
       max: 16 * gib,
-      description: 'Bytes of appends that the node has taken and not yet answered. More is refused with QUEUE_FULL.',
+      description: 'Maximum bytes of appends in flight on the node. Further appends are rejected with QUEUE_FULL.',
     }),
     inFlightItems: integer({
       default: 8192,
       min: 1,
       max: 1_000_000,
-      description: 'Number of appends that the node has taken and not yet answered. More is refused with QUEUE_FULL.',
+      description: 'Maximum number of appends in flight on the node. Further appends are rejected with QUEUE_FULL.',
     }),
     sessionInFlightBytes: bytes({
       default: 16 * mib,
       min: kib,
       max: gib,
       description:
-        'Bytes in flight of one append session. Above it the session is not read from: HTTP/2 holds the client back.',
+        'Maximum bytes in flight per append session. At the limit, HTTP/2 flow control slows the client down.',
     }),
     sessionInFlightItems: integer({
       default: 1024,
       min: 1,
       max: 100_000,
-      description: 'Appends in flight of one append session. Above it the session is not read from.',
+      description:
+        'Maximum number of appends in flight per append session. At the limit, HTTP/2 flow control slows the client down.',
     }),
   },
   read: {
@@ -243,39 +267,40 @@ export const settings = {
       min: kib,
       max: 16 * gib,
       description:
-        'Bytes of pages being read or on their way to clients, by their max_bytes. Further reads wait. As much again may hold the stored batches that pages are cut from.',
+        'Memory budget for pages that are being read or sent to clients. Each read counts with its max_bytes, and further reads wait. A second budget of the same size holds the stored batches that pages are cut from.',
     }),
     waitingItems: integer({
       default: 1000,
       min: 0,
       max: 1_000_000,
-      description: 'Reads that may wait for read.inFlightBytes. More are refused with QUEUE_FULL.',
+      description:
+        'Maximum number of reads that wait for read.inFlightBytes. Further reads are rejected with QUEUE_FULL.',
     }),
     sendTimeoutMs: durationMs({
       default: 30 * secondMs,
       min: 100,
       max: 10 * minuteMs,
       description:
-        'How long a page may be on its way to a client while other reads wait for read.inFlightBytes. After that the connection is closed.',
+        'Timeout for sending a page to a client while other reads wait for read.inFlightBytes. When it expires, the connection is closed.',
     }),
     tailBytes: bytes({
       default: 256 * kib,
       min: kib,
       max: 64 * mib,
       description:
-        'Largest message of a tail, and so the memory that a slow reader costs. One larger record still passes, alone, and counts against read.inFlightBytes.',
+        'Maximum size of a tail message, which limits the memory that a slow reader uses. A larger record is sent in a message of its own and counts against read.inFlightBytes.',
     }),
     tails: integer({
       default: 1000,
       min: 0,
       max: 1_000_000,
-      description: 'Tails at the same time. More are refused with QUEUE_FULL.',
+      description: 'Maximum number of concurrent tails. Further tails are rejected with QUEUE_FULL.',
     }),
     tailKeepaliveMs: durationMs({
       default: 10 * secondMs,
       min: 100,
       max: 10 * minuteMs,
-      description: 'How often a tail without news gets a sign of life.',
+      description: 'Interval between keepalive messages on a tail that has no new records.',
     }),
   },
   wal: {
@@ -290,13 +315,14 @@ export const settings = {
       default: 16 * mib,
       min: mib,
       max: 16 * gib,
-      description: 'Recent entries kept in memory, of all partitions together.',
+      description: 'Size of the in-memory cache of recent log entries, shared by all partitions.',
     }),
     spareSegments: integer({
       default: 2,
       min: 0,
       max: 64,
-      description: 'Segment files made or kept in advance, so that an append never waits for one.',
+      description:
+        'Number of preallocated or recycled segment files kept ready, so that appends need not wait for a new one.',
     }),
   },
   stateStore: {
@@ -304,61 +330,62 @@ export const settings = {
       default: defaultFlushSchedulerOptions.budgetBytes,
       min: mib,
       max: 64 * gib,
-      description: 'Unflushed bytes of all state stores together; the fullest is flushed above it.',
+      description:
+        'Budget for the unflushed bytes of all state stores on the node. Above it, the store with the most is flushed.',
     }),
     flushBytes: bytes({
       default: defaultFlushSchedulerOptions.storeBytes,
       min: 64 * kib,
       max: 16 * gib,
       description:
-        'Unflushed bytes of one state store at which it is flushed, or up to a quarter less, so that replicas do not flush together.',
+        'Unflushed bytes at which a state store is flushed. Each flush uses a random 75% to 100% of this value, so that replicas do not flush at the same time.',
     }),
     flushAgeMs: durationMs({
       default: defaultFlushSchedulerOptions.ageMs,
       min: 100,
       max: dayMs,
       description:
-        'Age of the oldest unflushed write at which a state store is flushed, or up to a quarter less, so that replicas do not flush together. A store that has little again and again is flushed every 36 times as long.',
+        'Age of the oldest unflushed write at which a state store is flushed. Each flush uses a random 75% to 100% of this value, so that replicas do not flush at the same time. After 60 small flushes in a row, a store with little traffic is flushed only once per 36 such intervals (6 minutes by default).',
     }),
     blockCacheBytes: bytes({
       default: 256 * kib,
       min: 0,
       max: 16 * gib,
-      description: 'Block cache of each database of a state store.',
+      description: "Size of the LevelDB block cache, for each of a state store's two databases.",
     }),
     compareEveryMs: durationMs({
       default: 10 * minuteMs,
       min: secondMs,
       max: 30 * dayMs,
       description:
-        'About how often the replicas of a partition compare their states, when anything was appended since. Snapshots compare them as well.',
+        "Approximate interval between consistency checks of a partition's replicas, if anything was appended since the last check. Every snapshot also runs one.",
     }),
   },
   trim: {
     mode: oneOf(['auto', 'archived', 'persisted', 'none'], {
       default: 'auto',
       description:
-        'What lets log entries go: a snapshot in the repository (archived, the only one in a cluster), what the node has flushed (persisted, for one node alone), or nothing. auto: archived in a cluster and where a repository is set, otherwise persisted.',
+        'When Raft log entries are trimmed. archived: once a snapshot in the repository covers them. persisted: once the state store has flushed them (single node only). none: never. auto: archived in a cluster or if a repository is set, otherwise persisted.',
     }),
     marginEntries: integer({
       default: 0,
       min: 0,
       max: 1_000_000_000,
-      description: 'Log entries below the archived LSN that are kept, in mode archived.',
+      description: 'Number of log entries to keep below the archived LSN, in mode archived.',
     }),
     delayMs: durationMs({
       default: 10 * minuteMs,
       min: 0,
       max: 30 * dayMs,
       description:
-        'How long a snapshot is archived before the log is trimmed to it: a replica that was away for less finds the log, and fetches no snapshot.',
+        'Delay between archiving a snapshot and trimming the log up to it. A replica that was down for less than this catches up from the log and needs no snapshot.',
     }),
     bootstrapHoldMs: durationMs({
       default: 30 * minuteMs,
       min: 0,
       max: 7 * dayMs,
       description:
-        'How long a replica that fetches a snapshot keeps the log from being trimmed. Twice as long for each further one when the log was trimmed past a snapshot before it was in place.',
+        'Maximum time for which a replica that is installing a snapshot blocks trimming. It doubles whenever the replica needs another snapshot because the log was trimmed in the meantime.',
     }),
   },
   snapshots: {
@@ -367,31 +394,32 @@ export const settings = {
       lengthMax: 2048,
       isPath: true,
       description:
-        'Where snapshots go, the same for all nodes of a cluster: a directory that all of them see, file:///path, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Empty: no snapshots.',
+        'Snapshot repository: a directory that all nodes can access, file:///path, or s3://bucket/prefix?region=...&endpoint=...&path-style=true. Use the same repository on every node. Empty disables snapshots.',
     }),
     automatic: flag({
       default: true,
-      description: 'Whether snapshots are taken without being asked for, once a repository is set.',
+      description: 'Takes snapshots automatically if a repository is set.',
     }),
     logBytes: bytes({
       default: 256 * mib,
       min: 64 * kib,
       max: 16 * tib,
-      description: 'Bytes of log entries of a partition after which a snapshot is due.',
+      description: "A partition's next snapshot is due after this many bytes of log entries.",
     }),
     maxAgeMs: durationMs({
       default: 60 * minuteMs,
       min: secondMs,
       max: 30 * dayMs,
-      description: 'Age of the last snapshot at which another is due, when anything was appended since.',
+      description:
+        "A partition's next snapshot is due when its last one reaches this age, if anything was appended since.",
     }),
-    keep: integer({ default: 3, min: 1, max: 1000, description: 'Snapshots of a partition that are kept.' }),
+    keep: integer({ default: 3, min: 1, max: 1000, description: 'Number of snapshots to keep per partition.' }),
     concurrent: integer({
       default: 1,
       min: 1,
       max: 64,
       description:
-        'Snapshots that the node takes at the same time; as many states that it streams to other nodes, and as many that its own replicas fetch.',
+        'Maximum number of snapshots that the node takes at a time. The same limit applies separately to states that it streams to other nodes, and to snapshots that it installs.',
     }),
     bytesPerSecond: bytes({
       default: 0,
@@ -399,15 +427,14 @@ export const settings = {
       max: tib,
       defaultText: 'no limit',
       description:
-        'Bytes a second that the upload of a snapshot, an import of one, and a state that is streamed to another node may each ' +
-        'take; 0: as fast as it goes.',
+        'Rate limit for each snapshot upload, each snapshot installation and each state streamed to another node; 0 means no limit.',
     }),
     collectGraceMs: durationMs({
       default: 360 * minuteMs,
       min: minuteMs,
       max: 30 * dayMs,
       description:
-        'How long what no snapshot needs is left in the repository. The same on all nodes; a snapshot that takes longer than half of it is given up.',
+        'Grace period before garbage collection deletes unreferenced objects from the repository. A snapshot that takes longer than half of it fails. Use the same value on every node.',
     }),
   },
   retention: {
@@ -415,7 +442,7 @@ export const settings = {
       default: 10 * secondMs,
       min: 100,
       max: dayMs,
-      description: 'How often streams are checked for records that retention lets go.',
+      description: 'Interval between checks for records that retention should delete.',
     }),
   },
   producers: {
@@ -424,7 +451,7 @@ export const settings = {
       min: minuteMs,
       max: 3650 * dayMs,
       description:
-        'How long after its last append a producer counts against limits.producersPerStream, and is remembered when none of its records is retained.',
+        'Idle time after which a producer stops counting against limits.producersPerStream. The server forgets it once retention has also deleted all its records.',
     }),
   },
   disk: {
@@ -433,13 +460,13 @@ export const settings = {
       min: 0,
       max: 64 * tib,
       description:
-        'Free bytes below which appends are refused with DISK_FULL, until a quarter more is free again. Must leave room to flush and trim. A new replica begins to fetch a snapshot only when that leaves as much free.',
+        'Free disk space below which appends are rejected with DISK_FULL. They resume at 1.25 times this value. Leave enough space for flushing and trimming. A new replica installs a snapshot only if this much space remains free afterwards.',
     }),
     checkIntervalMs: durationMs({
       default: secondMs,
       min: 100,
       max: 10 * minuteMs,
-      description: 'How often the free space is looked at.',
+      description: 'Interval between checks of the free disk space.',
     }),
   },
   grpc: {
@@ -447,19 +474,19 @@ export const settings = {
       default: 4096,
       min: 1,
       max: 1_000_000,
-      description: 'Calls at the same time on one connection.',
+      description: 'Maximum number of concurrent calls per connection.',
     }),
     keepaliveMs: durationMs({
       default: 30 * secondMs,
       min: secondMs,
       max: dayMs,
-      description: 'How often a silent connection is probed.',
+      description: 'Interval between keepalive pings on a connection.',
     }),
     keepaliveTimeoutMs: durationMs({
       default: 20 * secondMs,
       min: secondMs,
       max: 10 * minuteMs,
-      description: 'How long after a probe an answer may take before the connection is closed.',
+      description: 'Time to wait for the reply to a keepalive ping before closing the connection.',
     }),
   },
   shutdown: {
@@ -474,9 +501,12 @@ export const settings = {
     level: oneOf(['debug', 'info', 'warn', 'error'], {
       default: 'info',
       synonyms: { trace: 'debug', information: 'info', warning: 'warn', err: 'error' },
-      description: 'Least level that is logged.',
+      description: "Minimum level of the node's own log messages.",
     }),
-    format: oneOf(['json', 'text'], { default: 'json', description: 'One JSON object a line, or lines for people.' }),
+    format: oneOf(['json', 'text'], {
+      default: 'json',
+      description: "Format of the node's own log: one JSON object per line, or human-readable text.",
+    }),
   },
 } as const satisfies SettingTree;
 

@@ -32,11 +32,11 @@ export class IngestMetrics {
     this.#accepted = metrics.counter('logboom_ingest_records_total', 'Records that were accepted, by protocol.');
     this.#rejected = metrics.counter(
       'logboom_ingest_rejected_records_total',
-      'Records that were left out while their neighbours were stored, by protocol and reason.',
+      'Records rejected individually while the rest of their request was stored, by protocol and reason.',
     );
     this.#refused = metrics.counter(
       'logboom_ingest_refused_requests_total',
-      'Requests and connections that were refused as a whole, by protocol and reason.',
+      'Requests and connections that were rejected entirely, by protocol and reason.',
     );
     this.#bytes = metrics.counter(
       'logboom_ingest_bytes_total',
@@ -44,7 +44,7 @@ export class IngestMetrics {
     );
     this.#seconds = metrics.histogram(
       'logboom_ingest_duration_seconds',
-      'From the last byte of a request until its records are durable on a quorum, by protocol.',
+      'Time from the last byte of a request until its records are durable on a quorum, by protocol.',
       latencyBoundsSeconds,
     );
   }

@@ -65,7 +65,7 @@ export class FreeSpaceMonitor {
     else if (this.#freeBytes >= resumeMarkBytes(lowWaterMarkBytes)) this.#full = false;
     if (this.#full) this.#admission.setDiskFull({ freeBytes: this.#freeBytes, lowWaterMarkBytes });
     metrics
-      .gauge('logboom_disk_full', '1 while appends are refused because the disk has reached its low-water mark.')
+      .gauge('logboom_disk_full', '1 while appends are rejected because free space is below the low-water mark.')
       .set(this.#full ? 1 : 0);
     if (this.#full === wasFull) return;
     const fields = { directory, freeBytes: this.#freeBytes, lowWaterMarkBytes };

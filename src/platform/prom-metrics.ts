@@ -25,7 +25,7 @@ export class PromMetrics implements Metrics {
     if (options.processMetrics ?? true) this.#collectProcessMetrics();
     this.#dropped = new Counter({
       name: 'logboom_metrics_dropped_series_total',
-      help: 'Values of metrics that were dropped because the metric has too many series.',
+      help: 'Metric samples dropped because their metric has too many series.',
       registers: [this.registry],
     });
   }
@@ -92,7 +92,7 @@ export class PromMetrics implements Metrics {
     // Resident memory counts the mapped tables of LevelDB, which the system takes back when it needs to.
     new Gauge({
       name: 'logboom_process_anonymous_bytes',
-      help: 'Resident memory of the process that is not backed by files (RssAnon); 0 where the system does not tell.',
+      help: 'Resident memory of the process that is not backed by files (RssAnon); 0 if the system does not report it.',
       registers: [this.registry],
       collect() {
         this.set(anonymousBytes());

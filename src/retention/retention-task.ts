@@ -84,11 +84,14 @@ export class RetentionTask {
     this.#producersCheckedMs = this.#startedMs;
     this.#clockOffsetMs = environment.clock.wallMs() - this.#startedMs;
     const { metrics } = environment;
-    this.#trimmedRecords = metrics.counter('logboom_retention_records_total', 'Records that retention has let go.');
-    this.#droppedProducers = metrics.counter('logboom_retention_producers_total', 'Producers that were forgotten.');
+    this.#trimmedRecords = metrics.counter('logboom_retention_records_total', 'Records deleted by retention.');
+    this.#droppedProducers = metrics.counter(
+      'logboom_retention_producers_total',
+      'Expired producers whose state was deleted.',
+    );
     this.#deletedBatches = metrics.counter(
       'logboom_retention_deleted_batches_total',
-      'Batches whose space was given back on this node, of retention and of deleted streams.',
+      "Batches deleted from this node's storage, after retention or the deletion of a stream.",
     );
   }
 

@@ -24,12 +24,12 @@ export function walMetrics(metrics: Metrics): WalMetrics {
   return {
     fsyncSeconds: metrics.histogram(
       'logboom_wal_fsync_seconds',
-      'Time until a commit group is on disk: of the durable write of a small one, of the fdatasync of a large one.',
+      'Time to make a commit group durable: the synchronous write of a small group, or the fdatasync of a large one.',
       latencyBoundsSeconds,
     ),
     writeSeconds: metrics.histogram(
       'logboom_wal_write_seconds',
-      'Duration of writing a large commit group, past the page cache, before its fdatasync.',
+      'Time to write a large commit group, bypassing the page cache. Excludes its fdatasync.',
       latencyBoundsSeconds,
     ),
     groupBytes: metrics.histogram('logboom_wal_group_bytes', 'Size of a commit group.', groupBoundsBytes),
@@ -37,11 +37,14 @@ export function walMetrics(metrics: Metrics): WalMetrics {
     writtenBytes: metrics.counter('logboom_wal_written_bytes_total', 'Bytes of commit groups written and synced.'),
     entries: metrics.counter('logboom_wal_entries_total', 'Log entries written and synced.'),
     readBytes: metrics.counter('logboom_wal_read_bytes_total', 'Bytes read from segments for entries not in memory.'),
-    segments: metrics.gauge('logboom_wal_segments', 'Segments that hold frames.'),
-    bytes: metrics.gauge('logboom_wal_bytes', 'Bytes of the segments that hold frames.'),
-    pendingBytes: metrics.gauge('logboom_wal_pending_bytes', 'Bytes handed over and not yet durable.'),
-    spaceLow: metrics.gauge('logboom_wal_space_low', '1 while no further segment can be made for lack of disk space.'),
-    segmentsMade: metrics.counter('logboom_wal_segments_made_total', 'Segments made ready; the label tells from what.'),
+    segments: metrics.gauge('logboom_wal_segments', 'WAL segments in use, excluding spare segments.'),
+    bytes: metrics.gauge('logboom_wal_bytes', 'Bytes of the WAL segments in use, excluding spare segments.'),
+    pendingBytes: metrics.gauge('logboom_wal_pending_bytes', 'Bytes submitted to the WAL and not yet durable.'),
+    spaceLow: metrics.gauge('logboom_wal_space_low', '1 while there is no disk space for another segment.'),
+    segmentsMade: metrics.counter(
+      'logboom_wal_segments_made_total',
+      'Segments prepared for writing, by origin: new or recycled.',
+    ),
     stalls: metrics.counter('logboom_wal_stalls_total', 'Times a commit group had to wait for the next segment.'),
     stallSeconds: metrics.histogram(
       'logboom_wal_stall_seconds',

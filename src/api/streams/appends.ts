@@ -58,7 +58,7 @@ export class Appender {
     this.#refused = metrics.counter('logboom_append_refused_total', 'Appends that failed, by reason.');
     this.#seconds = metrics.histogram(
       'logboom_append_seconds',
-      'Time from an append being read to its answer, of those that succeeded.',
+      'Time from receiving an append to acknowledging it, for successful appends.',
       latencyBoundsSeconds,
     );
   }

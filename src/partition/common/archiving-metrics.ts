@@ -16,22 +16,25 @@ const secondsBounds = [0.1, 0.5, 1, 5, 15, 60, 300, 1800, 7200];
 
 export function archivingMetrics(metrics: Metrics, partitionId: PartitionId): ArchivingMetrics {
   const labels = { partition: String(partitionId) };
-  const snapshots = metrics.counter('logboom_snapshots_total', 'Snapshots of this replica as leader, by outcome.');
+  const snapshots = metrics.counter(
+    'logboom_snapshots_total',
+    'Snapshots that this replica took as leader, by outcome.',
+  );
   const seconds = metrics.histogram(
     'logboom_snapshot_seconds',
     'Time to take, store and confirm a snapshot.',
     secondsBounds,
   );
-  const bytes = metrics.counter('logboom_snapshot_bytes_total', 'Stored bytes of snapshots, uploaded and reused.');
-  const bootstraps = metrics.counter(
-    'logboom_bootstraps_total',
-    'Imports of a snapshot into this replica, by outcome.',
+  const bytes = metrics.counter(
+    'logboom_snapshot_bytes_total',
+    'Stored bytes of snapshots, by kind: uploaded, or reused from an earlier snapshot.',
   );
+  const bootstraps = metrics.counter('logboom_bootstraps_total', 'Snapshot installations on this replica, by outcome.');
   const comparisons = metrics.counter(
     'logboom_state_comparisons_total',
-    'Comparisons of the states of a group, besides those of snapshots, by its leader and by outcome.',
+    "Consistency checks of a partition's replicas that this node ran as leader, by outcome. Excludes the checks that are part of a snapshot.",
   );
-  const bootstrapSeconds = metrics.histogram('logboom_bootstrap_seconds', 'Time to import a snapshot.', secondsBounds);
+  const bootstrapSeconds = metrics.histogram('logboom_bootstrap_seconds', 'Time to install a snapshot.', secondsBounds);
   return {
     snapshotDone: (took) => {
       snapshots.add(1, { ...labels, outcome: 'archived' });

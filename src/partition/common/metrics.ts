@@ -24,12 +24,12 @@ export function partitionMetrics(metrics: Metrics, partitionId: PartitionId): Pa
   const entriesApplied = metrics.counter('logboom_partition_applied_entries_total', 'Entries applied.');
   const applySeconds = metrics.histogram(
     'logboom_partition_apply_seconds',
-    'Time to apply one group of entries and write its effects.',
+    'Time to apply one group of Raft entries to the state store.',
     latencyBoundsSeconds,
   );
   const proposalSeconds = metrics.histogram(
     'logboom_partition_proposal_seconds',
-    'Time from a proposal to its applied result.',
+    'Time from proposing a Raft entry until it is applied.',
     latencyBoundsSeconds,
   );
   const reopened = metrics.counter('logboom_partition_store_reopened_total', 'State stores reopened after a failure.');
@@ -42,14 +42,14 @@ export function partitionMetrics(metrics: Metrics, partitionId: PartitionId): Pa
     trimPoint: { ...labels, kind: 'trim_point' },
     archived: { ...labels, kind: 'archived' },
   };
-  const leader = metrics.gauge('logboom_partition_leader', '1 when the replica on this node leads.');
+  const leader = metrics.gauge('logboom_partition_leader', '1 if the replica on this node is the leader.');
   const givenUp = metrics.counter(
     'logboom_partition_leadership_given_up_total',
     "Times the replica gave up leadership because its node's disk hung or was full, or its applies stalled, by reason.",
   );
   const trimHeld = metrics.gauge(
     'logboom_partition_trim_held',
-    '1 when something but the safe point and trim.delayMs holds trimming back.',
+    '1 while trimming is blocked for a reason other than trim.delayMs. "logboom trim explain" gives the reason.',
   );
   const report = (status: ReplicaStatus): void => {
     lsn.set(status.durableLsn, lsnLabels.durable);
@@ -91,11 +91,11 @@ export interface ManagerMetrics {
 export function managerMetrics(metrics: Metrics): ManagerMetrics {
   const quiet = metrics.gauge(
     'logboom_partition_quiet_replicas',
-    'Replicas on this node whose groups have nothing to do: they send no heartbeats and watch no leader.',
+    'Quiesced replicas on this node: their Raft groups are idle and exchange no heartbeats.',
   );
   const woken = metrics.counter(
     'logboom_partition_woken_by_silence_total',
-    'Quiet replicas on this node that woke because another node gave no sign of life, or had stopped a leader.',
+    'Times a quiesced replica on this node woke because another node missed its heartbeats or stopped a leader.',
   );
   return { quietReplicas: (count) => quiet.set(count), wokenBySilence: (count) => woken.add(count) };
 }

@@ -93,7 +93,7 @@ class CallMetrics {
   constructor({ metrics }: Pick<Environment, 'metrics'>) {
     this.#count = metrics.counter(
       'logboom_grpc_calls_total',
-      'Calls that ended, by method and reason (OK or an error reason).',
+      'Completed calls, by method and reason (OK or an error reason).',
     );
     this.#seconds = metrics.histogram(
       'logboom_grpc_call_seconds',

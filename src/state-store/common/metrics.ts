@@ -24,7 +24,7 @@ export function stateStoreMetrics(metrics: Metrics): StateStoreMetrics {
   return {
     writeSeconds: metrics.histogram(
       'logboom_state_store_write_seconds',
-      'Time of writing a group of applied entries behind, from memory to both databases.',
+      'Time to write buffered applied entries to both databases in the background.',
       latencyBoundsSeconds,
     ),
     writtenBytes: metrics.counter(
@@ -43,7 +43,7 @@ export function stateStoreMetrics(metrics: Metrics): StateStoreMetrics {
     ),
     heldBytes: metrics.gauge(
       'logboom_state_store_held_bytes',
-      'Bytes of applied entries that waited in memory when the last write of them to the databases began.',
+      'Bytes of applied entries that were buffered in memory when the latest write to the databases began.',
     ),
     persistedLsn: metrics.gauge(
       'logboom_state_store_persisted_lsn',
@@ -55,11 +55,11 @@ export function stateStoreMetrics(metrics: Metrics): StateStoreMetrics {
     ),
     physicalDeletions: metrics.counter(
       'logboom_state_store_physical_deletions_total',
-      'Records values deleted because nothing points to them any more.',
+      'Values deleted from the records database because they are no longer referenced.',
     ),
     failures: metrics.counter(
       'logboom_state_store_failures_total',
-      'Store instances that ended with a failed write or flush.',
+      'Times a state store was closed after a failed write or flush.',
     ),
   };
 }
@@ -79,7 +79,7 @@ export function flushSchedulerMetrics(metrics: Metrics): FlushSchedulerMetrics {
     ),
     roomWaitSeconds: metrics.histogram(
       'logboom_state_store_room_wait_seconds',
-      'Time that applies waited because too many bytes of the node were unflushed.',
+      'Duration of write stalls, in which applies wait because the node has too many unflushed bytes.',
       latencyBoundsSeconds,
     ),
   };
