@@ -91,6 +91,8 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'query.sources': ['60', 60],
   'query.tails': ['9', 9],
   'query.contextBytes': ['3MiB', 3 * mib],
+  'query.blockBytes': ['2MiB', 2 * mib],
+  'query.indexIntervalMs': ['5s', 5000],
   'limits.recordBytes': ['2MiB', 2 * mib],
   'limits.batchBytes': ['4MiB', 4 * mib],
   'limits.batchRecords': ['500', 500],
