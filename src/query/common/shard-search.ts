@@ -66,6 +66,17 @@ export type ShardSearch = HitsSearch | SamplesSearch | SourcesSearch;
 
 export type Work = Omit<QueryStats, 'shards' | 'elapsedMs'>;
 
+export const noWork: Work = {
+  blocksSkipped: 0,
+  blocksCounted: 0,
+  blocksScanned: 0,
+  recordsScanned: 0,
+  recordsUnindexed: 0,
+  bytesScanned: 0,
+  recordsDone: 0,
+  recordsTotal: 0,
+};
+
 export interface ShardResult {
   /** In the search's direction. */
   readonly hits: readonly EncodedHit[];

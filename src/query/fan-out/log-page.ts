@@ -1,7 +1,7 @@
 /** One page of a log query. */
 import { LogboomError } from '../../base/errors.js';
-import { ProtobufWriter } from '../../base/protobuf.js';
 import { ResultType, type QueryRequest } from '../../proto/generated/logboom/v1/query.js';
+import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { SeqRange } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
@@ -11,13 +11,10 @@ import { matchingShards } from './plan.js';
 import type { Answer, QueryRun, ShardJob } from './query-run.js';
 import { directionOf, limitOf, timeOf } from './requests.js';
 import { readRight } from './shard-listing.js';
-import { inMessages } from './shard-messages.js';
 import { gapOf, shardOf, type PinnedShard } from './shards.js';
 import { encodeTailToken } from './tail-token.js';
 
 const defaultLimit = 100;
-/** Of QueryResponse. */
-const hitsField = 2;
 
 type Start = Omit<PagePosition, 'last'> & Partial<PagePosition>;
 
@@ -95,9 +92,5 @@ function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }
 }
 
 function* messagesOf(hits: readonly RankedHit[]): Generator<Uint8Array> {
-  for (const run of inMessages(hits)) {
-    const writer = new ProtobufWriter();
-    for (const { bytes } of run) writer.bytes(hitsField, bytes);
-    yield writer.finish();
-  }
+  for (const run of inMessages(hits)) yield encodeHits(run);
 }

@@ -2,8 +2,8 @@
 import type { QueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import type { MetricQuery } from '../common/syntax.js';
-import { evaluateTask, mergeSamplesTask } from '../metrics/tasks.js';
-import { Partials } from './partials.js';
+import { evaluateTask } from '../metrics/tasks.js';
+import { partialsOf } from '../shard/partials.js';
 import { matchingShards } from './plan.js';
 import type { Answer, QueryRun, ShardJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';
@@ -24,12 +24,11 @@ export async function metricResult(
   for (const gap of gaps) run.miss(gap);
 
   const leaves = byLeaf.map((shards, leaf) => {
-    const held = new Partials((partials) =>
-      workers.run(mergeSamplesTask, { query, leaf, steps, limits, partials }, [], signal),
-    );
+    const search = { type: 'samples', query, leaf, steps } as const;
+    const held = partialsOf(workers, { search, limits }, signal);
     const jobs = shards.map((shard, rank): ShardJob => ({
       shard,
-      search: () => ({ type: 'samples', query, leaf, steps }),
+      search: () => search,
       take: ({ partial }) => held.add(rank, partial),
     }));
     return { held, jobs };

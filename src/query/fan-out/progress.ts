@@ -1,18 +1,7 @@
 /** The work of a query so far, and the messages that report it. */
 import { orAborted } from '../../base/abort.js';
 import { sleep, type Clock } from '../../base/ports/clock.js';
-import type { Work } from '../common/shard-search.js';
-
-export const noWork: Work = {
-  blocksSkipped: 0,
-  blocksCounted: 0,
-  blocksScanned: 0,
-  recordsScanned: 0,
-  recordsUnindexed: 0,
-  bytesScanned: 0,
-  recordsDone: 0,
-  recordsTotal: 0,
-};
+import { noWork, type Work } from '../common/shard-search.js';
 
 const counters = Object.keys(noWork) as (keyof Work)[];
 

@@ -2,27 +2,10 @@
 import { asBuffer, type Init } from '../../proto/codec.js';
 import type { SearchShardRequest, SearchShardResponse } from '../../proto/generated/logboom/v1/query.js';
 import { allTime, type EncodedHit, type TimeRange } from '../common/records.js';
-import type { ShardResult, ShardSearch, Work } from '../common/shard-search.js';
-import { noWork } from './progress.js';
+import { inMessages, messageBytes } from '../common/messages.js';
+import { noWork, type ShardResult, type ShardSearch, type Work } from '../common/shard-search.js';
 import { directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
 import { shardOf, type PinnedShard } from './shards.js';
-
-export const messageBytes = 2 ** 20;
-
-/** Runs of up to `messageBytes`; a larger hit is alone in its run. */
-export function* inMessages<Hit extends EncodedHit>(hits: readonly Hit[]): Generator<Hit[]> {
-  let run: Hit[] = [];
-  let bytes = 0;
-  for (const hit of hits) {
-    if (run.length > 0 && bytes + hit.bytes.length > messageBytes) {
-      yield run;
-      [run, bytes] = [[], 0];
-    }
-    run.push(hit);
-    bytes += hit.bytes.length;
-  }
-  if (run.length > 0) yield run;
-}
 
 export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<SearchShardRequest> {
   const range = { stream: shard.stream, epoch: shard.epoch, fromSeq: shard.firstSeq, toSeq: shard.nextSeq };

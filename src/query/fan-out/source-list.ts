@@ -1,8 +1,7 @@
 /** ListSources. */
 import type { ListSourcesRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
-import { mergeSourcesTask } from '../scan/tasks.js';
-import { Partials } from './partials.js';
+import { partialsOf } from '../shard/partials.js';
 import { matchingShards, parseInWorker } from './plan.js';
 import type { QueryRun } from './query-run.js';
 import { invalidField, limitOf, timeOf } from './requests.js';
@@ -22,7 +21,7 @@ export async function sourceList(parts: QueryParts, run: QueryRun, request: List
   const { shards, gaps } = await matchingShards(parts, { ...request, text: selector, query }, run.context);
   for (const gap of gaps) run.miss(gap);
 
-  const held = new Partials((partials) => parts.workers.run(mergeSourcesTask, { partials, limit }, [], signal));
+  const held = partialsOf(parts.workers, { search, limits: parts.configuration.query }, signal);
   await run.search(
     shards.map((shard, rank) => ({ shard, search: () => search, take: ({ partial }) => held.add(rank, partial) })),
   );

@@ -13,13 +13,15 @@ import { sleep } from '../../base/ports/clock.js';
 import type { Gap, TailQueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import { methods } from '../../proto/methods.js';
 import { encodePageToken } from '../../streams/index.js';
+import { encodeHits, messageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
+import type { EncodedHit } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
 import { failureOf, gapOf, shardOf } from '../fan-out/shards.js';
 import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/tail-token.js';
 import { filterTask } from '../scan/tasks.js';
-import { acceptCodecs, messageBytes, onBehalfOf, sliceOf, withHits, type Slice } from './pages.js';
+import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
 
 /** How often a tail looks for new topics and shards, at most. They are followed from their first record, so it loses nothing. */
 const listEveryMs = 2000;
@@ -154,7 +156,7 @@ class FilteredTail {
       const { hits, nextSeq } = await this.#parts.workers.run(filterTask, input, [], this.#ended.signal);
       fromSeq = nextSeq;
       this.#positions.set(stream, { stream, epoch, seq: nextSeq });
-      if (hits.length > 0) await this.#send(hits.map(({ bytes }) => bytes));
+      if (hits.length > 0) await this.#send(hits);
     }
   }
 
@@ -197,9 +199,9 @@ class FilteredTail {
     }
   }
 
-  async #send(hits: readonly Uint8Array[], ...gaps: Gap[]): Promise<void> {
+  async #send(hits: readonly EncodedHit[], ...gaps: Gap[]): Promise<void> {
     const tailToken = encodeTailToken([...this.#positions.values()]);
-    const message = withHits(hits, methods.TailQuery.response.encode({ tailToken, gaps }));
+    const message = Buffer.concat([encodeHits(hits), methods.TailQuery.response.encode({ tailToken, gaps })]);
     await orAborted(this.#sink.write(message), this.#ended.signal);
     this.#sentMs = this.#parts.environment.clock.monotonicMs();
   }

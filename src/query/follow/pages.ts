@@ -1,8 +1,7 @@
-/** What a tail and a context take from the pages of Read and Tail, and how they send hits. */
+/** What a tail and a context take from the pages of Read and Tail. */
 import type { RequestContext } from '../../api/api.js';
 import type { CallContext } from '../../api/common/context.js';
 import { Codec } from '../../base/ports/compressor.js';
-import { ProtobufWriter } from '../../base/protobuf.js';
 import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 import type { Batch, SeqRange } from '../common/records.js';
 
@@ -14,9 +13,6 @@ export interface Slice extends Batch {
 
 /** So that batches come as they are stored. */
 export const acceptCodecs = Object.values(Codec);
-
-/** Of the hits of one message, well below what gRPC clients accept by default. */
-export const messageBytes = 2 ** 20;
 
 export function sliceOf({ firstSeq, batch, windowOffset, windowCount, ...slice }: BatchSliceMessage): Slice {
   const payload = batch?.compressed ?? batch?.records ?? new Uint8Array();
@@ -37,10 +33,3 @@ export const onBehalfOf = ({ authorization }: CallContext, signal: AbortSignal):
   authorization,
   signal,
 });
-
-/** @param rest the message's other fields, encoded; `hits` is field 2 of every response that has it */
-export function withHits(hits: readonly Uint8Array[], rest: Buffer): Buffer {
-  const writer = new ProtobufWriter();
-  for (const hit of hits) writer.bytes(2, hit);
-  return Buffer.concat([writer.finish(), rest]);
-}

@@ -10,10 +10,11 @@ import type { GetSourceContextRequest } from '../../proto/generated/logboom/v1/q
 import { methods, type ResponseOf } from '../../proto/methods.js';
 import { readLimits, type Direction } from '../../streams/index.js';
 import { limitExceeded } from '../common/errors.js';
+import { encodeHits, inMessages, messageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
 import { neighboursTask } from './neighbours-task.js';
-import { acceptCodecs, messageBytes, onBehalfOf, sliceOf, withHits } from './pages.js';
+import { acceptCodecs, onBehalfOf, sliceOf } from './pages.js';
 
 const seqsMax = 1000;
 const sideMax = 5000;
@@ -123,18 +124,9 @@ class GroupSearch {
   *messages(): Generator<Buffer> {
     for (const { seq, seqs, truncated } of this.#contexts) {
       const rest = methods.GetSourceContext.response.encode({ seq, truncated });
-      let hits: Uint8Array[] = [];
-      let bytes = 0;
-      for (const each of [...seqs.backward.toReversed(), ...seqs.forward]) {
-        const hit = this.#hits.get(each) as Uint8Array;
-        if (hits.length > 0 && bytes + hit.length > messageBytes) {
-          yield withHits(hits, rest);
-          [hits, bytes] = [[], 0];
-        }
-        hits.push(hit);
-        bytes += hit.length;
-      }
-      yield withHits(hits, rest);
+      const inOrder = [...seqs.backward.toReversed(), ...seqs.forward];
+      const hits = inOrder.map((each) => ({ bytes: this.#hits.get(each) as Uint8Array }));
+      for (const run of inMessages(hits)) yield Buffer.concat([encodeHits(run), rest]);
     }
   }
 

@@ -1,52 +1,57 @@
-/** The partial results of a search's tasks, merged by workers as they pile up. */
+/** The partial results of tasks or of shards, which a worker merges before they take much memory. */
+import { assert } from '../../base/assert.js';
 import type { Workers } from '../../platform/worker-pool.js';
-import { mergeSamplesTask } from '../metrics/tasks.js';
 import type { Subject } from '../scan/goal.js';
+import { mergeSamplesTask } from '../metrics/tasks.js';
 import { mergeSourcesTask } from '../scan/tasks.js';
 
-const heldMax = 256;
-const heldBytesMin = 1024 * 1024;
+const heldMax = 64;
+const heldBytesMin = 2 ** 20;
+
+type Merge = (partials: Uint8Array[]) => Promise<Uint8Array>;
 
 export class Partials {
-  readonly #workers: Workers;
-  readonly #subject: Subject;
-  readonly #signal: AbortSignal;
-  #held: Uint8Array[] = [];
-  #heldBytes = 0;
+  readonly #merge: Merge;
+  readonly #held: { readonly rank: number; readonly bytes: Uint8Array }[] = [];
   /** Twice the last merged result, so that a large one is not merged again for each small one. */
   #heldBytesMax = heldBytesMin;
 
-  constructor(workers: Workers, subject: Subject, signal: AbortSignal) {
-    this.#workers = workers;
-    this.#subject = subject;
-    this.#signal = signal;
+  constructor(merge: Merge) {
+    this.#merge = merge;
   }
 
-  async add(partial: Uint8Array): Promise<void> {
-    this.#hold(partial);
-    if (this.#held.length < heldMax && this.#heldBytes < this.#heldBytesMax) return;
-    const merged = await this.merged();
-    this.#heldBytesMax = Math.max(heldBytesMin, 2 * merged.length);
-    this.#hold(merged);
+  /** Whoever adds waits for the merge, so that no more are held than there are callers. */
+  async add(rank: number, bytes: Uint8Array): Promise<void> {
+    if (bytes.length === 0) return;
+    this.#held.push({ rank, bytes });
+    const heldBytes = this.#held.reduce((sum, held) => sum + held.bytes.length, 0);
+    if (this.#held.length >= heldMax || heldBytes >= this.#heldBytesMax) await this.#mergeHeld();
   }
 
-  /** Takes all that is held. */
-  async merged(): Promise<Uint8Array> {
-    const partials = this.#held;
-    this.#held = [];
-    this.#heldBytes = 0;
-    const { search, limits } = this.#subject;
-    if (partials.length <= 1 || search.type === 'hits') return partials[0] ?? new Uint8Array(0);
-    if (search.type === 'sources') {
-      return await this.#workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], this.#signal);
-    }
-    const { query, leaf, steps } = search;
-    return await this.#workers.run(mergeSamplesTask, { query, leaf, steps, limits, partials }, [], this.#signal);
+  /** After the last `add` has resolved. Empty when all were. */
+  async finish(): Promise<Uint8Array> {
+    await this.#mergeHeld();
+    return this.#held[0]?.bytes ?? new Uint8Array(0);
   }
 
-  #hold(partial: Uint8Array): void {
-    if (partial.length === 0) return;
-    this.#held.push(partial);
-    this.#heldBytes += partial.length;
+  async #mergeHeld(): Promise<void> {
+    if (this.#held.length < 2) return;
+    // By rank, not as they came: the rounding of a sum depends on the order.
+    const held = this.#held.splice(0).sort((left, right) => left.rank - right.rank);
+    const bytes = await this.#merge(held.map((each) => each.bytes));
+    this.#heldBytesMax = Math.max(heldBytesMin, 2 * bytes.length);
+    this.#held.push({ rank: held[0]?.rank ?? 0, bytes });
   }
+}
+
+export function partialsOf(
+  workers: Workers,
+  { search, limits }: Pick<Subject, 'search' | 'limits'>,
+  signal: AbortSignal,
+): Partials {
+  return new Partials((partials) => {
+    if (search.type === 'sources') return workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], signal);
+    assert(search.type === 'samples', () => 'hits have no partial results');
+    return workers.run(mergeSamplesTask, { ...search, limits, partials }, [], signal);
+  });
 }

@@ -7,6 +7,7 @@ import type { Configuration } from '../../config/index.js';
 import type { Workers } from '../../platform/worker-pool.js';
 import type { BlockIndex } from '../common/blocks.js';
 import type { Batch, SeqRange } from '../common/records.js';
+import { noWork } from '../common/shard-search.js';
 import type {
   LocalShard,
   ShardResult,
@@ -24,7 +25,7 @@ import { firstKey, isBehind, overlap, recordsIn, touches } from '../scan/spans.j
 import { scanTask, selectBlocksTask } from '../scan/tasks.js';
 import { Frontier, partsOf, unindexed } from './frontier.js';
 import type { Part, RecordsPart, SegmentPart } from './frontier.js';
-import { Partials } from './partials.js';
+import { partialsOf, type Partials } from './partials.js';
 
 export interface SearcherOptions {
   readonly workers: Workers;
@@ -76,16 +77,7 @@ class Search {
   readonly #page: HitPage | undefined;
   readonly #partials: Partials;
   readonly #trimmed: SeqRange[] = [];
-  readonly #work = {
-    blocksSkipped: 0,
-    blocksCounted: 0,
-    blocksScanned: 0,
-    recordsScanned: 0,
-    recordsUnindexed: 0,
-    bytesScanned: 0,
-    recordsDone: 0,
-    recordsTotal: 0,
-  };
+  readonly #work: Record<keyof Work, number> = { ...noWork };
   #range: SeqRange = { fromSeq: 0, toSeq: 0 };
   #jobs = 0;
   /**
@@ -114,7 +106,7 @@ class Search {
     this.#onProgress = onProgress;
     this.#frontier = new Frontier(search);
     this.#page = search.type === 'hits' ? new HitPage(search) : undefined;
-    this.#partials = new Partials(options.workers, this.#subject, stop.signal);
+    this.#partials = partialsOf(options.workers, this.#subject, stop.signal);
     this.#effort = search.type === 'hits' ? 0 : Infinity;
   }
 
@@ -138,7 +130,7 @@ class Search {
     for (const { fromSeq } of this.#skip(() => true)) page?.leaveOut(fromSeq);
     const hits = page?.settle() ?? [];
     const restFromSeq = Math.min(range.toSeq, page?.restFromSeq ?? Infinity);
-    const partial = await this.#partials.merged();
+    const partial = await this.#partials.finish();
     return {
       hits,
       hasMore: page?.isFull === true && restFromSeq < range.toSeq,
@@ -197,7 +189,7 @@ class Search {
     // Which times a metric query needs is known only to those who have parsed it.
     if (!this.#isTimeKnown) this.#skip((part) => !touches(part, selection.time));
     this.#isTimeKnown = true;
-    await this.#partials.add(selection.partial);
+    await this.#partials.add(parts[0]?.fromSeq ?? 0, selection.partial);
   }
 
   async #scan(part: RecordsPart): Promise<void> {
@@ -248,7 +240,7 @@ class Search {
       const fitting = (bytes * taskMs) / Math.max(1, elapsedMs);
       this.#taskBytes = Math.max(taskBytes.min, Math.min(taskBytes.max, (this.#taskBytes + fitting) / 2));
     }
-    await this.#partials.add(partial);
+    await this.#partials.add(range.fromSeq, partial);
   }
 
   /** Notes what retention has deleted of the range, and answers the rest. */

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { EncodedHit } from '../../../src/query/common/records.js';
 import { HitMerge, keyInShard } from '../../../src/query/fan-out/hit-merge.js';
 import type { PageKey } from '../../../src/query/fan-out/page-token.js';
-import { Partials } from '../../../src/query/fan-out/partials.js';
+import { Partials } from '../../../src/query/shard/partials.js';
 import { rounds } from '../../support/rounds.js';
 
 const shardArbitrary = fc.record({
