@@ -14,8 +14,9 @@ export interface Task<Input, Output> {
   moved?(output: Output): ArrayBuffer[];
 }
 
-/** The pool needs only the name; a whole task also gives the types. */
-type NamedTask<Input, Output> = Partial<Task<Input, Output>> & { readonly name: string };
+/** The pool needs only the name, so the caller need not load the task's code; its type gives those of input and output. */
+export type TaskName<Of> = Partial<Of> & { readonly name: string };
+type NamedTask<Input, Output> = TaskName<Task<Input, Output>>;
 
 export interface Workers {
   /**

@@ -2,8 +2,8 @@
 import type { QueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import type { MetricQuery } from '../common/syntax.js';
-import { evaluateTask } from '../metrics/tasks.js';
 import { partialsOf } from '../shard/partials.js';
+import { evaluateTask } from '../shard/pool-tasks.js';
 import { matchingShards } from './plan.js';
 import type { Answer, QueryRun, ShardJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';

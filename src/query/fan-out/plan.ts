@@ -3,7 +3,7 @@ import type { CallContext } from '../../api/common/context.js';
 import type { Gap } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import type { Query } from '../common/syntax.js';
-import { planTask, type QueryPlan } from '../scan/tasks.js';
+import { planTask } from '../shard/pool-tasks.js';
 import { listShards, type ListingParts, type ListingRequest, type ShardListing } from './shard-listing.js';
 import type { PinnedShard } from './shards.js';
 
@@ -11,7 +11,7 @@ type PlanParts = Pick<QueryParts, 'workers'>;
 
 /** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
 export async function parseInWorker({ workers }: PlanParts, query: string, signal: AbortSignal): Promise<Query> {
-  const plan: QueryPlan = await workers.run(planTask, { query, topics: [] }, [], signal);
+  const plan = await workers.run(planTask, { query, topics: [] }, [], signal);
   return plan.query;
 }
 
@@ -28,7 +28,7 @@ export async function matchingShards(
 ): Promise<MatchingShards> {
   const { shards, gaps } = await listShards(parts, request, context);
   const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
-  const plan: QueryPlan = await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal);
+  const plan = await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal);
   const of = <Item extends PinnedShard | Gap>(items: readonly Item[], names: readonly string[]): Item[] => {
     const wanted = new Set(names);
     return items.filter(({ topic }) => wanted.has(topic));

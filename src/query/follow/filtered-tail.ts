@@ -20,7 +20,7 @@ import type { LogQuery } from '../common/syntax.js';
 import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
 import { failureOf, gapOf, shardOf } from '../fan-out/shards.js';
 import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/tail-token.js';
-import { filterTask } from '../scan/tasks.js';
+import { filterTask } from '../shard/pool-tasks.js';
 import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
 
 /** How often a tail looks for new topics and shards, at most. They are followed from their first record, so it loses nothing. */

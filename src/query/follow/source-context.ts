@@ -6,6 +6,7 @@ import { requireTopicName } from '../../api/topics/topic-catalog.js';
 import { orAborted } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { shardName, topicShardsMax } from '../../base/shards.js';
+import type { TaskName } from '../../platform/worker-pool.js';
 import type { GetSourceContextRequest } from '../../proto/generated/logboom/v1/query.js';
 import { methods, type ResponseOf } from '../../proto/methods.js';
 import { readLimits, type Direction } from '../../streams/index.js';
@@ -13,8 +14,10 @@ import { limitExceeded } from '../common/errors.js';
 import { encodeHits, inMessages, messageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
-import { neighboursTask } from './neighbours-task.js';
+import type * as inWorker from './neighbours-task.js';
 import { acceptCodecs, onBehalfOf, sliceOf } from './pages.js';
+
+const neighboursTask: TaskName<typeof inWorker.neighboursTask> = { name: 'neighbours' };
 
 const seqsMax = 1000;
 const sideMax = 5000;

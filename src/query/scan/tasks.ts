@@ -12,7 +12,7 @@ import type { Selection, SelectionInput } from './block-selection.js';
 import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
 import { mergeSources } from './source-counts.js';
 
-export interface QueryPlan {
+interface QueryPlan {
   readonly query: Query;
   /** The topics that it can match at all: one list for a log query, and one for each range aggregation of a metric query. */
   readonly topics: readonly (readonly string[])[];

@@ -2,8 +2,7 @@
 import { assert } from '../../base/assert.js';
 import type { Workers } from '../../platform/worker-pool.js';
 import type { Subject } from '../scan/goal.js';
-import { mergeSamplesTask } from '../metrics/tasks.js';
-import { mergeSourcesTask } from '../scan/tasks.js';
+import { mergeSamplesTask, mergeSourcesTask } from './pool-tasks.js';
 
 const heldMax = 64;
 const heldBytesMin = 2 ** 20;

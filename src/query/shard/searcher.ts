@@ -16,16 +16,14 @@ import type {
   ShardSearchOptions,
   Work,
 } from '../common/shard-search.js';
-import type { ScanInput, ScanOutput } from '../scan/batch-scan.js';
-import type { Selection, SelectionInput } from '../scan/block-selection.js';
 import type { Subject } from '../scan/goal.js';
 import { HitPage, keyOrder } from '../scan/hit-page.js';
 import { packBatches, unpackHits } from '../scan/packing.js';
 import { firstKey, isBehind, overlap, recordsIn, touches } from '../scan/spans.js';
-import { scanTask, selectBlocksTask } from '../scan/tasks.js';
 import { Frontier, partsOf, unindexed } from './frontier.js';
 import type { Part, RecordsPart, SegmentPart } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
+import { scanTask, selectBlocksTask } from './pool-tasks.js';
 
 export interface SearcherOptions {
   readonly workers: Workers;
@@ -176,7 +174,7 @@ class Search {
   async #select(parts: readonly SegmentPart[]): Promise<void> {
     const { workers, index } = this.#options;
     const input = { ...this.#subject, segments: parts.map(({ segment }) => segment), range: this.#range };
-    const selection = await workers.run<SelectionInput, Selection>(selectBlocksTask, input, [], this.#stop.signal);
+    const selection = await workers.run(selectBlocksTask, input, [], this.#stop.signal);
     this.#work.blocksSkipped += selection.blocksSkipped;
     this.#work.blocksCounted += selection.blocksCounted;
     this.#work.recordsDone += selection.recordsDone;
@@ -218,7 +216,7 @@ class Search {
   async #scanBatches(batches: readonly Batch[], part: RecordsPart): Promise<void> {
     const range = overlap(part, rangeOf(batches));
     const packed = packBatches(batches);
-    const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run<ScanInput, ScanOutput>(
+    const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run(
       scanTask,
       { ...this.#subject, batches: packed, range, bound: this.#page?.bound },
       [packed.headers.buffer, packed.payloads.buffer],
