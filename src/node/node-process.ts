@@ -141,6 +141,8 @@ class NodeProcess implements RunningNode {
       threads,
       heapBytes,
       timeoutMs,
+      // A new thread takes longer to load and to warm up than most queries take, and a person waits for it.
+      idleMs: 12 * 60 * 60_000,
     });
   }
 

@@ -70,13 +70,15 @@ export interface WorkerPoolOptions {
   readonly heapBytes: number;
   /** Of one task. After it the task's thread is ended. */
   readonly timeoutMs: number;
+  /** A thread ends after so long without work; a minute when it is not set. */
+  readonly idleMs?: number;
   /** For errors: the section of the settings that these limits are from, and what helps against them. */
   readonly wording: { readonly section: string; readonly advice: string };
   readonly logger: Logger;
 }
 
 const mib = 2 ** 20;
-const idleMs = 60_000;
+const idleMsDefault = 60_000;
 /** A task that nobody waits for may run this much longer: most end sooner than a new thread would be ready. */
 const abandonedMs = 500;
 /** V8's own is 48 MiB a thread; what a task allocates for one record dies long before this is full. */
@@ -161,6 +163,7 @@ export class WorkerPool implements Workers {
       isLoaded = true;
       worker.postMessage(job, moved);
       const [outcome] = (await once(worker, 'message', { signal: over.signal })) as [Outcome];
+      const { idleMs = idleMsDefault } = this.#options;
       this.#idle.push({ worker, timer: setTimeout(() => void this.#end(worker), idleMs).unref() });
       return outcome;
     } catch (error) {

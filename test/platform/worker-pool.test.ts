@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { expect, onTestFinished, test } from 'vitest';
 import { noLogger } from '../../src/base/ports/logger.js';
@@ -12,7 +13,9 @@ const built = (file: string): string => JSON.stringify(new URL(`../../dist/${fil
 const source = `
 import { serveTasks } from ${built('platform/worker-pool.js')};
 import { LogboomError } from ${built('base/errors.js')};
+let calls = 0;
 serveTasks([
+  { name: 'count', run: () => ++calls },
   { name: 'double', run: (number) => 2 * number },
   { name: 'refuse', run() { throw new LogboomError('INVALID_ARGUMENT', 'no', { facts: { field: 'a' } }); } },
   { name: 'throw', run() { throw new TypeError('a bug'); } },
@@ -21,7 +24,7 @@ serveTasks([
 ]);
 `;
 
-async function startPool(timeoutMs: number, module = source): Promise<WorkerPool> {
+async function startPool(timeoutMs: number, module = source, idleMs = 60_000): Promise<WorkerPool> {
   const file = path.join(await temporaryDirectory(), 'worker.mjs');
   writeFileSync(file, module);
   const pool = new WorkerPool({
@@ -29,6 +32,7 @@ async function startPool(timeoutMs: number, module = source): Promise<WorkerPool
     threads: 1,
     heapBytes: 32 * 2 ** 20,
     timeoutMs,
+    idleMs,
     wording: { section: 'workers', advice: 'send less at a time' },
     logger: noLogger,
   });
@@ -46,6 +50,19 @@ test('a task that is refused, fails or runs out of memory costs only itself', as
     { reason: { reason: 'WORKER_FAILED' } },
     { reason: { reason: 'WORKER_FAILED', message: expect.stringContaining('workers.heapBytes') as string } },
     { value: 42 },
+  ]);
+});
+
+test('a thread is kept for as long as the pool is told', async () => {
+  const counts = async (idleMs: number): Promise<unknown[]> => {
+    const pool = await startPool(60_000, source, idleMs);
+    const first = await pool.run({ name: 'count' }, 0);
+    await setTimeout(5);
+    return [first, await pool.run({ name: 'count' }, 0)];
+  };
+  expect(await Promise.all([counts(1), counts(60_000)])).toEqual([
+    [1, 1],
+    [1, 2],
   ]);
 });
 
