@@ -33,15 +33,15 @@ const examples = `
 Examples:
   logboom dev                            run a node
   logboom cluster local -n 3             run a cluster of three on this machine
-  logboom append web access.log          append a file, a record a line
+  logboom append web access.log          append a file, one record per line
   logboom read web --last 20             print the newest records
   logboom tail web                       follow a stream
   logboom search web timeout             print matching lines, as grep does
   logboom ls                             list streams
-  logboom status                         look at the node
+  logboom status                         show the state of the node
 
-Exit codes: 0 done, 1 failed, 2 wrong usage; search has those of grep.
-\`logboom COMMAND --help\` has examples of each command.
+Exit codes: 0 success, 1 failure, 2 usage error; search uses those of grep.
+\`logboom COMMAND --help\` shows examples of each command.
 `;
 
 /** Runs one command line, without the names of program and script; answers the exit code. */

@@ -14,6 +14,7 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { NameArgument } from '../common/name-arguments.js';
 import { Progress } from '../output/progress.js';
 import { fileSource, streamSource } from '../input/sources.js';
 import type { Source } from '../input/sources.js';
@@ -36,23 +37,23 @@ interface AppendCommandOptions extends CommonOptions {
 }
 
 const examples = `
-Each line is one record: its bytes without the final LF. A CR stays, and so do
-bytes that are no UTF-8; an empty line is a record, and so is a last line
-without LF. The topic is made, with one shard, when it is missing.
+Each line becomes one record: its bytes without the final LF. A CR and invalid
+UTF-8 are kept. An empty line is a record, and so is a last line without LF. If
+the topic does not exist, it is created with one shard.
 
-In a topic of several shards, lines stay in order in one shard with --producer,
---key, --attribute or --follow. Otherwise batches go to one shard after another.
+With --producer, --key, --attribute or --follow, lines go to one shard and keep
+their order. Otherwise batches are spread over the shards round-robin.
 
 gzip and zstd are decompressed, and UTF-16 with a byte order mark is converted
 to UTF-8. Both are recognized by the first bytes, not by the file name.
 
-With --producer the same command again appends only what is missing, also after
-a kill or any number of rotations. It keeps a checkpoint in the --state-dir
-($XDG_STATE_HOME/logboom or ~/.local/state/logboom). A file's last line without
-LF may still grow, and is left for the next run unless you give --complete.
+With --producer, repeating the command appends only the missing lines, even
+after a crash or any number of rotations. The checkpoint is kept in --state-dir
+($XDG_STATE_HOME/logboom or ~/.local/state/logboom). A last line without LF may
+be unfinished, so it is left for the next run unless you give --complete.
 
-With --follow all FILEs are read on as they grow and are rotated, until Ctrl-C.
-It waits for a FILE that is missing, and for a server that is away.
+With --follow, the files are followed as they grow and are rotated, until
+Ctrl-C. The command waits for a missing file and for an unreachable server.
 
 Examples:
   logboom append web access.log
@@ -66,13 +67,13 @@ Examples:
 export function addAppendCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('append')
-    .description('append lines of files or of standard input to a topic or stream')
-    .argument('<stream>', 'name of the topic or stream')
-    .argument('[files...]', 'files; - or none: standard input')
-    .option('-f, --follow', 'go on as the files grow, until interrupted')
-    .option('-p, --producer <id>', 'append every line once, also over several runs')
+    .description('append lines from files or standard input to a topic or stream')
+    .addArgument(new NameArgument('<stream>', 'name of the topic or stream', 'stream'))
+    .argument('[files...]', 'files to read; - or none for standard input')
+    .option('-f, --follow', 'keep appending as the files grow, until interrupted')
+    .option('-p, --producer <id>', 'producer id; appends each line exactly once, even across runs')
     .option('--key <key>', 'append to the shard of this key')
-    .option('--attribute <key=value>', 'a label of every record; can be repeated', addLabel)
+    .option('--attribute <key=value>', 'label for every record; can be repeated', addLabel)
     .option('--state-dir <dir>', 'with --producer: where checkpoints are kept')
     .addOption(new Option('--complete', 'with --producer: append a last line without LF too').conflicts('follow'))
     .option('--encoding <name>', 'convert from this encoding to UTF-8', parseEncoding)
@@ -85,7 +86,7 @@ export function addAppendCommand(program: Command, io: CommandIo): void {
     .option('--fencing-token <token>', 'the fencing token of the stream')
     .addOption(new Option('--codec <name>', 'compression of batches').choices(['zstd', 'none']).default('zstd'))
     .option('--no-create', 'fail when the stream is missing')
-    .option('--no-progress', 'no progress bar on a terminal')
+    .option('--no-progress', 'do not show a progress bar')
     .addHelpText('after', examples)
     .action((stream: string, files: string[], options: AppendCommandOptions) => append(io, stream, files, options));
   withCommonOptions(command, io, ['text', 'json']);

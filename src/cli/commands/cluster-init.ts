@@ -15,15 +15,17 @@ const patienceMs = 10_000;
 const askAgainMs = 500;
 
 const examples = `
-Nodes with the same cluster.nodes form their cluster by themselves once all of
-them are there. When one of them never comes, this forms it of those that are: a
-majority of the list, so that there cannot be two clusters. The others join it by
-themselves when they come. It asks the nodes at their links, so it takes the
-configuration of one of them: file, flags and variables as \`logboom server\`.
+Nodes with the same cluster.nodes form a cluster automatically once all of them
+are running. If one never starts, this command forms the cluster from the
+others. They must be a majority of the list, so that two clusters cannot form.
+Absent nodes join automatically when they start.
 
-First it only shows the nodes. Go on, with --yes or by naming them, when none of
-the absent ones has ever belonged to a cluster with data that is to be kept.
-Interrupted, run it again; a cluster that is there already stays as it is.
+The command contacts the nodes on their peer ports, so it needs one node's
+configuration: the same file, flags and variables as \`logboom server\`.
+
+Without --yes or --nodes, it only shows the nodes. Proceed only if no absent
+node has ever belonged to a cluster whose data you need. If the command is
+interrupted, run it again; an existing cluster is not changed.
 
 Examples:
   logboom cluster init --config /etc/logboom.yaml
@@ -43,12 +45,12 @@ export function addInitCommand(cluster: Command, io: CommandIo): void {
   const wanted = io.env['LOGBOOM_OUTPUT'];
   cluster
     .command('init')
-    .description('form the cluster of a list of nodes without those that never come')
+    .description('form a cluster although some of its listed nodes are absent')
     .option('--config <file>', 'configuration file of one of the nodes (default: LOGBOOM_CONFIG)')
-    .addOption(new Option('--nodes <ids>', 'node ids that it is formed of, such as 1,2').argParser(idsArgument))
-    .option('--yes', 'form it of all nodes of the list that are there')
+    .addOption(new Option('--nodes <ids>', 'ids of the initial members, such as 1,2').argParser(idsArgument))
+    .option('--yes', 'form the cluster from all listed nodes that are running')
     .addOption(
-      new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
+      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
         .choices(['text', 'json'])
         .default(wanted === 'json' ? 'json' : 'text'),
     )

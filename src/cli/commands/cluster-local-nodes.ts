@@ -42,8 +42,8 @@ const noProcess = { pid: null, process_start: null };
 const actions: readonly Action[] = [
   {
     name: 'start',
-    description: 'start a node that does not run, and wait until it serves',
-    help: 'The node goes on with what it stored, at its old addresses.',
+    description: 'start a node, and wait until it is ready',
+    help: 'The node keeps its data and its addresses.',
     run: async ({ file, list, entry, io, note, processes }) => {
       if (processes.processOf(entry))
         throw new CommandError('NODE_RUNNING', `node ${entry.name} runs already (pid ${entry.pid})`);
@@ -65,8 +65,8 @@ const actions: readonly Action[] = [
   },
   {
     name: 'kill',
-    description: 'end the process of a node at once (kill -9)',
-    help: 'As when the machine takes it away: nothing is flushed, nobody is told.',
+    description: "kill a node's process (kill -9)",
+    help: 'Simulates a crash: nothing is flushed, and no other node is notified.',
     run: async ({ file, entry, processes }) => {
       await file.update(entry.name, () => ({ state: 'killed' }));
       await processes.killNode(entry);
@@ -75,8 +75,8 @@ const actions: readonly Action[] = [
   },
   {
     name: 'stop',
-    description: 'stop a node in good order (SIGTERM)',
-    help: 'It hands its leaderships over, answers what is in flight and flushes.',
+    description: 'stop a node gracefully (SIGTERM)',
+    help: 'The node transfers its leaderships, finishes the calls in flight and flushes.',
     run: async ({ file, entry, processes }) => {
       await file.update(entry.name, () => ({ state: 'stopped' }));
       const ending = await processes.stopNode(entry);
@@ -86,8 +86,8 @@ const actions: readonly Action[] = [
   },
   {
     name: 'pause',
-    description: 'stop the process of a node in its tracks (SIGSTOP)',
-    help: 'As a machine that hangs: its connections stay open, and nothing answers.',
+    description: "freeze a node's process (SIGSTOP)",
+    help: 'Simulates a hung machine: connections stay open, but nothing responds.',
     run: async ({ file, entry, processes }) => {
       processes.signalNode(entry, 'SIGSTOP');
       return file.update(entry.name, () => ({ state: 'paused' }));
@@ -95,8 +95,8 @@ const actions: readonly Action[] = [
   },
   {
     name: 'resume',
-    description: 'let a paused node go on (SIGCONT)',
-    help: 'The node finds that time has passed, and catches up.',
+    description: 'resume a paused node (SIGCONT)',
+    help: 'The node continues, and catches up with the others.',
     run: async ({ file, entry, processes }) => {
       processes.signalNode(entry, 'SIGCONT');
       return file.update(entry.name, () => ({ state: processes.isCut(entry) ? 'cut' : 'running' }));
@@ -106,8 +106,8 @@ const actions: readonly Action[] = [
     name: 'cut',
     description: 'cut a node off from the other nodes',
     help:
-      'As when the network between machines fails: its links to and from all other\nnodes are interrupted. Clients still reach it, and it still passes their\n' +
-      'requests on to a leader that it knows of.',
+      'Simulates a network partition: all peer connections of the node are blocked.\n' +
+      'Clients still reach it, and it still forwards their requests to a known leader.',
     run: async ({ file, entry, processes }) => {
       if (entry.state === 'paused') throw paused(entry);
       await requireOthers(file);
@@ -117,8 +117,8 @@ const actions: readonly Action[] = [
   },
   {
     name: 'heal',
-    description: 'let a node that was cut off reach the others again',
-    help: 'The node finds the others by itself, follows whoever leads now, and catches up.',
+    description: 'reconnect a node that was cut off',
+    help: 'The node reconnects to its peers, follows the current leaders and catches up.',
     run: async ({ file, entry, processes }) => {
       if (entry.state === 'paused') throw paused(entry);
       await requireOthers(file);
@@ -166,7 +166,7 @@ export function withLocalOptions(command: Command, io: CommandIo): Command {
   return command
     .addOption(new Option('--data-dir <dir>', 'directory of the cluster').default(defaultDirectory))
     .addOption(
-      new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
+      new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
         .choices(['text', 'json'])
         .default(wanted === 'json' ? 'json' : 'text'),
     );

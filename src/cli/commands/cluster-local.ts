@@ -16,21 +16,23 @@ import { addNodeActions, defaultDirectory, withLocalOptions } from './cluster-lo
 const nodesMax = 9;
 
 const examples = `
-Runs a whole cluster of processes on loopback until Ctrl-C, to try things out:
-gRPC on PORT, PORT + 10, PORT + 20 ..., HTTP (metrics and health) one above
-each, links between nodes two above, the HTTP API three, syslog six and
-Lumberjack seven above. DIR/nodes.json has name, pid, addresses and state of
-each node, DIR/NAME/log what the node writes. Run again on the same DIR, the
-cluster goes on with what it stored.
+Runs a trial cluster of local processes on loopback, until Ctrl-C. The nodes
+have gRPC on PORT, PORT + 10, PORT + 20 and so on. Relative to its gRPC port,
+each node has metrics and health checks on +1, peer connections on +2, the HTTP
+API on +3, syslog on +6 and Lumberjack on +7.
 
-Nothing is restarted by itself: nodes that are killed stay so until they are
-started, which is what this is for. \`cut\` interrupts the links of a node to the
-others, while clients still reach it, and \`heal\` lets them be.
+DIR/nodes.json lists each node's name, pid, addresses and state, and
+DIR/NAME/log is the node's log. Started again with the same DIR, the cluster
+keeps its data.
 
-Every setting that \`logboom server --help\` lists can be given as a flag too,
-for all nodes. Unlike those of a server, their logs are text, snapshots go to
-DIR/snapshots, and what a snapshot covers is trimmed at once
-(--trim-delay-ms=0); flags that are given win.
+A killed node is not restarted automatically, so that you can watch the cluster
+handle the failure. \`cut\` blocks a node's peer connections while clients can
+still reach it, and \`heal\` restores them.
+
+Every setting that \`logboom server --help\` lists can be given as a flag, and
+applies to all nodes. Unless you override it, logs are text, snapshots go to
+DIR/snapshots, and the Raft log is trimmed right after a snapshot
+(--trim-delay-ms=0).
 
 Examples:
   logboom cluster local -n 3

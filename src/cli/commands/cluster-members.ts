@@ -12,9 +12,10 @@ import { withMetadata } from '../common/metadata-client.js';
 const waitPollMs = 500;
 
 const addExamples = `
-A node is let in by itself where links show a name that only nodes have, or
-where they are open (docs/cluster.md). Otherwise it waits, and this command lets
-it in. Start it first, with an empty data directory:
+A new node is admitted automatically if peer connections use no TLS, or use
+certificates with the shared name cluster.linkServerName (docs/cluster.md).
+Otherwise it waits for this command. Start it first, with an empty data
+directory:
 
   logboom server --node-id 4 --data-dir data-4 --join HOST:PORT
 
@@ -24,9 +25,9 @@ Examples:
 `;
 
 const drainExamples = `
-Moves its replicas to the other nodes, one after another, and what it leads
-first. Needs as many other nodes as the replication factor. Appends and reads
-go on.
+Transfers the node's leaderships, then moves its replicas to the other nodes.
+The number of remaining nodes must be at least the replication factor. Appends
+and reads continue.
 
 Examples:
   logboom cluster drain 1 --wait && logboom cluster remove 1
@@ -34,18 +35,18 @@ Examples:
 `;
 
 const removeExamples = `
-The node ends by itself, and its data directory never comes back; an empty one
-may join under the same node id.
+The node exits, and its data directory can never rejoin. A node with an empty
+data directory can join with the same node id.
 
 Examples:
   logboom cluster drain 1 --wait && logboom cluster remove 1
 `;
 
 const replaceExamples = `
-For a node whose disk is lost. Its old data must be gone for good: what it had
-acknowledged and voted for is not in the new directory, so its replicas are
-made anew, under other ids. Start the new one first, with an empty data
-directory and the node id of the lost one; it waits for this command.
+Use this when a node has lost its disk. Its old data must never be used again.
+The new data directory lacks the old one's acknowledged entries and votes, so
+the replicas are rebuilt with new ids. First start the new node, with an empty
+data directory and the lost node's id. It waits for this command.
 
 Examples:
   logboom server --node-id 2 --data-dir new-data-2 --join HOST:PORT
@@ -53,8 +54,8 @@ Examples:
 `;
 
 const setExamples = `
-Without a value it shows the setting, without a name all of them, and changes
-nothing. docs/cluster.md says what each means.
+Without a value, shows the setting. Without a name, shows all settings.
+docs/cluster.md describes them.
 
 Examples:
   logboom cluster set
@@ -66,11 +67,11 @@ Examples:
 export function addMemberCommands(cluster: Command, io: CommandIo): void {
   const withNode = (name: string, description: string, help: string): Command =>
     withCommonOptions(
-      cluster.command(name).description(description).argument('<node>', 'its node id', positiveArgument),
+      cluster.command(name).description(description).argument('<node>', 'node id', positiveArgument),
       io,
       ['text', 'json'],
     ).addHelpText('after', help);
-  withNode('add', 'let in a node that waits to be approved', addExamples).action((id: number, options: CommonOptions) =>
+  withNode('add', 'approve a node that is waiting to join', addExamples).action((id: number, options: CommonOptions) =>
     change(
       io,
       options,
@@ -78,11 +79,11 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
       ({ name }) => `${name} is let in`,
     ),
   );
-  withNode('drain', 'move everything off a node', drainExamples)
-    .option('--cancel', 'let it be used again')
-    .option('-w, --wait', 'until it holds nothing any more')
+  withNode('drain', 'move all replicas off a node, to decommission it', drainExamples)
+    .option('--cancel', 'cancel the drain')
+    .option('-w, --wait', 'wait until the node has no replicas')
     .action((id: number, options: DrainOptions) => drain(io, id, options));
-  withNode('remove', 'take an empty node out of the cluster, for good', removeExamples).action(
+  withNode('remove', 'permanently remove a drained node from the cluster', removeExamples).action(
     (id: number, options: CommonOptions) =>
       change(
         io,
@@ -91,7 +92,7 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
         ({ name }) => `${name} is removed`,
       ),
   );
-  withNode('replace', 'give up the data of a node for an empty one', replaceExamples).action(
+  withNode('replace', 'replace a node that has lost its data with an empty one', replaceExamples).action(
     (id: number, options: CommonOptions) =>
       change(
         io,
@@ -103,9 +104,9 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
   const set = cluster
     .command('set')
     .description('change a setting of the whole cluster, or show the settings')
-    .argument('[name]', 'of the setting; without it, all are shown')
-    .argument('[value]', 'without it, the setting is shown')
-    .option('--default', 'back to the default')
+    .argument('[name]', 'name of the setting; if omitted, all are shown')
+    .argument('[value]', 'new value; if omitted, the setting is shown')
+    .option('--default', 'reset the setting to its default')
     .addHelpText('after', setExamples)
     .action((name: string | undefined, value: string | undefined, options: SetOptions) =>
       setOrShow(io, options, name, value),

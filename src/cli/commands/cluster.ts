@@ -11,9 +11,9 @@ import { addInitCommand } from './cluster-init.js';
 import { addMemberCommands } from './cluster-members.js';
 
 const statusExamples = `
-Shows the nodes, whether they stay, and what they lead; of each partition its leader, the nodes of
-its replicas and by how many entries the last of them is behind; and what is
-blocked, why, and what to do about it.
+Shows each node's state and the partitions that it leads. For each partition,
+shows the leader, the nodes with replicas, and the lag of the slowest replica in
+entries. Problems are listed with their cause and what to do.
 
 Examples:
   logboom cluster status
@@ -23,7 +23,7 @@ Examples:
 export function addClusterCommands(program: Command, io: CommandIo): void {
   const cluster = program
     .command('cluster')
-    .description('look at a cluster and change it, or run one on this machine')
+    .description('inspect or change a cluster, or run one on this machine')
     .addHelpText(
       'after',
       `
@@ -36,7 +36,7 @@ Examples:
     );
   const status = cluster
     .command('status')
-    .description('show nodes, leaders, replicas, lag, and what is blocked')
+    .description('show nodes, leaders, replicas, lag and problems')
     .addHelpText('after', statusExamples)
     .action((options: CommonOptions) => showStatus(io, options));
   withCommonOptions(status, io, ['text', 'json']);

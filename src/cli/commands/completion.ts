@@ -4,6 +4,8 @@ import type { Command, Option } from 'commander';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { NameArgument } from '../common/name-arguments.js';
+import type { NameKind } from '../common/name-arguments.js';
 import { someStreamNames, someTopicNames } from '../common/stream-names.js';
 
 const scripts = {
@@ -47,11 +49,10 @@ Examples:
   eval "$(logboom completion zsh)"       in ~/.zshrc, after compinit
 `;
 
-const namesByDescription: Readonly<Record<string, typeof someStreamNames>> = {
-  'name of the stream': someStreamNames,
-  'name of the topic': someTopicNames,
-  'name of the topic or stream': someStreamNames,
-  'names of topics with commas between them, or a glob': async (client, word = '') => {
+const namesByKind: Readonly<Record<NameKind, typeof someStreamNames>> = {
+  stream: someStreamNames,
+  topic: someTopicNames,
+  topics: async (client, word = '') => {
     const earlier = word.slice(0, word.lastIndexOf(',') + 1);
     return (await someTopicNames(client, word.slice(earlier.length))).map((name) => earlier + name);
   },
@@ -95,8 +96,8 @@ async function candidatesOf(command: Command, before: string[], word: string): P
 
   // Parsing also takes --address and the credentials from the line.
   const argument = command.registeredArguments[command.parseOptions(before).operands.length];
-  const someNames = namesByDescription[argument?.description ?? ''];
-  if (someNames === undefined) return argument?.argChoices ?? [];
+  if (!(argument instanceof NameArgument)) return argument?.argChoices ?? [];
+  const someNames = namesByKind[argument.kind];
   return withClient(command.opts<CommonOptions>(), (client) => someNames(client, word), {
     retry: { attemptsMax: 1 },
   });

@@ -4,6 +4,7 @@ import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions }
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
+import { NameArgument } from '../common/name-arguments.js';
 import { attributesOption, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { addBoundOptions } from './read.js';
 import type { BoundOptions } from './read.js';
@@ -15,9 +16,9 @@ interface ContextCommandOptions extends CommonOptions, BoundOptions, PrintOption
 }
 
 const examples = `
-Prints the records around one record, by position and not by time; the record
-itself is marked with >. With --same-producer they are those that the same
-producer appended before and after it. A topic of several shards needs --shard.
+Prints the records around one record, by position rather than time. The record
+itself is marked with >. With --same-producer, only records from the same
+producer are shown. For a topic with several shards, give --shard.
 
 Examples:
   logboom context web 4711
@@ -30,7 +31,7 @@ export function addContextCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('context')
     .description('print the records around one record')
-    .argument('<stream>', 'name of the stream')
+    .addArgument(new NameArgument('<stream>', 'name of the stream', 'stream'))
     .argument('<seq>', 'position of the record', countArgument)
     .addOption(new Option('-B, --before <n>', 'records before it').argParser(countArgument).default(5))
     .addOption(new Option('-A, --after <n>', 'records after it').argParser(countArgument).default(5))

@@ -10,11 +10,11 @@ import { readServerConfiguration } from '../common/server-configuration.js';
 import { curlToTry, trialListenerFlags } from '../common/trial-listeners.js';
 
 const devExamples = `
-Runs one node with everything embedded, until Ctrl-C: gRPC and OTLP on PORT,
-metrics and health on PORT + 1, links for other nodes that join on PORT + 2, the
-HTTP API with OTLP and Loki push on PORT + 3, syslog on PORT + 6, Lumberjack on
-PORT + 7. Every setting that \`logboom server --help\` lists can be given as a
-flag or as a LOGBOOM_... environment variable too.
+Runs a single node until Ctrl-C, with gRPC and OTLP on PORT, metrics and health
+checks on PORT + 1, peer connections on PORT + 2, the HTTP API (including OTLP
+and Loki) on PORT + 3, syslog on PORT + 6 and Lumberjack on PORT + 7. It accepts
+every setting that \`logboom server --help\` lists, as a flag or as a LOGBOOM_...
+environment variable.
 
 Examples:
   logboom dev
@@ -23,9 +23,9 @@ Examples:
 `;
 
 const serverExamples = `
-The same node as \`logboom dev\`, from a configuration file in YAML or JSON. A
-flag wins over a LOGBOOM_... environment variable, a variable over the file, the
-file over the default; unknown and contradictory settings are refused by name.
+Runs the same node as \`logboom dev\`, configured by a YAML or JSON file. Flags
+override LOGBOOM_... environment variables, which override the file. Unknown or
+conflicting settings are rejected.
 
 Examples:
   logboom server --config /etc/logboom.yaml
@@ -40,9 +40,9 @@ and the variable LOGBOOM_WAL_SEGMENT_BYTES. Settings:
 export function addNodeCommands(program: Command, io: CommandIo, settings: readonly SettingEntry[] | undefined): void {
   program
     .command('dev')
-    .description('run one node, everything embedded')
-    .option('--data-dir <dir>', 'where everything is stored (default: "data")')
-    .option('--port <n>', 'port of gRPC; the other listeners take those above (default: 7400)')
+    .description('run a single node that needs no configuration')
+    .option('--data-dir <dir>', 'data directory (default: "data")')
+    .option('--port <n>', 'gRPC port; the other listeners use the ports above it (default: 7400)')
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText('after', devExamples)

@@ -25,7 +25,7 @@ import { Progress } from '../output/progress.js';
 export function addPartitionCommands(program: Command, io: CommandIo): void {
   const partition = program
     .command('partition')
-    .description('look at partitions, verify what they store, move them and their leaders')
+    .description('list, verify and move partitions, and transfer their leadership')
     .addHelpText(
       'after',
       `
@@ -53,14 +53,14 @@ function addMove(partition: Command, io: CommandIo): void {
     .command('move')
     .description('move a replica from one node to another')
     .argument('<id>', 'number of the partition', positiveArgument)
-    .addOption(node('--from <node>', 'node id of the one that has a replica'))
-    .addOption(node('--to <node>', 'node id of one that has none'))
+    .addOption(node('--from <node>', 'id of the node that has the replica'))
+    .addOption(node('--to <node>', 'id of a node without a replica of this partition'))
     .addHelpText(
       'after',
       `
-The new replica gets the log, or a snapshot, and votes once it has caught up;
-then the old one goes. Appends and reads go on. \`logboom cluster status\` shows
-how far it is.
+The new replica receives the log or a snapshot, and becomes a voter once it has
+caught up. The old replica is then removed. Appends and reads continue. \`logboom
+cluster status\` shows the progress.
 
 Examples:
   logboom partition move 3 --from 1 --to 4
@@ -88,18 +88,19 @@ function addList(partition: Command, io: CommandIo): void {
     .command('list')
     .alias('ls')
     .description('list partitions, replicas and LSNs')
-    .option('-w, --watch', 'again and again, until interrupted')
+    .option('-w, --watch', 'refresh until interrupted')
     .addOption(
-      new Option('--interval <duration>', 'from one look to the next').argParser(durationArgument).default(1000, '1s'),
+      new Option('--interval <duration>', 'time between refreshes').argParser(durationArgument).default(1000, '1s'),
     )
     .addHelpText(
       'after',
       `
-In a cluster a line is a replica: the leader has the role "leader", and one
-whose node does not answer "unreachable". Partition 0 is the cluster's metadata.
-LAG is how many committed entries a replica has yet to apply. Below stands what
-is blocked, why, and what to do about it. With --watch and --output json each
-look is one line, with its time.
+In a cluster, each line is one replica. The leader has the role "leader", and a
+replica whose node does not respond has "unreachable". Partition 0 holds the
+cluster's metadata. LAG is the number of committed entries that a replica has
+not applied yet. Problems are listed below the table, with their cause and what
+to do. With --watch and --output json, each refresh is one line with a
+timestamp.
 
 Examples:
   logboom partition list
@@ -160,9 +161,9 @@ function addVerify(partition: Command, io: CommandIo): void {
     .addHelpText(
       'after',
       `
-In a cluster, each replica is read on its own node; it is enough to reach one of
-them. Ends with exit code 1 when something is damaged, or could not be read.
-Appends and reads go on meanwhile.
+In a cluster, you can connect to any node; each replica is verified on its own
+node. Exits with code 1 if data is corrupt or could not be read. Appends and
+reads continue.
 
 Examples:
   logboom partition verify 3
@@ -258,14 +259,14 @@ interface TransferOptions extends CommonOptions {
 function addTransfer(partition: Command, io: CommandIo): void {
   const command = partition
     .command('transfer-leader')
-    .description('let another node lead a partition')
+    .description("transfer a partition's leadership to another node")
     .argument('<id>', 'number of the partition', countArgument)
-    .option('--to <node>', 'id or name of the node that is to lead; without it, whichever lacks least')
+    .option('--to <node>', 'id or name of the new leader; by default the most up-to-date replica')
     .addHelpText(
       'after',
       `
-Ends when the other node leads. Appends that are under way are finished before,
-and those that come meanwhile wait for the new leader: none fails.
+Returns when the new leader has taken over. Appends in flight finish first, and
+new ones wait for the new leader. None fails.
 
 Examples:
   logboom partition transfer-leader 3

@@ -15,6 +15,7 @@ import { CommandError } from '../common/failure.js';
 import { formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
+import { NameArgument } from '../common/name-arguments.js';
 import { attributesOption, noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
 
@@ -31,22 +32,21 @@ interface ReadCommandOptions extends CommonOptions, BoundOptions, PrintOptions, 
 }
 
 const examples = `
-Without a place to begin it reads from the oldest record, or with --reverse
-from the newest, to the end. TIME is ISO 8601 (2026-01-31T12:00:00Z), 18:00,
-yesterday, how long ago (10m), Unix time, or what date prints; it is compared
-with the time of the append.
+By default, reads the whole stream from the oldest record, or from the newest
+with --reverse. TIME is ISO 8601 (2026-01-31T12:00:00Z), 18:00, yesterday, an
+age (10m), Unix time, or the output of date. It is compared with append time.
 
-The shards of a topic are merged by the time of the append, and each record is
-shown with its shard. --from, --to and --min-lsn need one: --shard N.
+The shards of a topic are merged by append time, and each record is shown with
+its shard. --from, --to and --min-lsn need a single shard: use --shard N.
 
-At its end it prints a page token, with which a later read goes on: on standard
-error, or with --output json as next_page_token in a last line of its own.
---output raw prints each record's bytes and an LF, and no token. In JSON a
-record that is not UTF-8 has value_base64 in place of value.
+At the end, prints a page token from which a later read can continue. It goes to
+standard error, or with --output json into a last line as next_page_token.
+--output raw prints each record's bytes and an LF, and no token. In JSON, a
+record that is not valid UTF-8 has value_base64 instead of value.
 
-It shows everything that was appended before, which takes a leader. With --stale
-or --min-lsn any replica answers, also while there is none; --output json tells
-the lsn of every record, and in its last line the one that was applied.
+A read includes every acknowledged append, which requires a leader. With --stale
+or --min-lsn any replica can answer, even without a leader. --output json gives
+each record's lsn, and the applied LSN in the last line.
 
 Examples:
   logboom read web --last 20
@@ -72,27 +72,27 @@ export interface BoundOptions {
 export function addBoundOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--min-lsn <lsn>', 'from any replica that has applied this LSN of the partition')
+      new Option('--min-lsn <lsn>', 'read from any replica that has applied this LSN of the partition')
         .argParser(countArgument)
         .conflicts(['stale']),
     )
-    .option('--stale', 'from any replica at once, with what it has');
+    .option('--stale', 'read from any replica, even if it is behind');
 }
 
 /** What the options of `read` and `tail` have in common. */
 export function addStartOptions(command: Command): Command {
   return command
     .addOption(
-      new Option('--from <seq>', 'begin with this record')
+      new Option('--from <seq>', 'start at this record')
         .argParser(countArgument)
         .conflicts(['since', 'last', 'pageToken']),
     )
     .addOption(
-      new Option('--since <time>', 'begin with what was appended at or after this time')
+      new Option('--since <time>', 'start at the first record appended at or after this time')
         .argParser(timeArgument)
         .conflicts(['last', 'pageToken']),
     )
-    .addOption(new Option('--page-token <token>', 'go on where an earlier read ended'))
+    .addOption(new Option('--page-token <token>', 'continue where an earlier read ended'))
     .addOption(shardOption());
 }
 
@@ -100,18 +100,20 @@ export function addReadCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('read')
     .description('print records of a topic or a stream')
-    .argument('<stream>', 'name of the topic or stream')
+    .addArgument(new NameArgument('<stream>', 'name of the topic or stream', 'stream'))
     .addOption(
-      new Option('-n, --last <n>', 'begin with the newest so many records')
+      new Option('-n, --last <n>', 'start with the last N records')
         .argParser(positiveArgument)
         .conflicts(['pageToken']),
     )
-    .addOption(new Option('-f, --follow', 'go on with new records, as tail does').conflicts(['reverse', 'to', 'until']))
-    .option('-r, --reverse', 'newest first')
-    .addOption(new Option('--limit <n>', 'at most so many records').argParser(positiveArgument))
-    .addOption(new Option('--to <seq>', 'end with this record').argParser(countArgument))
     .addOption(
-      new Option('--until <time>', 'end before what was appended at or after this time')
+      new Option('-f, --follow', 'keep printing new records, as tail does').conflicts(['reverse', 'to', 'until']),
+    )
+    .option('-r, --reverse', 'newest first')
+    .addOption(new Option('--limit <n>', 'maximum number of records').argParser(positiveArgument))
+    .addOption(new Option('--to <seq>', 'stop after this record').argParser(countArgument))
+    .addOption(
+      new Option('--until <time>', 'only records appended before this time')
         .argParser(timeArgument)
         .conflicts(['reverse']),
     )

@@ -10,6 +10,7 @@ import {
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { NameArgument } from '../common/name-arguments.js';
 import type { LogqlOptions } from '../search/run-query.js';
 import type { SearchOptions } from '../search/run-search.js';
 
@@ -71,7 +72,7 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
   const search = program
     .command('search')
     .description('print the lines of topics that match a pattern, as grep does')
-    .argument('<topics>', 'names of topics with commas between them, or a glob')
+    .addArgument(new NameArgument('<topics>', 'names of topics with commas between them, or a glob', 'topics'))
     .argument('[pattern]', 'text that a line must contain')
     .option('-e, --regexp <pattern>', 'a pattern; repeat it for lines with any of them', repeated(String))
     .addOption(new Option('-E, --extended-regexp', 'patterns are regular expressions').conflicts('fixedStrings'))

@@ -27,13 +27,13 @@ interface RepositoryOptions {
 
 function withRepositoryOptions(command: Command, io: CommandIo): Command {
   const wanted = io.env['LOGBOOM_OUTPUT'];
-  const output = new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
+  const output = new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
     .choices(['text', 'json'])
     .default(wanted === 'json' ? 'json' : 'text');
   return command
     .option('--config <file>', 'configuration file of a node (default: LOGBOOM_CONFIG)')
     .option('--repository <url>', 'the repository (default: snapshots.repository of the configuration)')
-    .option('--cluster <id>', 'cluster whose snapshots they are; needed when there are several')
+    .option('--cluster <id>', 'id of the cluster; required if the repository holds several')
     .addOption(output);
 }
 
@@ -61,25 +61,26 @@ export function addVerifyCommand(snapshot: Command, io: CommandIo): void {
   const command = snapshot
     .command('verify')
     .description('read a whole repository and verify every checksum')
-    .argument('[partition]', 'number of the partition; without it, all', countArgument)
-    .option('--remove-damaged', 'delete objects that are damaged, so that no later snapshot uses them')
-    .option('--partitions <n>', 'how many there were, if no snapshot of partition 0 says so', countArgument)
-    .addOption(new Option('--bytes-per-second <size>', 'read no faster').argParser(sizeArgument))
+    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
+    .option('--remove-damaged', 'delete corrupt objects, so that no later snapshot reuses them')
+    .option('--partitions <n>', 'number of partitions, if there is no snapshot of partition 0', countArgument)
+    .addOption(new Option('--bytes-per-second <size>', 'limit the read rate').argParser(sizeArgument))
     .addHelpText(
       'after',
       `
-Reads manifests, confirmations and the content of every chunk that they name,
-from the repository itself: no node is asked, and a cluster may go on meanwhile.
-Ends with exit code 1 when something is damaged or missing, or when a restore
-would refuse the repository, as it does if a partition has no usable snapshot.
-Credentials come from the environment, as those of a node do. A damaged object
-that is removed is found missing within minutes by the cluster that owns it,
-which takes a snapshot without it.
+Reads the manifests, the confirmations and every referenced chunk directly from
+the repository. No node is contacted, and the cluster can keep running.
+Credentials come from the environment, as they do for a node.
+
+Exits with code 1 if an object is corrupt or missing, or if a restore would
+reject the repository, for example because a partition has no usable snapshot.
+After --remove-damaged, a running cluster notices the missing object within
+minutes and takes a snapshot that does not need it.
 
 Examples:
   logboom snapshot verify --config /etc/logboom.yaml
   logboom snapshot verify --repository s3://bucket/prefix?region=eu-west-1
-  logboom snapshot verify --repository /mnt/snapshots --output json | jq .problems
+  logboom snapshot verify --repository /mnt/snapshots -o json | jq .problems
 `,
     )
     .action((partition: number | undefined, options: VerifyOptions) => verify(io, partition, options));
@@ -226,24 +227,27 @@ function verificationText(
 export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
   const command = snapshot
     .command('restore')
-    .description('make the data directory of a node from a repository, when all nodes are lost')
-    .option('--join <cluster>', 'another node of the restore that made this cluster; its id is printed there')
-    .option('--allow-missing', 'let partitions without a snapshot begin empty')
-    .option('--without <manifest...>', 'snapshots that are not to be used')
-    .option('--dry-run', 'only say what would come back')
+    .description("restore a node's data directory from a repository, after all nodes are lost")
+    .option('--join <cluster>', "restore a further node of this new cluster; the first node's restore prints the id")
+    .option('--allow-missing', 'restore partitions that have no snapshot as empty')
+    .option('--without <manifest...>', 'snapshots to exclude')
+    .option('--dry-run', 'only show what would be restored')
     .allowUnknownOption()
     .allowExcessArguments()
     .addHelpText(
       'after',
       `
-Reads the configuration of the node as \`logboom server\` does, also its flags and
+Reads the node's configuration as \`logboom server\` does, including flags and
 variables, and fills its data directory, which must be absent or empty. The node
-is not to run. What comes back is a new cluster, with another id, in which every
-stream is as it was at the newest confirmed snapshot of its partition; what was
-appended after that is lost, and page tokens that stand beyond it are refused.
+must not be running.
 
-In a cluster: on one node first, then on each of the others with --join and the
-id that the first has printed; then start them all. Interrupted, run it again.
+The result is a new cluster with a new id. Each stream is restored to the newest
+confirmed snapshot of its partition. Later appends are lost, and page tokens
+that point past the snapshot are rejected.
+
+For a cluster, restore one node first. Then restore each other node with --join
+and the id that the first printed, and start them all. If the command is
+interrupted, run it again.
 
 Examples:
   logboom snapshot restore --config /etc/logboom.yaml --dry-run

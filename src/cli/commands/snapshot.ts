@@ -17,7 +17,7 @@ const pollMs = 500;
 export function addSnapshotCommands(program: Command, io: CommandIo): void {
   const snapshot = program
     .command('snapshot')
-    .description('take, list and verify snapshots of partitions, and begin anew from them')
+    .description('create, list, verify and restore snapshots')
     .addHelpText(
       'after',
       `
@@ -46,12 +46,13 @@ function addCreate(snapshot: Command, io: CommandIo): void {
     .addHelpText(
       'after',
       `
-Ends when the snapshot is complete in the repository, a quorum of replicas has
-confirmed it, and the group has committed it; only what is new is uploaded. A
-snapshot that is under way is joined. Appends and reads go on meanwhile, and a
-snapshot gives way to appends: beside many of them it takes longer. With
---all a partition that fails does not keep the others from theirs; the exit
-code is then 1. With --output json each snapshot is a line.
+Returns when the snapshot is complete in the repository, confirmed by a quorum
+of replicas, and committed. Only new data is uploaded. If a snapshot is already
+in progress, the command waits for that one. Appends and reads continue and have
+priority, so a snapshot takes longer under load.
+
+With --all, a failed partition does not stop the others; the exit code is then
+1. With --output json, each snapshot is one line.
 
 Examples:
   logboom snapshot create 3
@@ -182,15 +183,15 @@ function addList(snapshot: Command, io: CommandIo): void {
     .command('list')
     .alias('ls')
     .description('list the snapshots in the repository')
-    .argument('[partition]', 'number of the partition; without it, all', countArgument)
+    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
     .option('--all', 'every partition, which is the default')
     .addHelpText(
       'after',
       `
-The newest first. "archived" marks the one that the partition relies on: it was
-read back, and a quorum has confirmed it. Newer ones may be unfinished business
-of a leader that was lost; older ones are kept in case that one is damaged.
-With --output json each snapshot is a line.
+Lists the newest first. "archived" marks the snapshot that the partition relies
+on: it was read back and confirmed by a quorum. Newer ones may have been left
+unconfirmed by a failed leader. Older ones are kept in case the archived one is
+corrupt. With --output json, each snapshot is one line.
 
 Examples:
   logboom snapshot list

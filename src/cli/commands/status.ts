@@ -10,9 +10,9 @@ import { partitionTable } from '../output/partition-view.js';
 import { streamTable } from './stream.js';
 
 const examples = `
-Shows the nodes, every LSN of their partitions (trim point <= persisted <=
-applied <= commit <= durable) and by how many entries each replica is behind,
-what is blocked, why and what to do about it, and the positions of the streams.
+Shows the nodes, the LSNs of their partitions (trim point <= persisted <=
+applied <= commit <= durable), each replica's lag in entries, and the positions
+of the streams. Problems are listed with their cause and what to do.
 
 Examples:
   logboom status

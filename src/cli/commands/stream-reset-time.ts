@@ -20,16 +20,16 @@ const isAhead = ({ lastAppendMs = 0 }: StreamInfo): boolean => lastAppendMs > Da
 export function addResetTime(stream: Command, io: CommandIo): void {
   const command = stream
     .command('reset-time')
-    .description('set append times that lie in the future back to now')
+    .description('reset append times that are in the future')
     .argument('[names...]', 'names of topics, with all their shards, or of single shards')
     .option('--all', 'every stream whose last append time is in the future')
     .option('--dry-run', 'change nothing; list the streams')
     .addHelpText(
       'after',
       `
-Append time never goes back, so a stream keeps the time of a clock that was
-ahead. Set the clock right first. Records with a time in the future then get
-the present time; nothing else about them changes.
+Append time never decreases, so a stream keeps a future time from a clock that
+ran ahead. Correct the clock first. This command then sets append times that are
+in the future to the current time. Nothing else about the records changes.
 
 Examples:
   logboom stream reset-time --all --dry-run

@@ -12,14 +12,14 @@ export interface RetentionOptions {
 export function withRetention(command: Command): Command {
   return command
     .addOption(
-      new Option('--retention-age <duration>', 'delete records older than this; 0 keeps them').argParser(
+      new Option('--retention-age <duration>', 'delete records older than this; 0 means no limit').argParser(
         durationArgument,
       ),
     )
     .addOption(
       new Option(
         '--retention-bytes <size>',
-        'delete the oldest batches, whole ones, above this size as stored (compressed); 0 keeps them',
+        'delete the oldest batches when the stored (compressed) size exceeds this; 0 means no limit',
       ).argParser(sizeArgument),
     );
 }

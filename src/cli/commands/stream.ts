@@ -5,6 +5,7 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { NameArgument } from '../common/name-arguments.js';
 import { addResetTime } from './stream-reset-time.js';
 import { forecastRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
 import type { RetentionOptions } from './stream-retention.js';
@@ -21,14 +22,14 @@ interface UpdateOptions extends StreamOptions {
 function withConfiguration(command: Command): Command {
   return withRetention(command).option(
     '--fencing-token <token>',
-    'take only appends that carry this token; empty: all',
+    'accept only appends with this token; empty accepts all',
   );
 }
 
 export function addStreamCommands(program: Command, io: CommandIo): void {
   const stream = program
     .command('stream')
-    .description('make, list, describe, change and delete streams')
+    .description('create, list, describe, change and delete streams')
     .addHelpText(
       'after',
       `
@@ -50,14 +51,14 @@ Examples:
 function addCreate(stream: Command, io: CommandIo): void {
   const command = stream
     .command('create')
-    .description('make a stream')
+    .description('create a stream')
     .argument('<name>', '1 to 255 letters, digits and . _ - / :')
-    .option('--if-not-exists', 'take the existing one, whatever its configuration')
+    .option('--if-not-exists', 'succeed if the stream exists, whatever its configuration')
     .addHelpText(
       'after',
       `
-A stream of this name that exists already is taken when its configuration is
-the same, and refused otherwise (STREAM_ALREADY_EXISTS).
+If the stream already exists with the same configuration, the command succeeds.
+With a different configuration it fails with STREAM_ALREADY_EXISTS.
 
 Examples:
   logboom stream create web
@@ -147,7 +148,7 @@ function addDescribe(stream: Command, io: CommandIo): void {
   const command = stream
     .command('describe')
     .description('show a stream: positions, sizes, configuration')
-    .argument('<name>', 'name of the stream')
+    .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .addHelpText(
       'after',
       `
@@ -191,14 +192,14 @@ function addUpdate(stream: Command, io: CommandIo): void {
   const command = stream
     .command('update')
     .description('change retention or the fencing token of a stream')
-    .argument('<name>', 'name of the stream')
-    .option('--expected-fencing-token <token>', 'only when the stream carries this token now; empty: none')
-    .option('--dry-run', 'change nothing; say how many records retention would delete')
+    .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
+    .option('--expected-fencing-token <token>', 'update only if the stream has this token now; empty means none')
+    .option('--dry-run', 'only report how many records retention would delete')
     .addHelpText(
       'after',
       `
-A change of retention says how many records it deletes. They are gone for good
-within seconds, so try a shorter retention with --dry-run first.
+When you change retention, the command reports how many records it deletes. They
+are deleted permanently within seconds, so try --dry-run first.
 
 Examples:
   logboom stream update web --retention-age 30d --dry-run
@@ -239,11 +240,11 @@ function addDelete(stream: Command, io: CommandIo): void {
   const command = stream
     .command('delete')
     .description('delete a stream with all its records')
-    .argument('<name>', 'name of the stream')
+    .addArgument(new NameArgument('<name>', 'name of the stream', 'stream'))
     .addHelpText(
       'after',
       `
-There is no way back. The space is given back in the background.
+This cannot be undone. Disk space is freed in the background.
 
 Examples:
   logboom stream delete web

@@ -2,6 +2,7 @@ import { Option } from 'commander';
 import type { Command } from 'commander';
 import { countArgument, positiveArgument, withCommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
+import { NameArgument } from '../common/name-arguments.js';
 import { attributesOption } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
 import type { FollowOptions } from './follow-stream.js';
@@ -12,11 +13,11 @@ interface TailCommandOptions extends FollowOptions {
 }
 
 const examples = `
-Prints the newest records and then what is appended, until Ctrl-C. A lost
-connection is resumed without a gap or a repeat; when retention overtakes the
-reader, or the stream is deleted, it ends with an error that says so. With
---output text it says at its end with which --from to go on. Of a topic it
-follows every shard, also those that are added meanwhile.
+Prints the newest records, then new ones as they arrive, until Ctrl-C. After a
+lost connection it resumes without gaps or duplicates. It fails if retention
+deletes records that it has not read yet, or if the stream is deleted. With
+--output text, it prints on exit the --from value to continue with. For a topic
+it follows every shard, including shards that are added later.
 
 Examples:
   logboom tail web
@@ -27,14 +28,16 @@ Examples:
 `;
 
 export function addTailCommand(program: Command, io: CommandIo): void {
-  const lines = new Option('-n, --lines <n>', 'newest records to begin with').argParser(countArgument).default(10);
+  const lines = new Option('-n, --lines <n>', 'number of existing records to print first')
+    .argParser(countArgument)
+    .default(10);
   const command = program
     .command('tail')
     .description('follow a topic or a stream')
-    .argument('<stream>', 'name of the topic or stream')
+    .addArgument(new NameArgument('<stream>', 'name of the topic or stream', 'stream'))
     .addOption(lines)
-    .option('-f, --follow', 'accepted out of habit: tail always follows')
-    .addOption(new Option('--limit <n>', 'end after so many records').argParser(positiveArgument))
+    .option('-f, --follow', 'ignored: tail always follows')
+    .addOption(new Option('--limit <n>', 'exit after this many records').argParser(positiveArgument))
     .addOption(attributesOption())
     .addHelpText('after', examples)
     .action((stream: string, options: TailCommandOptions) =>

@@ -24,14 +24,14 @@ const loadServer = async (): Promise<{
 });
 
 const createHelp = `
-Prints a new token, once, and its entry for the tokens file, which holds its
-digest only. With --add-to the entry is added to that file, and the token is all
-that is printed. A running node takes the file over within a second or two.
+Prints a new token and its entry for the tokens file. The entry holds only a
+digest, so the token cannot be shown again. With --add-to, the entry is added to
+that file and only the token is printed. A running node reloads the file within
+a second or two.
 
-A grant is RIGHTS:STREAMS. Rights are append, read and admin (to create, change
-and delete streams); in the names of streams * stands for any characters. Rights
-on the cluster, with --cluster, are read (to look at nodes and partitions) and
-admin.
+A grant is RIGHTS:STREAMS. The rights are append, read and admin (create, change
+and delete streams). In stream names, * matches any characters. The rights for
+--cluster are read (view nodes and partitions) and admin.
 
 Examples:
   logboom token create --name shipper --grant 'append:web-*'
@@ -60,20 +60,20 @@ interface FileOptions {
 }
 
 export function addTokenCommands(program: Command, io: CommandIo): void {
-  const token = program.command('token').description('make tokens, and look at the file that says what they may do');
+  const token = program.command('token').description('create access tokens and check a tokens file');
   withOutput(
     token
       .command('create')
-      .description('make a token')
-      .requiredOption('--name <name>', 'what it is called in the tokens file, errors and logs')
+      .description('create a token')
+      .requiredOption('--name <name>', 'name of the token in the tokens file, errors and logs')
       .addOption(
-        new Option('--grant <rights:streams>', 'what it may do with which streams; may be given again')
+        new Option('--grant <rights:streams>', 'rights on streams; can be repeated')
           .argParser(grantArgument)
           .default([], 'none'),
       )
-      .option('--cluster <rights>', 'what it may do with the cluster: read, admin')
+      .option('--cluster <rights>', 'rights on the cluster: read, admin')
       .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))
-      .option('--add-to <file>', 'tokens file to add the entry to; made when it is missing')
+      .option('--add-to <file>', 'tokens file to add the entry to; created if missing')
       .addHelpText('after', createHelp)
       .action((options: CreateOptions) => createToken(io, options)),
     io,
@@ -91,9 +91,9 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
   withOutput(
     token
       .command('check')
-      .description('tell what a token may do by a tokens file')
+      .description("show a token's rights according to a tokens file")
       .argument('<file>', 'tokens file')
-      .option('--token-file <file>', 'file that holds the token; or LOGBOOM_TOKEN')
+      .option('--token-file <file>', 'file with the access token (or set LOGBOOM_TOKEN)')
       .addHelpText('after', '\nExamples:\n  logboom token check tokens.yaml --token-file guest.token\n')
       .action((file: string, options: FileOptions) => checkToken(io, expandHome(file, io.env), options)),
     io,
@@ -102,7 +102,7 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
 
 function withOutput(command: Command, io: CommandIo): void {
   command.addOption(
-    new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
+    new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
       .choices(['text', 'json'])
       .default(io.env['LOGBOOM_OUTPUT'] === 'json' ? 'json' : 'text'),
   );

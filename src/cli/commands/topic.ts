@@ -8,6 +8,7 @@ import { setHint, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { suggestName } from '../common/stream-names.js';
+import { NameArgument } from '../common/name-arguments.js';
 import { forecastTopicRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
 import type { RetentionOptions } from './stream-retention.js';
 import { fieldsText, lastAppendText, noneText, print, streamTable } from './stream.js';
@@ -35,13 +36,13 @@ const hints: Partial<Record<Reason, string>> = {
 export function addTopicCommands(program: Command, io: CommandIo): void {
   const topic = program
     .command('topic')
-    .description('make, list, describe, change and delete topics')
+    .description('create, list, describe, change and delete topics')
     .addHelpText(
       'after',
       `
-A topic is a name over one or more shards, which are streams: web, web#1, ...
-Every stream is a topic of one shard. If a change fails halfway, run the same
-command again.
+A topic consists of one or more shards, each of which is a stream: web, web#1
+and so on. A plain stream is a topic with one shard. If a change fails halfway,
+run the same command again.
 
 Examples:
   logboom topic create web --shards 4 --retention-age 7d
@@ -57,23 +58,26 @@ Examples:
       .action((name: Name, options: TopicOptions) => run(io, action, name, options));
   };
   const named = (name: string, description: string): Command =>
-    topic.command(name).description(description).argument('<name>', 'name of the topic');
+    topic
+      .command(name)
+      .description(description)
+      .addArgument(new NameArgument('<name>', 'name of the topic', 'topic'));
 
   const creating = topic
     .command('create')
-    .description('make a topic')
+    .description('create a topic')
     .argument('<name>', '1 to 255 letters, digits and . _ - / :')
     .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
     .addOption(indexOption('whether search keeps an index of it (default: on)'))
-    .option('--if-not-exists', 'take the existing one, whatever its shards, retention and index');
+    .option('--if-not-exists', 'succeed if the topic exists, whatever its shards and retention');
   finish(withRetention(creating), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
   finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
   finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
   const updating = named('update', 'add shards to a topic, or change its retention or index')
-    .option('--shards <count>', `grow to this many, at most ${topicShardsMax}`, positiveArgument)
+    .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
     .addOption(indexOption('off deletes the search index, on builds it again'))
-    .option('--dry-run', 'change nothing; say how many records retention would delete');
+    .option('--dry-run', 'only report how many records retention would delete');
   finish(withRetention(updating), update, updateHelp);
   finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
 }
@@ -97,8 +101,8 @@ function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: Top
 }
 
 const createHelp = `
---retention-bytes limits each shard. A topic of this name that exists already
-is taken when shards, retention and index are the same, and refused otherwise.
+--retention-bytes applies to each shard. If the topic already exists, the
+command succeeds only if its shards and retention are the same.
 
 Examples:
   logboom topic create web
@@ -174,9 +178,11 @@ function description(info: TopicInfo, columns: number | undefined): string {
 }
 
 const updateHelp = `
-The number of shards only grows, and growing changes the shard of most keys.
---retention-bytes limits each shard. A change of retention says how many records
-it deletes. They are gone for good within seconds, so try --dry-run first.
+The number of shards can only grow. Adding shards maps most keys to a different
+shard. --retention-bytes applies to each shard.
+
+When you change retention, the command reports how many records it deletes. They
+are deleted permanently within seconds, so try --dry-run first.
 
 Examples:
   logboom topic update web --shards 8
@@ -204,7 +210,7 @@ const update: Action<string> = async (client, context, name, options) => {
 };
 
 const deleteHelp = `
-There is no way back. The space is given back in the background.
+This cannot be undone. Disk space is freed in the background.
 
 Examples:
   logboom topic delete web

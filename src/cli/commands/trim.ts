@@ -11,10 +11,10 @@ import { cannotFollow, explainTrim, heldInGroup } from '../output/trim-explanati
 import type { ReplicaBehind, TrimExplanation } from '../output/trim-explanation.js';
 
 const examples = `
-Lets the log go as far as is safe: up to the newest archived snapshot, or on a
-single node with trim.mode persisted up to what its store has flushed. That
-happens by itself too; the command does it now, and says what holds the rest.
-Records that are stored stay: only retention deletes them.
+Trims the Raft log as far as is safe: up to the newest archived snapshot, or, on
+a single node with trim.mode persisted, up to the persisted LSN. Trimming is
+also automatic; this command runs it now and reports what blocks it. It deletes
+no records: only retention does.
 
 Examples:
   logboom trim 3 --dry-run
@@ -23,9 +23,9 @@ Examples:
 `;
 
 const explainExamples = `
-Names what holds trimming back, and what to do about it: no repository, a
-snapshot that failed, a node that has not proved that it sees the repository, a
-replica that fetches a snapshot, and whatever else there is.
+Shows what blocks trimming, and what to do about it. Typical causes are a
+missing repository, a failed snapshot, a node that has not verified its access
+to the repository, or a replica that is installing a snapshot.
 
 Examples:
   logboom trim explain
@@ -36,17 +36,17 @@ Examples:
 export function addTrimCommands(program: Command, io: CommandIo): void {
   const trim = program
     .command('trim')
-    .description('trim the log of a partition, or explain what holds it')
+    .description("trim a partition's Raft log, or explain what blocks trimming")
     .argument('<partition>', 'number of the partition', countArgument)
-    .option('--dry-run', 'only say what would be done')
+    .option('--dry-run', 'only show what would be done')
     .enablePositionalOptions()
     .addHelpText('after', examples)
     .action((partition: number, options: CommonOptions & { dryRun?: boolean }) => runTrim(io, partition, options));
   withCommonOptions(trim, io, ['text', 'json']);
   const explain = trim
     .command('explain')
-    .description('name what holds trimming back, and what to do about it')
-    .argument('[partition]', 'number of the partition; without it, all', countArgument)
+    .description('show what blocks trimming, and what to do about it')
+    .argument('[partition]', 'number of the partition; all if omitted', countArgument)
     .addHelpText('after', explainExamples)
     .action((partition: number | undefined, options: CommonOptions) => runExplain(io, partition, options));
   withCommonOptions(explain, io, ['text', 'json']);

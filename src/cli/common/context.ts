@@ -50,13 +50,13 @@ export interface CommandContext {
 export function withCommonOptions(command: Command, io: CommandIo, formats: readonly OutputFormat[]): Command {
   const address = new Option(
     '--address <host:port,...>',
-    'node to talk to; of several, the next when one does not answer',
+    'node to connect to; further nodes are tried if it does not respond',
   ).default(io.env['LOGBOOM_ADDRESS'] || defaultAddress, `LOGBOOM_ADDRESS, or ${defaultAddress}`);
   const wanted = io.env['LOGBOOM_OUTPUT'];
-  const output = new Option('-o, --output <format>', 'how to print; also LOGBOOM_OUTPUT')
+  const output = new Option('-o, --output <format>', 'output format; also LOGBOOM_OUTPUT')
     .choices(formats)
     .default(formats.find((format) => format === wanted) ?? 'text');
-  const deadline = new Option('--deadline <duration>', 'time for a call to the server')
+  const deadline = new Option('--deadline <duration>', 'timeout for each call to the server')
     .argParser(durationArgument)
     .default(10_000, '10s');
   return withCredentialOptions(command.addOption(address).addOption(output).addOption(deadline), io);
@@ -70,19 +70,23 @@ function withCredentialOptions(command: Command, { env }: CommandIo): Command {
   const token = env['LOGBOOM_TOKEN'] || undefined;
   if (token !== undefined) command.setOptionValueWithSource('token', token, 'env');
   const tokenFile = '--token-file <file>';
-  const aboutTokenFile = 'file that holds the token; or LOGBOOM_TOKEN';
+  const aboutTokenFile = 'file with the access token (or set LOGBOOM_TOKEN)';
   return command
-    .option('--tls', 'encrypt; the server’s certificate is of an authority that Node.js knows')
-    .addOption(fromVariable('--tls-ca <file>', 'encrypt; authorities of the server’s certificate', 'LOGBOOM_TLS_CA'))
-    .addOption(fromVariable('--tls-cert <file>', 'certificate to show, with --tls-key', 'LOGBOOM_TLS_CERT'))
-    .addOption(fromVariable('--tls-key <file>', 'its private key', 'LOGBOOM_TLS_KEY'))
-    .option('--tls-server-name <name>', 'name in the server’s certificate, where it is not the host of --address')
+    .option('--tls', 'use TLS, and verify the server with the CAs that Node.js trusts')
+    .addOption(
+      fromVariable('--tls-ca <file>', 'use TLS, and verify the server with these CA certificates', 'LOGBOOM_TLS_CA'),
+    )
+    .addOption(
+      fromVariable('--tls-cert <file>', 'client certificate for mutual TLS, with --tls-key', 'LOGBOOM_TLS_CERT'),
+    )
+    .addOption(fromVariable('--tls-key <file>', 'private key for --tls-cert', 'LOGBOOM_TLS_KEY'))
+    .option('--tls-server-name <name>', 'name to expect in the server’s certificate, instead of the host of --address')
     .addOption(
       token === undefined
         ? fromVariable(tokenFile, aboutTokenFile, 'LOGBOOM_TOKEN_FILE')
         : new Option(tokenFile, aboutTokenFile),
     )
-    .option('--allow-plaintext-token', 'send the token unencrypted to other machines');
+    .option('--allow-plaintext-token', 'allow sending the token to other machines without TLS');
 }
 
 /** The same as options of a client. */

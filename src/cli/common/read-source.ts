@@ -16,7 +16,7 @@ export interface ReadSource {
 }
 
 export const shardOption = (): Option =>
-  new Option('--shard <n>', 'only this shard of the topic, as the name TOPIC#N does').argParser(countArgument);
+  new Option('--shard <n>', 'only this shard of the topic; same as the name TOPIC#N').argParser(countArgument);
 
 export function readSourceOf(name: string, { shard }: ShardOptions): ReadSource {
   const isShard = name.endsWith('#0') || shardIndexOf(name) > 0;
