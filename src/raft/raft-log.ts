@@ -70,7 +70,7 @@ export class RaftLog {
     return this.#durable;
   }
 
-  /** What may be applied: committed, and synced in this replica's own WAL (rule 1 of the design). */
+  /** What may be applied: committed, and synced in this replica's own WAL (safety rule "LSN order"). */
   get appliable(): Lsn {
     return this.#commit < this.#durable ? this.#commit : this.#durable;
   }

@@ -1,7 +1,7 @@
 /**
- * The rolling hash over effects (rule 5): replicas that applied the same entries to the same state have the same hash,
- * however the entries were grouped. It is made to find a state machine, a memory or a disk that diverged, not to
- * withstand an adversary.
+ * The rolling hash over effects (safety rule "Replicas are deterministic and compared"): replicas that applied the same
+ * entries to the same state have the same hash, however the entries were grouped. It is made to find a state machine, a
+ * memory or a disk that diverged, not to withstand an adversary.
  */
 import { assert } from '../base/assert.js';
 import type { Lsn } from '../base/ids.js';

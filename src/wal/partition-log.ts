@@ -208,7 +208,10 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     this.host.onDroppable();
   }
 
-  /** Rule 3: an entry is given up only at or below both the trim point, which must be durable, and the persisted LSN. */
+  /**
+   * Safety rule "A replica keeps what it must replay": an entry is given up only at or below both the trim point, which
+   * must be durable, and the persisted LSN.
+   */
   private dropFromIndex(): void {
     const held = this.index.oldestSegment;
     this.index.dropThrough(asLsn(Math.min(this.durableTrimPoint, this.persistedLsn)));

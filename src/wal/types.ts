@@ -17,7 +17,8 @@ export interface PartitionLog extends LogReader {
   readonly durableTrimPoint: Lsn;
   /**
    * The lowest LSN that `read` can answer. At or below `firstLsn` as long as entries at or below the trim point are kept
-   * for this replica's own replay, because it has not persisted them (rule 3).
+   * for this replica's own replay, because it has not persisted them (safety rule
+   * "A replica keeps what it must replay").
    */
   readonly oldestLsn: Lsn;
   /**
@@ -41,7 +42,10 @@ export interface PartitionLog extends LogReader {
   load(from: Lsn, to: Lsn, maxBytes: number): Promise<void>;
   /** The log now begins at `lsn + 1`, with this configuration in force at `lsn`. Durable with the next group. Never regresses. */
   setTrimPoint(lsn: Lsn, confState: ConfState): void;
-  /** The replica's persisted LSN: entries above it are never dropped (rule 3). */
+  /**
+   * The replica's persisted LSN: entries above it are never dropped (safety rule
+   * "A replica keeps what it must replay").
+   */
   setPersistedLsn(lsn: Lsn): void;
   /**
    * Starts a log at an imported snapshot: forgets all entries. Resolves when that is durable. Everything that was appended
@@ -94,7 +98,10 @@ export interface WriteAheadLog {
    * for space is not counted: see `space`.
    */
   readonly writeAgeMs: number;
-  /** Resolves when the WAL has failed for good: the node must stop (rule 7). */
+  /**
+   * Resolves when the WAL has failed for good: the node must stop (safety rule
+   * "A failed write is not retried in place").
+   */
   readonly failed: Promise<Error>;
   /** Writes out and syncs what is pending, then closes. What is pending for lack of disk space is given up. */
   stop(): Promise<void>;

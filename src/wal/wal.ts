@@ -27,7 +27,8 @@ import type { PartitionLog, WalStats, WriteAheadLog } from './types.js';
  *  - the segments on disk are a gapless range, and the newest begins with the state of every partition; so the oldest
  *    may go whenever no partition needs its entries, and nothing else is lost with it (a crash may keep too much, never
  *    too little);
- *  - after a failed write or sync nothing is written, reported or accepted any more (rule 7).
+ *  - after a failed write or sync nothing is written, reported or accepted any more (safety rule
+ *    "A failed write is not retried in place").
  */
 export class Wal implements WriteAheadLog {
   readonly failed: Promise<Error>;

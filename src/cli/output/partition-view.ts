@@ -9,7 +9,10 @@ const lagsGroupTrim = (replica: ReplicaInfo): boolean =>
 
 const roleOf = ({ role, learner }: ReplicaInfo): string => (learner && role === 'follower' ? 'learner' : role);
 
-/** Every LSN of rule 1, from the lowest to the highest, and how far each replica is behind what is committed. */
+/**
+ * Every LSN of the safety rule "LSN order", from the lowest to the highest, and how far each replica is behind what is
+ * committed.
+ */
 export function partitionTable(partitions: readonly PartitionInfo[], width?: number): string {
   const replicas = partitions.flatMap((partition) => partition.replicas);
   // No columns of dashes where there are no snapshots, and none that repeats the one beside it.

@@ -1,7 +1,8 @@
 /**
- * Asks the metadata to make anew what has diverged here (rule 5): the replica is taken out of its group, its data deleted, and
- * one under another id begins in its place, from a snapshot or the log. The metadata refuses while the group would lose its
- * majority by it; asked again and again, it does so when the others are back.
+ * Asks the metadata to make anew what has diverged here (safety rule "Replicas are deterministic and compared"): the
+ * replica is taken out of its group, its data deleted, and one under another id begins in its place, from a snapshot or
+ * the log. The metadata refuses while the group would lose its majority by it; asked again and again, it does so when
+ * the others are back.
  */
 import { Rounds } from '../../base/rounds.js';
 import type { PartitionId } from '../../base/ids.js';

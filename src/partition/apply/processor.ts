@@ -80,11 +80,12 @@ export interface ProcessorEvents<Result> {
  * The store writes them to its databases behind that, so that usually nothing is waited for. What commits in one turn of
  * the event loop is one group, so groups grow with load.
  *
- * A store that fails is closed, reopened at its persisted LSN, and the log is replayed from there (rule 7). What it had
- * applied and not flushed may have been acknowledged and read; all of it is in the log, which keeps the entries above
- * the persisted LSN (rule 3), and nobody reads the reopened store before the replay is back where the failed one was. On a
- * full disk it could be closed but not opened again, and its readers would go with it: the failed instance has all
- * that was applied, so it serves them until there is room.
+ * A store that fails is closed, reopened at its persisted LSN, and the log is replayed from there (safety rule
+ * "A failed write is not retried in place"). What it had applied and not flushed may have been acknowledged and read;
+ * all of it is in the log, which keeps the entries above the persisted LSN (safety rule
+ * "A replica keeps what it must replay"), and nobody reads the reopened store before the replay is back where the
+ * failed one was. On a full disk it could be closed but not opened again, and its readers would go with it: the failed
+ * instance has all that was applied, so it serves them until there is room.
  */
 export class Processor<Result> {
   readonly #environment: Environment;

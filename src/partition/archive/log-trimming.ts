@@ -1,4 +1,7 @@
-/** How far one replica's own log goes (rules 1 to 3 of the design): decides, asserts, and trims. */
+/**
+ * How far one replica's own log goes (safety rules "LSN order", "A cluster trims only what is archived" and
+ * "A replica keeps what it must replay"): decides, asserts, and trims.
+ */
 import { assert } from '../../base/assert.js';
 import type { Lsn } from '../../base/ids.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -55,7 +58,10 @@ export class LogTrimming {
     confHistory().forgetBelow(trimPoint);
   }
 
-  /** Rules 1 and 3. With more than one node, the safe point is the archived LSN. */
+  /**
+   * Safety rules "LSN order" and "A replica keeps what it must replay". With more than one node, the safe point is the
+   * archived LSN.
+   */
   #assertSafe(mode: TrimMode, trimPoint: Lsn, persistedLsn: Lsn, archivedLsn: Lsn): void {
     assert(trimPoint <= persistedLsn, () => `trim point ${trimPoint} is above the persisted LSN ${persistedLsn}`);
     assert(

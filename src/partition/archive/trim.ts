@@ -1,4 +1,7 @@
-/** Where a partition's log may be trimmed to, as pure decisions (rules 1 to 3 of the design). */
+/**
+ * Where a partition's log may be trimmed to, as pure decisions (safety rules "LSN order",
+ * "A cluster trims only what is archived" and "A replica keeps what it must replay").
+ */
 import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import type { ReplicaStatus, TrimMode } from '../common/types.js';
@@ -28,7 +31,7 @@ export interface TrimDecision {
 
 /**
  * How far this replica's own log goes. In mode `archived` the partition's trim point came through the log, and each replica
- * follows it as far as it has persisted what goes (rule 3).
+ * follows it as far as it has persisted what goes (safety rule "A replica keeps what it must replay").
  */
 export function decideTrim(facts: TrimFacts): TrimDecision {
   const { archive, persistedLsn } = facts;

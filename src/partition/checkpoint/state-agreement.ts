@@ -1,4 +1,7 @@
-/** What the replicas of a group say to each other of their states at checkpoints, and what their leader makes of it (rule 5). */
+/**
+ * What the replicas of a group say to each other of their states at checkpoints, and what their leader makes of it
+ * (safety rule "Replicas are deterministic and compared").
+ */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';

@@ -1,6 +1,7 @@
 /**
- * The replicas of a group compare their states from time to time, whether or not snapshots are taken (rule 5): without a repository
- * nobody else would notice that one has come to another state.
+ * The replicas of a group compare their states from time to time, whether or not snapshots are taken (safety rule
+ * "Replicas are deterministic and compared"): without a repository nobody else would notice that one has come to
+ * another state.
  *
  * The leader proposes a checkpoint, when something was applied since the last one that it knows of, and lets the group agree on it
  * as on that of a snapshot; no state is pinned or read. A group that rests is woken once after its last append, and never again.

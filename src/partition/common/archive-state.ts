@@ -31,7 +31,7 @@ export interface ArchiveState {
   readonly archivedLsn: Lsn;
   /** Name of its manifest. */
   readonly manifest: string;
-  /** Entries at or below it may go. At or below `archivedLsn` (rule 1). */
+  /** Entries at or below it may go. At or below `archivedLsn` (safety rule "LSN order"). */
   readonly trimPoint: Lsn;
 }
 

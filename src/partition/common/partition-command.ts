@@ -74,7 +74,8 @@ export function decodePartitionCommand(entry: Uint8Array): PartitionCommand {
 
 /**
  * Deterministic, as the apply of a state machine is. What a leader proposed after an election that it has not noticed may be
- * out of date: archived LSN and trim point never go back, and no trim point passes the archived LSN (rule 1).
+ * out of date: archived LSN and trim point never go back, and no trim point passes the archived LSN (safety rule
+ * "LSN order").
  */
 export function applyPartitionCommand(command: PartitionCommand, lsn: Lsn, transaction: ApplyTransaction): void {
   if (command.type === 'checkpoint') {

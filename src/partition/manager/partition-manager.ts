@@ -52,7 +52,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     this.#wal = wal;
     this.#flushScheduler = flushScheduler;
     this.#storage = storage;
-    // Nothing that waits would ever be durable: it is told at once, and not only when the process ends (rule 7).
+    // Nothing that waits would ever be durable: it is told at once, and not only when the process ends (safety rule
+    // "A failed write is not retried in place").
     void wal.failed.then((error) => {
       this.#logFailure = error;
       for (const replica of this.#replicas.values()) replica.fail(error);
@@ -145,7 +146,10 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return this.#wal;
   }
 
-  /** Resolves when the WAL has failed for good: the process must end (rule 7). */
+  /**
+   * Resolves when the WAL has failed for good: the process must end (safety rule
+   * "A failed write is not retried in place").
+   */
   get failed(): Promise<Error> {
     return this.#wal.failed;
   }

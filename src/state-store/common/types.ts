@@ -53,7 +53,8 @@ export interface StateStore extends StateReader {
    * LSNs ascend. Readers see the effects when it returns. Answers a promise only when too much waits for the databases: it
    * resolves when there is room for more, or the instance has failed.
    *
-   * @throws LogboomError STATE_STORE_FAILED: the instance is finished (rule 7), maybe because of what was written before
+   * @throws LogboomError STATE_STORE_FAILED: the instance is finished (safety rule
+   *   "A failed write is not retried in place"), maybe because of what was written before
    */
   write(batch: AppliedBatch): Promise<void> | undefined;
   /**

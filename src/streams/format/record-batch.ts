@@ -103,7 +103,8 @@ export interface BatchTools {
 
 /**
  * Checks every byte of a batch: sizes first, then the record encoding. A compressed batch is decompressed off the
- * JavaScript thread, capped at its declared size, checked, and the decompressed bytes are dropped (rule 9).
+ * JavaScript thread, capped at its declared size, checked, and the decompressed bytes are dropped (safety rule
+ * "Batches stay encoded").
  *
  * @throws LogboomError BATCH_MALFORMED, BATCH_EMPTY, BATCH_TOO_LARGE, RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE
  */
