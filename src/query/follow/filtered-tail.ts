@@ -3,6 +3,7 @@
  * so a slow reader holds the tail back and costs one page a shard. Every message has the token that goes on behind it.
  */
 import { setMaxListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import { Budget } from '../../api/common/budget.js';
 import type { CallContext, MessageSink } from '../../api/common/context.js';
 import type { QueryMethods } from '../../api/common/query-methods.js';
@@ -13,6 +14,7 @@ import { sleep } from '../../base/ports/clock.js';
 import type { Gap, TailQueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import { methods } from '../../proto/methods.js';
 import { encodePageToken } from '../../streams/index.js';
+import { limitExceeded } from '../common/errors.js';
 import { encodeHits, messageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
@@ -27,6 +29,8 @@ import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
 const listEveryMs = 2000;
 /** Where listing takes long, a tail spends at most one part in so many on it. */
 const listingShare = 20;
+/** Tails of shards that begin in one turn of the event loop. Each takes a part of a millisecond from consensus. */
+const startsPerTurn = 16;
 
 export function filteredTails(parts: QueryParts): QueryMethods['tailQuery'] {
   const { tails: max } = parts.configuration.query;
@@ -78,9 +82,9 @@ class FilteredTail {
       if (query.type !== 'log') {
         throw new LogboomError('QUERY_INVALID', 'Only a log query can be followed, and this is a metric query.');
       }
-      for (const position of await this.#startsOf(query)) this.#positions.set(position.stream, position);
+      this.#add(await this.#startsOf(query));
       await this.#send([]);
-      for (const position of this.#positions.values()) this.#beside(this.#follow(position.stream));
+      await this.#followAll([...this.#positions.keys()]);
       this.#beside(this.#keepAlive());
       return await this.#followNewShards(query);
     } finally {
@@ -114,11 +118,27 @@ class FilteredTail {
       const { shards, gaps } = await this.#list(query);
       // The wait for a partition without a leader is no work.
       tookMs = gaps.length > 0 ? 0 : clock.monotonicMs() - startedMs;
-      for (const { stream, epoch } of shards) {
-        if (this.#positions.has(stream)) continue;
-        this.#positions.set(stream, { stream, epoch, seq: 0 });
-        this.#beside(this.#follow(stream));
-      }
+      const added = shards.filter(({ stream }) => !this.#positions.has(stream));
+      this.#add(added.map(({ stream, epoch }) => ({ stream, epoch, seq: 0 })));
+      await this.#followAll(added.map(({ stream }) => stream));
+    }
+  }
+
+  /** Refuses what all nodes together could not serve: their QUEUE_FULL would have the caller try again for ever. */
+  #add(positions: readonly TailPosition[]): void {
+    for (const position of positions) this.#positions.set(position.stream, position);
+    const { tails } = this.#parts.configuration.read;
+    const nodes = new Set(this.#parts.cluster.nodes.replicas.map(({ nodeId }) => nodeId)).size;
+    if (this.#positions.size <= tails * Math.max(1, nodes)) return;
+    const problem = `The tail has ${this.#positions.size} shards to follow, and each counts as a tail on its node`;
+    throw limitExceeded('read.tails', tails, problem, 'Follow fewer topics, or raise the setting.');
+  }
+
+  async #followAll(streams: readonly string[]): Promise<void> {
+    for (const [index, stream] of streams.entries()) {
+      if (index > 0 && index % startsPerTurn === 0) await setImmediate();
+      this.#ended.signal.throwIfAborted();
+      this.#beside(this.#follow(stream));
     }
   }
 
@@ -187,6 +207,8 @@ class FilteredTail {
       throw new LogboomError(reason, `${what}: ${message}`, { facts: where, cause: error, ...retry });
     }
     await this.#send([], gap);
+    // The gaps of many shards wait for nothing else, and each message has a token of all shards.
+    await setImmediate();
     return reason === 'STREAM_NOT_FOUND';
   }
 

@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { ResponseOf } from '../../../src/proto/methods.js';
+import { encodeTailToken } from '../../../src/query/fan-out/tail-token.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 
@@ -121,6 +122,26 @@ test('a tail without hits moves its token on; metric queries and tails beyond th
   await expect(open(node, { query: '{}' }).next()).rejects.toMatchObject({ facts: { limit: 'query.tails' } });
   await tail.close();
   await expect.poll(() => open(node, { query: '{}' }).next()).toBeDefined();
+});
+
+test('a tail of many shards lets other work run between them, and one of too many is refused', async () => {
+  const node = await startTestNode({ flags: ['--read-tails=200'] });
+  const tokenOf = (length: number): string =>
+    encodeTailToken(Array.from({ length }, (_, index) => ({ stream: `gone-${index}`, epoch: 1, seq: 0 })));
+  await expect(open(node, { query: '{}', tailToken: tokenOf(201) }).next()).rejects.toMatchObject({
+    reason: 'QUERY_LIMIT_EXCEEDED',
+    facts: { limit: 'read.tails' },
+  });
+  const tail = open(node, { query: '{}', tailToken: tokenOf(100) });
+  await tail.next();
+  let turns = 0;
+  let next = setImmediate(function count() {
+    turns += 1;
+    next = setImmediate(count);
+  });
+  await tail.until((got) => got.flatMap(({ gaps }) => gaps).length === 100);
+  clearImmediate(next);
+  expect(turns).toBeGreaterThan(50);
 });
 
 test("a tail shows only what its token may read, also with another caller's tail token", async () => {
