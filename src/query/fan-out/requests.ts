@@ -1,6 +1,6 @@
 /** Checks the fields of requests. All functions throw INVALID_ARGUMENT or QUERY_LIMIT_EXCEEDED. */
 import { LogboomError } from '../../base/errors.js';
-import type { QueryRequest } from '../../proto/generated/logboom/v1/query.js';
+import type { ListSourcesRequest, QueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { Direction } from '../../streams/index.js';
 import { limitExceeded } from '../common/errors.js';
 import { allTime, type TimeRange } from '../common/records.js';
@@ -9,6 +9,7 @@ import type { Steps } from '../common/shard-search.js';
 /** As in Prometheus and Loki. */
 export const stepsMax = 11_000;
 export const nanosPerMs = 1_000_000n;
+const byMax = 256;
 
 type Times = Pick<QueryRequest, 'startUnixNanos' | 'endUnixNanos'>;
 
@@ -33,6 +34,12 @@ export function limitOf(limit: number, setting: string, max: number): number {
   if (limit < 1) throw invalidField('limit', `is ${limit}; it must be 1 to ${max}`);
   if (limit > max) throw limitExceeded(setting, max, `The limit is ${limit}`, 'Ask for less, or raise the setting.');
   return limit;
+}
+
+/** The names are copied to a thread with each task of a search. */
+export function byOf({ by }: Pick<ListSourcesRequest, 'by'>): readonly string[] {
+  if (by.length > byMax) throw invalidField('by', `has ${by.length} names, more than ${byMax}`);
+  return by;
 }
 
 export function stepsOf(request: Times & Pick<QueryRequest, 'stepMs'>, nowUnixMs: number): Steps {

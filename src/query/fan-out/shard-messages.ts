@@ -4,7 +4,7 @@ import type { SearchShardRequest, SearchShardResponse } from '../../proto/genera
 import { allTime, type EncodedHit, type TimeRange } from '../common/records.js';
 import { inMessages, messageBytes } from '../common/messages.js';
 import { noWork, type ShardResult, type ShardSearch, type Work } from '../common/shard-search.js';
-import { directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
+import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
 import { shardOf, type PinnedShard } from './shards.js';
 
 export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<SearchShardRequest> {
@@ -69,7 +69,14 @@ export function shardSearchOf(
     return { type: 'samples', query, leaf, steps };
   }
   if (sources === undefined) throw invalidField('search', 'is required');
-  return { type: 'sources', selector: query, time, ...sources, limit: within(sources.limit, limits.sources) };
+  return {
+    type: 'sources',
+    selector: query,
+    time,
+    ...sources,
+    by: byOf(sources),
+    limit: within(sources.limit, limits.sources),
+  };
 }
 
 export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {

@@ -4,12 +4,12 @@ import type { QueryParts } from '../common/parts.js';
 import { partialsOf } from '../shard/partials.js';
 import { matchingShards, parseInWorker } from './plan.js';
 import type { QueryRun } from './query-run.js';
-import { invalidField, limitOf, timeOf } from './requests.js';
+import { byOf, invalidField, limitOf, timeOf } from './requests.js';
 
 /** Answers an encoded ListSourcesResponse without stats and gaps. */
 export async function sourceList(parts: QueryParts, run: QueryRun, request: ListSourcesRequest): Promise<Uint8Array> {
   const { sources: sourcesMax } = parts.configuration.query;
-  const { by, namesOnly } = request;
+  const [by, namesOnly] = [byOf(request), request.namesOnly];
   const { signal } = run.context;
   const selector = request.selector.trim() === '' ? '{}' : request.selector;
   const limit = limitOf(request.limit ?? sourcesMax, 'query.sources', sourcesMax);

@@ -132,6 +132,7 @@ test('pages, tokens and gaps', async () => {
   }
   expect((await ask(api, { query: '{topic="none"}' })).hits).toEqual([]);
   await expect(api.call('ListSources', { selector: '{} |= "a"' }, {})).rejects.toThrow(/a selector alone/);
+  await expect(api.call('ListSources', { by: Array<string>(257).fill('a') }, {})).rejects.toThrow(/more than 256/);
 
   // SearchShard is open to programs, which may send anything.
   const { epoch } = await client.streams.get('web');

@@ -157,7 +157,7 @@ export interface ListSourcesRequest {
   readonly endUnixNanos?:
     | string
     | undefined;
-  /** Sources that agree in these labels are counted as one, which has only these. Empty: all labels. */
+  /** Sources that agree in these labels are counted as one, which has only these. At most 256. Empty: all labels. */
   readonly by: readonly string[];
   /** Answers label_names and no sources. */
   readonly namesOnly: boolean;
