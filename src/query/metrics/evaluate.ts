@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.js';
 import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
+import { compilationOf } from '../pipeline/stage.js';
 import { compileAggregation } from './aggregations.js';
 import { compileLabelReplace } from './label-replace.js';
 import { compareLabelSets, noLabels } from './label-sets.js';
@@ -88,6 +89,7 @@ function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => La
 }
 
 function compile(text: string, root: MetricQuery, { steps, limits, partials }: Evaluation): Evaluator {
+  const compilation = compilationOf(text);
   let leaves = 0;
   const after = (operand: MetricQuery, apply: ReturnType<typeof compileAggregation>): Evaluator => {
     const vectorAt = visit(operand);
@@ -110,7 +112,7 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: E
       case 'aggregation':
         return after(query.operand, compileAggregation(query, interning(limits)));
       case 'label-replace':
-        return after(query.operand, compileLabelReplace(text, query, limits, interning(limits)));
+        return after(query.operand, compileLabelReplace(compilation, query, limits, interning(limits)));
       case 'binary': {
         const [left, right] = [scalarOf(query.left), scalarOf(query.right)];
         if (left !== undefined && right !== undefined) return constant(scalarOperator(query.operator)(left, right));

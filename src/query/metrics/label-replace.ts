@@ -1,5 +1,6 @@
 import type { LabelReplace } from '../common/syntax.js';
 import { compileRegexp } from '../pipeline/regexp.js';
+import type { Compilation } from '../pipeline/stage.js';
 import { remembered, valueOfLabel, withLabels } from './label-sets.js';
 import type { LabelSet } from './label-sets.js';
 import { sameLabels } from './operators.js';
@@ -14,12 +15,12 @@ import type { SampleLimits } from './sample-table.js';
  * @throws LogboomError QUERY_INVALID; the function that it returns QUERY_FAILED, QUERY_LIMIT_EXCEEDED
  */
 export function compileLabelReplace(
-  text: string,
+  compilation: Compilation,
   query: LabelReplace,
   limits: SampleLimits,
   intern: (labels: LabelSet) => LabelSet,
 ): (vector: Vector) => Vector {
-  const regexp = compileRegexp(query.regexp, text, query.position, 'whole');
+  const regexp = compileRegexp(query.regexp, { ...compilation, position: query.position }, 'whole');
   const replaced = remembered((labels) => {
     const groups = regexp.exec(valueOfLabel(labels, query.source));
     if (groups === undefined) return intern(labels);

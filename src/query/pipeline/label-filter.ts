@@ -3,7 +3,7 @@ import type { Requirements } from '../common/records.js';
 import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
 import { both, compileMatcher, equalitiesOf } from './matcher.js';
 import type { CompiledStage, Failure, Fields, Known, Place, Verdict, View } from './stage.js';
-import { addFailure, errorLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
+import { addFailure, compilationOf, errorLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
 import { parseBytes, parseDurationSeconds, parseNumber } from './units.js';
 
 const conversions = {
@@ -71,8 +71,9 @@ export function compileLabelFilterStage(filter: LabelFilter, place: Place, input
 export function compileLabelFilter(
   text: string,
   stage: Stage & { readonly type: 'label-filter' },
+  query = compilationOf(text),
 ): (label: Subject['label'], fail?: Subject['fail']) => boolean {
-  const condition = compileCondition(stage.filter, { text, position: stage.position });
+  const condition = compileCondition(stage.filter, { ...query, position: stage.position });
   return (label, fail = () => undefined) => condition.holds({ label, fail });
 }
 

@@ -32,7 +32,7 @@ export function compileLineFilter({ kind, values, isNegated }: LineFilter, place
 }
 
 function compileTest(kind: LineFilter['kind'], value: string, place: Place): LineTest {
-  if (kind === 'regexp') return compileRegexp(value, place.text, place.position);
+  if (kind === 'regexp') return compileRegexp(value, place);
   if (kind === 'pattern') return compilePatternFilter(value, place);
   const literal = literalOf(value);
   const needle = new Needle(literal);

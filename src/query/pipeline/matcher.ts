@@ -32,10 +32,10 @@ export function compileMatcher({ name, operator, value }: Matcher, place: Place)
   };
 }
 
-function wholeMatch(source: string, { text, position }: Place): (value: string) => boolean {
+function wholeMatch(source: string, place: Place): (value: string) => boolean {
   if (source === '.*') return () => true;
   if (source === '.+') return (value) => value !== '';
-  const regexp = compileRegexp(source, text, position, 'whole');
+  const regexp = compileRegexp(source, place, 'whole');
   const results = new Map<string, boolean>();
   return (value) => {
     if (value.length > rememberedLengthMax) return regexp.test(value);

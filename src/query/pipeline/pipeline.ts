@@ -15,17 +15,18 @@ import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
 import { regexpParser } from './regexp-parser.js';
 import { compileSelector } from './selector.js';
-import type { CompiledStage, Known, Place, Verdict, View } from './stage.js';
-import { errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
+import type { Compilation, CompiledStage, Known, Place, Verdict, View } from './stage.js';
+import { compilationOf, errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
 
 export { compileLabelFilter } from './label-filter.js';
 
 /**
  * @param text the query, for the places of errors
+ * @param query the same for all parts of a metric query
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
-export function compilePipeline(text: string, log: LogQuery): Pipeline {
-  return new CompiledPipeline(text, log);
+export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): Pipeline {
+  return new CompiledPipeline(query, log);
 }
 
 class CompiledPipeline implements Pipeline {
@@ -34,11 +35,11 @@ class CompiledPipeline implements Pipeline {
   readonly #stages: CompiledStage[];
   readonly #entry: Entry;
 
-  constructor(text: string, { selector, stages }: LogQuery) {
+  constructor(query: Compilation, { selector, stages }: LogQuery) {
     let view: View = this.#stored;
-    this.#stages = [compileSelector(selector, text, view)];
+    this.#stages = [compileSelector(selector, query, view)];
     for (const stage of stages) {
-      const compiled = compileStage(stage, { text, position: stage.position }, view);
+      const compiled = compileStage(stage, { ...query, position: stage.position }, view);
       this.#stages.push(compiled);
       view = compiled.output ?? view;
     }

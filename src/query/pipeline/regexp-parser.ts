@@ -6,11 +6,11 @@ import type { Groups } from './regexp.js';
 import { compileRegexp } from './regexp.js';
 import type { Place } from './stage.js';
 
-export function regexpParser(expression: string, { text, position }: Place): Parser {
-  const regexp = compileRegexp(expression, text, position);
+export function regexpParser(expression: string, place: Place): Parser {
+  const regexp = compileRegexp(expression, place);
   const named = [...regexp.groupNumbers].sort(([, a], [, b]) => a - b);
   if (named.length === 0)
-    throw invalidQuery(text, position, 'The regexp parser needs a named group, such as (?P<status>\\d+).');
+    throw invalidQuery(place.text, place.position, 'The regexp parser needs a named group, such as (?P<status>\\d+).');
   const names = named.map(([name]) => labelName(name));
   const numbers = named.map(([, number]) => number);
   let groups: Groups | undefined;

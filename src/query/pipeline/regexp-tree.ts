@@ -52,13 +52,13 @@ export function ignoresCase(node: RegexpNode): boolean {
   return (node.flags & 1) !== 0;
 }
 
-/** Whether its program would have more than about `max` instructions. */
-export function isLargerThan(tree: RegexpNode, max: number): boolean {
+/** About how many instructions its program would have. Counting stops above `max`. */
+export function sizeOf(tree: RegexpNode, max: number): number {
   const pending = [tree];
   let size = 0;
   for (let node = pending.pop(); node !== undefined && size <= max; node = pending.pop()) {
     size += operatorOf(node) === 'literal' ? node.runes.length : 1;
     for (const sub of node.subs) pending.push(sub);
   }
-  return size > max;
+  return size;
 }

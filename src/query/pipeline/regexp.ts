@@ -6,10 +6,19 @@ import type { Line } from './needle.js';
 import { bytesOf, Needle } from './needle.js';
 import { literalsOfRegexp } from './regexp-literals.js';
 import type { RegexpNode } from './regexp-tree.js';
-import { isLargerThan, parseRegexp } from './regexp-tree.js';
+import { parseRegexp, sizeOf } from './regexp-tree.js';
+import type { Place } from './stage.js';
 
 /** The time for one character can grow with the program's size. */
 const instructionsMax = 10_000;
+/** Of all regular expressions of a query: about 30 MB. One large allocation beyond a thread's heap ends the whole process. */
+const queryStepsMax = 100_000;
+/** The table of a class such as `\pL` takes as much memory as so many instructions, and is made anew each time. */
+const unicodeClassSteps = 100;
+const stepsMin = 250;
+/** The cache of a matcher grows to 8 MB. Behind the first few of a query it stays small. */
+const fullCachesMax = 4;
+const smallCacheBytes = 256 * 1024;
 
 /** re2js folds a range of a class one character at a time, some ten million a second. */
 const foldedCharactersMax = 1_000_000;
@@ -27,17 +36,22 @@ export interface Match {
 /** `part`: it matches anywhere in a text. `whole`: it must match all of the text, and `.` also matches a newline. */
 type Extent = 'part' | 'whole';
 
-/**
- * @param text the query, for the place of an error
- * @throws LogboomError QUERY_INVALID
- */
-export function compileRegexp(source: string, text: string, position: number, extent: Extent = 'part'): Regexp {
+/** @throws LogboomError QUERY_INVALID */
+export function compileRegexp(source: string, { text, position, regexps }: Place, extent: Extent = 'part'): Regexp {
   const shown = source.length > 60 ? `${source.slice(0, 60)}...` : source;
   const invalid = (problem: string): Error =>
     invalidQuery(text, position, `The regular expression \`${shown}\` ${problem}`);
   const tooLarge = `is too large: it has more than ${instructionsMax} steps with its repetitions written out. Shorten it, or repeat less.`;
   if (foldedCharacters(source) > foldedCharactersMax)
     throw invalid('has too many wide ranges of characters that ignore case. Use a class such as \\pL instead.');
+  const spend = (steps: number): void => {
+    regexps.steps += steps;
+    if (regexps.steps > queryStepsMax)
+      throw invalid('makes those of the query too large together. Use fewer, shorter ones, or fewer classes such as \\pL.');
+  };
+  const { repetitions, unicodeClasses } = costOfParsing(source);
+  if (repetitions > instructionsMax) throw invalid(tooLarge);
+  spend(unicodeClasses * unicodeClassSteps);
   let tree: RegexpNode;
   try {
     tree = parseRegexp(source);
@@ -45,8 +59,21 @@ export function compileRegexp(source: string, text: string, position: number, ex
     if (!(error instanceof RE2JSSyntaxException)) throw error;
     throw invalid(problemOf(error));
   }
-  if (isLargerThan(tree, instructionsMax)) throw invalid(tooLarge);
-  return new Regexp(source, tree, extent);
+  const size = sizeOf(tree, instructionsMax);
+  if (size > instructionsMax) throw invalid(tooLarge);
+  spend(Math.max(size, stepsMin));
+  regexps.count += 1;
+  return new Regexp(source, tree, extent, regexps.count > fullCachesMax ? smallCacheBytes : undefined);
+}
+
+/** What the parser writes out before a size is known: a few kilobytes of either would take hundreds of megabytes. */
+function costOfParsing(source: string): { repetitions: number; unicodeClasses: number } {
+  const cost = { repetitions: 0, unicodeClasses: 0 };
+  for (const [token, least, most] of source.matchAll(/\\x\{|\\[^]|\{(\d{1,4})(?:,(\d{0,4}))?\}/g)) {
+    if (least !== undefined) cost.repetitions += Math.min(Number(most || least), 1000);
+    else if (token === '\\p' || token === '\\P') cost.unicodeClasses += 1;
+  }
+  return cost;
 }
 
 /** An upper bound: it takes every `-` for a range that begins at 0. No character above U+1FFFF has a case. */
@@ -81,9 +108,12 @@ export class Regexp {
   /** A needle has a `k` or an `s` that ignores case, and so also matches U+212A or U+017F. */
   readonly #hasWideForms: boolean;
 
-  constructor(source: string, tree: RegexpNode, extent: Extent) {
+  constructor(source: string, tree: RegexpNode, extent: Extent, cacheBytes: number | undefined) {
     this.#isWhole = extent === 'whole';
     this.#engine = RE2JS.compile(source, this.#isWhole ? RE2JS.DOTALL : 0);
+    // re2js, whose version is pinned, has no option for it.
+    if (cacheBytes !== undefined)
+      Object.assign(this.#engine.re2().dfa, { stateBudget: cacheBytes, memBudget: cacheBytes });
     this.groupNumbers = new Map(Object.entries(this.#engine.namedGroups()));
     const { required, equivalent } = literalsOfRegexp(tree);
     const literals = this.#isWhole ? undefined : equivalent;

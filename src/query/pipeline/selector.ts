@@ -3,11 +3,11 @@ import type { Labels } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import type { CompiledMatcher } from './matcher.js';
 import { both, compileMatcher, equalitiesOf } from './matcher.js';
-import type { CompiledStage, Verdict, View } from './stage.js';
+import type { Compilation, CompiledStage, Verdict, View } from './stage.js';
 import { isErrorLabel } from './stage.js';
 
-export function compileSelector(selector: LogQuery['selector'], text: string, input: View): CompiledStage {
-  const matchers = selector.map((matcher) => compileMatcher(matcher, { text, position: matcher.position }));
+export function compileSelector(selector: LogQuery['selector'], query: Compilation, input: View): CompiledStage {
+  const matchers = selector.map((matcher) => compileMatcher(matcher, { ...query, position: matcher.position }));
   /** For a label set, the matchers that it leaves to each record; false when it fails one. */
   const remaining = new WeakMap<Labels, readonly CompiledMatcher[] | false>();
   let lastLabels: Labels | undefined;

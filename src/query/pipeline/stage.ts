@@ -99,8 +99,17 @@ export interface CompiledStage {
   readonly setsLabels?: boolean;
 }
 
-/** Where a stage stands in its query, for errors. */
-export interface Place {
+/** A query that is being compiled. Its regular expressions share one limit, and this counts what they have taken. */
+export interface Compilation {
   readonly text: string;
+  readonly regexps: { count: number; steps: number };
+}
+
+export function compilationOf(text: string): Compilation {
+  return { text, regexps: { count: 0, steps: 0 } };
+}
+
+/** Where a stage stands in its query, for errors. */
+export interface Place extends Compilation {
   readonly position: number;
 }

@@ -1,16 +1,27 @@
 /** The queries that this thread compiled last: one search sends it the same text with each task. */
+import { getHeapStatistics } from 'node:v8';
 import { invalidQuery } from '../common/errors.js';
 import type { Pipeline } from '../common/records.js';
 import type { MetricQuery, Query } from '../common/syntax.js';
 import { leavesOf } from '../logql/leaves.js';
 import { parseQuery } from '../logql/parse.js';
-import { compilePipeline } from '../pipeline/pipeline.js';
+import { compileLabelFilter, compilePipeline } from '../pipeline/pipeline.js';
+import { compilationOf } from '../pipeline/stage.js';
 
 const cachedMax = 32;
+const caches: Map<string, unknown>[] = [];
+
+/** A compiled query keeps its matchers' caches and what it made of its last record, which can be many megabytes. */
+function makeRoom(): void {
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
+  if (used > limit / 4) for (const cache of caches) cache.clear();
+}
 
 function cached<Value>(make: (text: string) => Value): (text: string) => Value {
   const values = new Map<string, Value>();
+  caches.push(values);
   return (text) => {
+    if (!values.has(text)) makeRoom();
     const value = values.get(text) ?? make(text);
     values.delete(text);
     values.set(text, value);
@@ -34,6 +45,11 @@ export function metricQueryOf(text: string): MetricQuery {
 }
 
 /** One for each range aggregation, from the left. */
-export const leafPipelinesOf: (text: string) => readonly Pipeline[] = cached((text) =>
-  leavesOf(metricQueryOf(text)).map(({ log }) => compilePipeline(text, log)),
-);
+export const leafPipelinesOf: (text: string) => readonly Pipeline[] = cached((text) => {
+  const compilation = compilationOf(text);
+  return leavesOf(metricQueryOf(text)).map(({ log, unwrap }) => {
+    // Only to check them: each collector of samples compiles its own.
+    for (const filter of unwrap?.filters ?? []) compileLabelFilter(text, filter, compilation);
+    return compilePipeline(text, log, compilation);
+  });
+});

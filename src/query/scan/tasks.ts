@@ -3,8 +3,6 @@ import type { Task } from '../../platform/worker-pool.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
 import { readSegment } from '../index/segment-file.js';
-import { leavesOf } from '../logql/leaves.js';
-import { compileLabelFilter } from '../pipeline/pipeline.js';
 import { filterBatches, scanBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
 import { selectBlocks } from './block-selection.js';
@@ -24,9 +22,6 @@ export const planTask: Task<{ readonly query: string; readonly topics: readonly 
   run({ query: text, topics }) {
     const query = queryOf(text);
     const pipelines = query.type === 'log' ? [pipelineOf(text)] : leafPipelinesOf(text);
-    for (const { unwrap } of query.type === 'log' ? [] : leavesOf(query)) {
-      for (const filter of unwrap?.filters ?? []) compileLabelFilter(text, filter);
-    }
     // Other labels are not known here, which is to the pipeline as if they might be attributes.
     const isOpen = (name: string): boolean => name !== topicLabel;
     return {

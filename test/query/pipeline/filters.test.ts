@@ -178,6 +178,8 @@ describe('refusals', () => {
     ['{} |~ "a{1001}"', 4, 'invalid repeat count'],
     [`{} |~ "(${'abcdefghij'.repeat(100)}){1000}"`, 4, 'too large'],
     [`{} |~ "(?i)${'[b-😀]'.repeat(100)}"`, 4, 'too many wide ranges'],
+    [`{} |~ "${'a{0,1000}'.repeat(690)}("`, 4, 'too large'],
+    [`{} |~ \`(?i)[${'\\pL\\PL'.repeat(20_000)}]\``, 4, 'too large together'],
     ['{} |> "<a> b"', 4, 'cannot name a capture'],
     ['{} |> "<_><_>"', 4, 'two captures in a row'],
   ])('query %#', (query, column, problem) => {

@@ -5,6 +5,7 @@ import type { Literal } from '../../../src/query/common/records.js';
 import { Needle } from '../../../src/query/pipeline/needle.js';
 import { plainEntry } from '../../../src/query/pipeline/plain-entry.js';
 import { compileRegexp } from '../../../src/query/pipeline/regexp.js';
+import { compilationOf } from '../../../src/query/pipeline/stage.js';
 import { rounds } from '../../support/rounds.js';
 import { lineOf, pipelineOf, recordOf, refusalOf, run } from './records.js';
 
@@ -66,7 +67,7 @@ describe('a regular expression', () => {
 
   it('matches where re2js does, and only lines that have its literals', () => {
     const property = fc.property(wordsOf(' (?i)'), source, fc.array(line, { minLength: 20 }), (flags, body, lines) => {
-      const regexp = compileRegexp(flags + body, '', 0);
+      const regexp = compileRegexp(flags + body, { ...compilationOf(''), position: 0 });
       const reference = RE2JS.compile(flags + body);
       for (const bytes of lines) {
         const isMatch = reference.test(bytes);

@@ -78,3 +78,14 @@ test('a page does not keep the memory of hits that have left it', () => {
   const buffers = [...new Set(hits.map(({ bytes }) => bytes.buffer))];
   expect(buffers.reduce((sum, { byteLength }) => sum + byteLength, 0)).toBeLessThan(11 * 2 ** 20);
 });
+
+test('the regular expressions of all parts of a query share one limit', () => {
+  const large = `\`${'a{1000}'.repeat(9)}\``;
+  const leaves = [
+    `rate({a=~${large}} |~ ${large} [1m])`,
+    `rate({} | a=~${large} | unwrap a | b=~${large} [1m])`,
+    `rate({} | line_format ${JSON.stringify(`{{count ${large} ""}}`)} | drop a=~${large} [1m])`,
+  ].join(' + ');
+  expect(planTask.run({ query: leaves, topics: [] })).toHaveProperty('topics', [[], [], []]);
+  expect(() => planTask.run({ query: `${leaves} + ${leaves}`, topics: [] })).toThrow('too large together');
+});

@@ -4,6 +4,7 @@ import { invalidQuery } from '../../common/errors.js';
 import type { Regexp } from '../regexp.js';
 import { compileRegexp } from '../regexp.js';
 import type { Failure, Place, View } from '../stage.js';
+import { compilationOf } from '../stage.js';
 import type { Context, TemplateFunction } from './function.js';
 import { numberFunctions } from './number-functions.js';
 import { textFunctions } from './text-functions.js';
@@ -20,7 +21,9 @@ const constants = new Map<string, Value>(Object.entries({ true: true, false: fal
 const unsupportedActions = new Set(['define', 'template', 'block', 'break', 'continue']);
 /** Guards the stack: actions, parentheses, pipes and fields within one another. */
 const depthMax = 100;
-const computedRegexpsMax = 16;
+const computedRegexpsMax = 4;
+/** Those that templates have made of records' text; for the whole thread, so that many templates take no more memory than one. */
+const computedRegexps = new Map<string, Regexp>();
 
 /** Fills the template in for the view's record. */
 export type Template = (view: View) => string | Failure;
@@ -67,13 +70,25 @@ function print(run: Run, text: string): void {
   run.output += text;
 }
 
+function computedRegexp(source: string): Regexp {
+  const known = computedRegexps.get(source);
+  if (known !== undefined) return known;
+  try {
+    const regexp = compileRegexp(source, { ...compilationOf(''), position: 0 });
+    if (computedRegexps.size >= computedRegexpsMax) computedRegexps.clear();
+    computedRegexps.set(source, regexp);
+    return regexp;
+  } catch (error) {
+    throw error instanceof LogboomError ? new TemplateError('a regular expression is invalid or too large') : error;
+  }
+}
+
 /** Recursive descent. Each method reads one construct and answers the function that evaluates it. */
 class Compiler {
   readonly #source: string;
   readonly #place: Place;
   readonly #tokens: readonly Token[];
   readonly #constantRegexps = new Map<string, Regexp>();
-  readonly #computedRegexps = new Map<string, Regexp>();
   #at = 0;
   #depth = 0;
   #slotCount = 0;
@@ -93,16 +108,7 @@ class Compiler {
   }
 
   regexp(source: string): Regexp {
-    const known = this.#constantRegexps.get(source) ?? this.#computedRegexps.get(source);
-    if (known !== undefined) return known;
-    try {
-      const regexp = compileRegexp(source, '', 0);
-      if (this.#computedRegexps.size >= computedRegexpsMax) this.#computedRegexps.clear();
-      this.#computedRegexps.set(source, regexp);
-      return regexp;
-    } catch (error) {
-      throw error instanceof LogboomError ? new TemplateError('a regular expression is invalid or too large') : error;
-    }
+    return this.#constantRegexps.get(source) ?? computedRegexp(source);
   }
 
   /** Up to `{{else`, `{{end` or the end of the text. */
@@ -245,8 +251,8 @@ class Compiler {
     }
     if (callee === undefined) return shortCircuit(operands, name.text === 'or');
     const source = callee.parameters[0] === 'regexp' ? operands[0]?.constant : undefined;
-    if (typeof source === 'string')
-      this.#constantRegexps.set(source, compileRegexp(source, this.#place.text, this.#positionOf(name.offset)));
+    if (typeof source === 'string' && !this.#constantRegexps.has(source))
+      this.#constantRegexps.set(source, compileRegexp(source, { ...this.#place, position: this.#positionOf(name.offset) }));
     return (run) => {
       const values = operands.map((operand) => charged(run, operand(run)));
       const result = callee.call(run, values);
