@@ -132,3 +132,11 @@ it('answers pings, and closes with as much of an error as fits', async () => {
   accepted?.fail(new LogboomError('TOKEN_EXPIRED', '日'.repeat(100)));
   expect((await once(socket, 'close')).map(String)).toEqual(['1011', `TOKEN_EXPIRED: ${'日'.repeat(36)}`]);
 });
+
+it('cuts off a caller that sends frames without end', async () => {
+  const { open } = await start();
+  const socket = open();
+  await once(socket, 'open');
+  for (let count = 0; count < 1000; count++) socket.ping('x'.repeat(100));
+  expect((await once(socket, 'close'))[0]).toBe(1006);
+});

@@ -5,8 +5,16 @@ import type { LogboomError } from '../../../base/errors.js';
 import { HttpError } from './errors.js';
 import type { Exchange } from './exchange.js';
 
-/** Messages of callers are dropped. */
-const server = new WebSocketServer({ noServer: true, clientTracking: false, maxPayload: 4096, autoPong: false });
+/** Messages of callers are dropped. Their frames are read one in a turn, because this thread runs consensus. */
+const server = new WebSocketServer({
+  noServer: true,
+  clientTracking: false,
+  maxPayload: 4096,
+  autoPong: false,
+  allowSynchronousEvents: false,
+});
+/** A caller has no reason to send more than some pings and pongs. */
+const receivedBytesPerSecondMax = 16 * 1024;
 const internalError = 1011;
 const closeReasonBytesMax = 123;
 const closeWaitMs = 2000;
@@ -35,13 +43,21 @@ export class SendingSocket {
     return orAborted(accepted, signal);
   }
 
-  private constructor(socket: WebSocket, { signal, draining }: Exchange) {
+  private constructor(socket: WebSocket, { request, signal, draining }: Exchange) {
     this.#socket = socket;
     this.#signal = signal;
     socket.on('error', () => socket.terminate());
     // Pongs must not pile up for a caller that reads nothing.
     socket.on('ping', (data) => void (socket.bufferedAmount === 0 && socket.pong(data)));
     const cut = (): void => socket.terminate();
+    // Bytes and not events: the empty fragments of a message that never ends give no event.
+    let received = { sinceMs: 0, bytes: 0 };
+    request.socket.prependListener('data', ({ length }: Buffer) => {
+      const nowMs = performance.now();
+      if (nowMs - received.sinceMs >= 1000) received = { sinceMs: nowMs, bytes: 0 };
+      received.bytes += length;
+      if (received.bytes > receivedBytesPerSecondMax) cut();
+    });
     draining.addEventListener('abort', cut);
     socket.once('close', () => draining.removeEventListener('abort', cut));
     if (draining.aborted) cut();
