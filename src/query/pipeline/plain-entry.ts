@@ -6,6 +6,7 @@ import type { Line } from './needle.js';
 import { bytesOf } from './needle.js';
 import type { Fields, View } from './stage.js';
 import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
+import { Budget } from './templates/values.js';
 
 /** A record with no stage applied. */
 export function plainEntry(record: RecordView): Entry {
@@ -18,10 +19,12 @@ export function plainEntry(record: RecordView): Entry {
 export class StoredView implements View {
   #record: RecordView | undefined;
   #level = '';
+  #budget: Budget | undefined;
 
   show(record: RecordView): void {
     this.#record = record;
     this.#level = '';
+    this.#budget = undefined;
   }
 
   record(): RecordView {
@@ -48,6 +51,11 @@ export class StoredView implements View {
     if (!fields.labels.has(detectedLevelLabel))
       fields.attributes.set(detectedLevelLabel, this.label(detectedLevelLabel));
     return fields;
+  }
+
+  budget(): Budget {
+    const { start, end } = this.record();
+    return (this.#budget ??= new Budget(end - start));
   }
 }
 

@@ -6,6 +6,7 @@
  */
 import type { Literal, RecordView, Requirements } from '../common/records.js';
 import type { Line } from './needle.js';
+import type { Budget } from './templates/values.js';
 
 export const errorLabel = '__error__';
 export const errorDetailsLabel = '__error_details__';
@@ -30,6 +31,8 @@ export interface View {
   label(name: string): string;
   /** New maps, which the caller may change. They agree with `label`. */
   fields(): Fields;
+  /** What is left for the record's templates, all of which share it. */
+  budget(): Budget;
 }
 
 /** A view that shows the one before, but for what a subclass changes. */
@@ -54,6 +57,10 @@ export abstract class Layer implements View {
 
   fields(): Fields {
     return this.input.fields();
+  }
+
+  budget(): Budget {
+    return this.input.budget();
   }
 }
 

@@ -100,12 +100,24 @@ describe('line_format', () => {
     ['{{$a := repeat 99999 "a"}}{{replace "a" $a $a}}', 'longer than'],
     ['{{$a := repeat 999 "a"}}{{regexReplaceAllLiteral "a" $a $a}}', 'longer than'],
     ['{{regexReplaceAll "a+" (repeat 9999 "a") (repeat 9999 "$0")}}', 'too many steps'],
+    ['{{$a := printf "%200000s" ""}}'.repeat(100), 'too many steps'],
+    ['{{$a := fromJson (print "[" (repeat 70000 "{},") "1]")}}', 'too many steps'],
     [`{{$a := "a"}}${'{{$a = print $a $a}}'.repeat(40)}`, 'longer than'],
     [`{{$a := fromJson "[1,2,3,4]"}}${'{{range $a}}'.repeat(30)}${'{{end}}'.repeat(30)}`, 'too many steps'],
   ])('keeps the line where template %# fails', (template, details) => {
     const entry = run(queryOf(template), 'the line', labels);
     expect([lineOf(entry), entry?.label('__error__')]).toEqual(['the line', 'TemplateFormatErr']);
     expect(entry?.label('__error_details__')).toContain(details);
+  });
+
+  it('bounds what all templates make of one record, and begins anew with the next', () => {
+    const stages = Array.from({ length: 100 }, (_, index) => `| label_format a${index}="{{repeat 200000 \\"a\\"}}"`);
+    const pipeline = pipelineOf(stages.join(' '));
+    for (const line of ['first', 'second']) {
+      const entry = pipeline.run(recordOf(line));
+      expect(['a0', 'a99'].map((name) => entry?.label(name).length)).toEqual([200_000, 0]);
+      expect(entry?.label('__error_details__')).toContain('too many steps');
+    }
   });
 
   it('bounds a chain of stages that double the line', () => {

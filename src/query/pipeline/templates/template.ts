@@ -12,7 +12,7 @@ import type { Token } from './tokens.js';
 import { tokensOf } from './tokens.js';
 import { itemOf, valueFunctions } from './value-functions.js';
 import type { Value } from './values.js';
-import { Budget, isTrue, sortedEntries, TemplateError, textOf, typeOf } from './values.js';
+import { isTrue, sortedEntries, TemplateError, textOf, typeOf } from './values.js';
 
 const functions: ReadonlyMap<string, TemplateFunction> = new Map(
   Object.entries({ ...textFunctions, ...numberFunctions, ...valueFunctions }),
@@ -34,8 +34,7 @@ export function compileTemplate(source: string, place: Place): Template {
   const write = compiler.template();
   const regexp = (expression: string): Regexp => compiler.regexp(expression);
   return (view) => {
-    const { start, end } = view.record();
-    const run: Run = { view, budget: new Budget(end - start), regexp, slots: [], output: '' };
+    const run: Run = { view, budget: view.budget(), regexp, slots: [], output: '' };
     try {
       write(run);
       return run.output;
@@ -60,13 +59,13 @@ const constant = (value: Value): Expression => Object.assign(() => value, { cons
 const allLabels: Expression = ({ view, budget }) => {
   const { labels, attributes, parsed } = view.fields();
   const all = new Map<string, Value>([...labels, ...attributes, ...parsed]);
-  budget.spend(32 * all.size);
+  budget.spend(64 * all.size + sizeOf(all));
   return all;
 };
 
 function print(run: Run, text: string): void {
-  run.budget.spend(0);
   run.budget.allow(run.output.length + text.length);
+  run.budget.spend(text.length);
   run.output += text;
 }
 
@@ -256,8 +255,9 @@ class Compiler {
     return (run) => {
       const values = operands.map((operand) => charged(run, operand(run)));
       const result = callee.call(run, values);
-      run.budget.spend(0);
       if (typeof result === 'string') run.budget.allow(result.length);
+      // Variables may keep every result.
+      run.budget.spend(typeof result === 'string' ? result.length : 0);
       return result;
     };
   }

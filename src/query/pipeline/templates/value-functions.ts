@@ -2,7 +2,7 @@
 import { JsonError, JsonScanner } from '../../../parsers/json-scanner.js';
 import type { Functions, TemplateFunction } from './function.js';
 import { fixed, variadic } from './function.js';
-import type { Value } from './values.js';
+import type { Budget, Value } from './values.js';
 import { compareTexts, isTrue, TemplateError, textOf, typeOf } from './values.js';
 
 const ordering = (holds: (order: number) => boolean): TemplateFunction =>
@@ -24,11 +24,7 @@ export const valueFunctions: Functions = {
     throw new TemplateError(`len: ${typeOf(value)} has no length`);
   }),
   index: variadic('value', 1, (values) => values.reduce(itemOf)),
-  fromJson: fixed(['text'], (text, { budget }) => {
-    // Every value in it becomes an object.
-    budget.spend(2 * text.length);
-    return fromJson(text);
-  }),
+  fromJson: fixed(['text'], (text, { budget }) => fromJson(text, budget)),
 };
 
 /** What is missing is ''. */
@@ -55,11 +51,11 @@ function isNumber(value: Value): value is number | bigint {
 }
 
 /** '' when the text is not JSON. A whole number stays an integer, so that an id keeps its digits. */
-function fromJson(text: string): Value {
+function fromJson(text: string, budget: Budget): Value {
   const scanner = new JsonScanner(200);
   scanner.reset(Buffer.from(text));
   try {
-    const value = readValue(scanner);
+    const value = readValue(scanner, budget);
     scanner.finish();
     return value;
   } catch (error) {
@@ -68,16 +64,18 @@ function fromJson(text: string): Value {
   }
 }
 
-function readValue(scanner: JsonScanner): Value {
+function readValue(scanner: JsonScanner, budget: Budget): Value {
   const kind = scanner.peek();
+  // An empty map takes far more memory than its text.
+  budget.spend(kind === 'object' ? 96 : 0);
   if (kind === 'object') {
     const map = new Map<string, Value>();
-    for (scanner.enterObject(); scanner.nextKey();) map.set(scanner.text(), readValue(scanner));
+    for (scanner.enterObject(); scanner.nextKey();) map.set(scanner.text(), readValue(scanner, budget));
     return map;
   }
   if (kind === 'array') {
     const list: Value[] = [];
-    for (scanner.enterArray(); scanner.nextItem();) list.push(readValue(scanner));
+    for (scanner.enterArray(); scanner.nextItem();) list.push(readValue(scanner, budget));
     return list;
   }
   scanner.readValue();

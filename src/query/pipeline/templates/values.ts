@@ -26,7 +26,7 @@ export class TemplateError extends Error {
   }
 }
 
-/** Bounds the memory and the time that a template takes for one record. Lengths are in UTF-16 units. */
+/** Bounds the memory and the time that the templates of a query take for one record. Lengths are in UTF-16 units. */
 export class Budget {
   readonly #lengthMax: number;
   #work: number;
