@@ -190,6 +190,16 @@ describe('the label browser and completion', () => {
     expect(await values({ limit: 1 })).toEqual({ values: ['7'], limit: 1, warnings: ['These are the first 1 of 2.'] });
   });
 
+  it('get the fields of fewer lines where there are very many', async () => {
+    const keyed = tenant('keyed');
+    const line = (second: number): string => Array.from({ length: 15_000 }, (_, id) => `k${second}_${id}=1`).join(' ');
+    await keyed.push({ stream: web, values: [1, 2, 3].map((second) => [String(at(second)), line(second)]) });
+    expect(await keyed.get('detected_fields', { ...range, limit: 1 })).toMatchObject({
+      warnings: ['These are the first 1 of 30001.', expect.stringContaining('only the newest')],
+    });
+    expect(await keyed.get('detected_field/k1_0/values', range)).toMatchObject({ values: ['1'] });
+  });
+
   it('get sizes and volumes', async () => {
     const [a, b] = [2 * paid.length + failed.length, failed.length];
     expect(await shop.get('index/stats', { ...range, query: '{app="web"}' })).toMatchObject({

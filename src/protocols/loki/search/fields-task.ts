@@ -22,6 +22,10 @@ interface Field {
   readonly parsers: Set<string>;
 }
 
+/** Where keys are ids, a sample has millions of fields, which would fill the heap. */
+const fieldsMax = 20_000;
+const valuesMax = 500_000;
+
 /** A field has the first type that all of its values fit. */
 const types: readonly (readonly [string, (value: string) => boolean])[] = [
   ['boolean', (value) => value === 'true' || value === 'false'],
@@ -32,7 +36,7 @@ const types: readonly (readonly [string, (value: string) => boolean])[] = [
 ];
 
 export const lokiFieldsTask = renderingTask('loki-fields', ({ messages, name, limit, warnings }: FieldsJob) => {
-  const fields = fieldsOf(messages.flatMap((message) => QueryResponse.decode(message).hits));
+  const { fields, isCut } = fieldsOf(hitsOf(messages), name);
   const all = [...(name === undefined ? fields.keys() : (fields.get(name)?.values ?? []))].sort();
   const shown = all.slice(0, limit);
   const describe = (label: string): object => {
@@ -43,29 +47,42 @@ export const lokiFieldsTask = renderingTask('loki-fields', ({ messages, name, li
   return JSON.stringify({
     ...(name === undefined ? { fields: shown.map(describe) } : { values: shown }),
     limit,
-    warnings: warningsOf([], ...warnings, all.length > limit && `These are the first ${limit} of ${all.length}.`),
+    warnings: warningsOf(
+      [],
+      ...warnings,
+      all.length > limit && `These are the first ${limit} of ${all.length}.`,
+      isCut && 'The lines have too many fields or values, so only the newest were looked at.',
+    ),
   });
 });
 
-function fieldsOf(hits: readonly Hit[]): Map<string, Field> {
+function* hitsOf(messages: Messages['messages']): Generator<Hit> {
+  for (const message of messages) yield* QueryResponse.decode(message).hits;
+}
+
+/** @param only the one field that is asked for, if any */
+function fieldsOf(hits: Iterable<Hit>, only: string | undefined): { fields: Map<string, Field>; isCut: boolean } {
   const pipelines = { json: pipelineOf('{} | json'), logfmt: pipelineOf('{} | logfmt') };
   const fields = new Map<string, Field>();
+  let values = 0;
   const add = (labels: Labels, parser?: string): void => {
     for (const [name, value] of labels) {
-      if (name.startsWith('__error')) continue;
+      if (name.startsWith('__error') || name !== (only ?? name)) continue;
       const field = fields.get(name) ?? { values: new Set(), parsers: new Set() };
       fields.set(name, field);
+      if (!field.values.has(value)) values += 1;
       field.values.add(value);
       if (parser !== undefined) field.parsers.add(parser);
     }
   };
   for (const hit of hits) {
+    if (fields.size > fieldsMax || values > valuesMax) return { fields, isCut: true };
     add(mapOf([...hit.attributes, ...hit.parsed]));
     const parser = /^\s*\{/.test(hit.line.toString('latin1', 0, 100)) ? 'json' : 'logfmt';
     const parsed = pipelines[parser].run(recordOf(hit))?.fields().parsed;
     if (parsed !== undefined) add(parsed, parser);
   }
-  return fields;
+  return { fields, isCut: false };
 }
 
 function pipelineOf(text: string): Pipeline {
