@@ -10,7 +10,7 @@ import type { LabelSet } from './label-sets.js';
 import { compileMatching, compileWithScalar, scalarOperator } from './operators.js';
 import { rangeEvaluator } from './range-vector.js';
 import type { Evaluator } from './range-vector.js';
-import { tooManySamples, tooManySeries } from './sample-table.js';
+import { SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
 import type { SampleLimits } from './sample-table.js';
 
 export interface Evaluation {
@@ -29,6 +29,8 @@ export interface ResultSeries {
 
 /** A time and a value. */
 const sampleBytes = 16;
+/** All range aggregations are in memory at once. Together they may have as much as the two of a ratio. */
+const fullLeavesMax = 2;
 
 /** Undefined for a query that gives a vector. */
 export function scalarOf(query: MetricQuery): number | undefined {
@@ -91,6 +93,7 @@ function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => La
 function compile(text: string, root: MetricQuery, { steps, limits, partials }: Evaluation): Evaluator {
   const compilation = compilationOf(text);
   let leaves = 0;
+  let leafBytes = 0;
   const after = (operand: MetricQuery, apply: ReturnType<typeof compileAggregation>): Evaluator => {
     const vectorAt = visit(operand);
     return (step) => apply(vectorAt(step));
@@ -107,7 +110,11 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: E
       case 'range': {
         const partial = partials[leaves++];
         assert(partial !== undefined, () => `${partials.length} partial results are too few`);
-        return rangeEvaluator(query, partial, steps, limits);
+        const table = new SampleTable(query, limits);
+        table.addPartial(partial);
+        leafBytes += table.bytes;
+        if (leafBytes > fullLeavesMax * limits.resultBytes) throw tooManySamples(limits);
+        return rangeEvaluator(query, table, steps, limits);
       }
       case 'aggregation':
         return after(query.operand, compileAggregation(query, interning(limits)));

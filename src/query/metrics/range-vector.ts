@@ -3,8 +3,8 @@ import type { Steps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 import { compareLabelSets, labelSetOf } from './label-sets.js';
 import type { LabelSet, Pair } from './label-sets.js';
-import { SampleTable, tooManySamples } from './sample-table.js';
-import type { SampleLimits } from './sample-table.js';
+import { tooManySamples } from './sample-table.js';
+import type { SampleLimits, SampleTable } from './sample-table.js';
 import type { Slider } from './sliding.js';
 import { firstStepOf, lastStepOf } from './windows.js';
 
@@ -32,12 +32,10 @@ interface Cursor {
 /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
 export function rangeEvaluator(
   leaf: RangeAggregation,
-  partial: Uint8Array,
+  table: SampleTable,
   steps: Steps,
   limits: SampleLimits,
 ): Evaluator {
-  const table = new SampleTable(leaf, limits);
-  table.addPartial(partial);
   /** By the next step at which they have a value. A step then costs nothing for a series that has none. */
   const due = new Map<number, Cursor[]>();
   const schedule = (cursor: Cursor, step: number): void => {

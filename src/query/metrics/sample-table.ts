@@ -55,6 +55,10 @@ export class SampleTable {
     this.#limits = limits;
   }
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   rows(): Row[] {
     return [...this.#rows.values()];
   }

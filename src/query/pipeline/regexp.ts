@@ -47,7 +47,9 @@ export function compileRegexp(source: string, { text, position, regexps }: Place
   const spend = (steps: number): void => {
     regexps.steps += steps;
     if (regexps.steps > queryStepsMax)
-      throw invalid('makes those of the query too large together. Use fewer, shorter ones, or fewer classes such as \\pL.');
+      throw invalid(
+        'makes those of the query too large together. Use fewer, shorter ones, or fewer classes such as \\pL.',
+      );
   };
   const { repetitions, unicodeClasses } = costOfParsing(source);
   if (repetitions > instructionsMax) throw invalid(tooLarge);

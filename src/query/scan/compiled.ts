@@ -14,14 +14,14 @@ const caches: Map<string, unknown>[] = [];
 /** A compiled query keeps its matchers' caches and what it made of its last record, which can be many megabytes. */
 function makeRoom(): void {
   const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
-  if (used > limit / 4) for (const cache of caches) cache.clear();
+  if (used > limit / 3) for (const cache of caches) cache.clear();
 }
 
 function cached<Value>(make: (text: string) => Value): (text: string) => Value {
   const values = new Map<string, Value>();
   caches.push(values);
   return (text) => {
-    if (!values.has(text)) makeRoom();
+    makeRoom();
     const value = values.get(text) ?? make(text);
     values.delete(text);
     values.set(text, value);

@@ -19,12 +19,15 @@ export class Partials {
     this.#merge = merge;
   }
 
+  get bytes(): number {
+    return this.#held.reduce((sum, held) => sum + held.bytes.length, 0);
+  }
+
   /** Whoever adds waits for the merge, so that no more are held than there are callers. */
   async add(rank: number, bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     this.#held.push({ rank, bytes });
-    const heldBytes = this.#held.reduce((sum, held) => sum + held.bytes.length, 0);
-    if (this.#held.length >= heldMax || heldBytes >= this.#heldBytesMax) await this.#mergeHeld();
+    if (this.#held.length >= heldMax || this.bytes >= this.#heldBytesMax) await this.#mergeHeld();
   }
 
   /** After the last `add` has resolved. Empty when all were. */

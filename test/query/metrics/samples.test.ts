@@ -49,6 +49,16 @@ describe('errors of stages', () => {
 describe('limits', () => {
   const refusal = (limit: string): object => ({ reason: 'QUERY_LIMIT_EXCEEDED', facts: { limit } });
 
+  it('bounds the samples of all range aggregations together', async () => {
+    const records = [{ timeNanos: nanos(1), labels: { a: 'x'.repeat(800) }, line: '' }];
+    const ratio = (leaves: number): Promise<string[]> => {
+      const query = Array.from({ length: leaves }, () => 'count(rate({}[1m]))').join(' / ');
+      return run(query, records, stepsOf(60), { ...limits, resultBytes: 1000 });
+    };
+    expect(await ratio(2)).toEqual([': 1']);
+    await expect(ratio(3)).rejects.toMatchObject(refusal('query.resultBytes'));
+  });
+
   it('refuse series while collecting and while merging', () => {
     const [query, steps, few] = ['count_over_time({}[1m])', stepsOf(60), { ...limits, series: 10 }];
     const partials = [traced.slice(0, 10), traced.slice(10)].flatMap((part) => partialsOf(query, part, steps, few));

@@ -251,7 +251,10 @@ class Compiler {
     if (callee === undefined) return shortCircuit(operands, name.text === 'or');
     const source = callee.parameters[0] === 'regexp' ? operands[0]?.constant : undefined;
     if (typeof source === 'string' && !this.#constantRegexps.has(source))
-      this.#constantRegexps.set(source, compileRegexp(source, { ...this.#place, position: this.#positionOf(name.offset) }));
+      this.#constantRegexps.set(
+        source,
+        compileRegexp(source, { ...this.#place, position: this.#positionOf(name.offset) }),
+      );
     return (run) => {
       const values = operands.map((operand) => charged(run, operand(run)));
       const result = callee.call(run, values);
