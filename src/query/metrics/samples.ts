@@ -1,15 +1,15 @@
 /** Turns the records that pass the pipeline of a range aggregation into a partial result. */
 import { LogboomError } from '../../base/errors.js';
 import { topicLabel } from '../common/records.js';
-import type { Entry, SourceCount, TimeRange } from '../common/records.js';
+import type { Entry, RecordView, SourceCount, TimeRange } from '../common/records.js';
 import type { Steps } from '../common/shard-search.js';
 import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
+import { checkLength } from '../pipeline/plain-entry.js';
 import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
 import { parseBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
 import { excerpt, labelSetOf } from './label-sets.js';
-import type { Pair } from './label-sets.js';
 import { leafAt } from './push-down.js';
 import { SampleTable } from './sample-table.js';
 import type { Row, SampleLimits } from './sample-table.js';
@@ -149,7 +149,7 @@ export class SampleCollector {
 
   #rowOf(entry: Entry): Row {
     const { mode, names } = this.#grouping;
-    if (mode === 'by') return this.#rowBy(entry);
+    if (mode === 'by') return this.#rowBy(entry, entry.record);
     const { labels, attributes, parsed } = entry.fields();
     let node = this.#cacheRoot();
     for (const fields of [labels, attributes, parsed]) {
@@ -160,11 +160,14 @@ export class SampleCollector {
     ));
   }
 
-  #rowBy(fields: Pick<Entry, 'label'>): Row {
+  #rowBy(fields: Pick<Entry, 'label'>, record?: RecordView): Row {
     const { names } = this.#grouping;
     let node = this.#cacheRoot();
     for (const name of names) node = this.#child(node, fields.label(name));
-    return (node.row ??= this.#table.rowOf(labelSetOf(names.map((name): Pair => [name, fields.label(name)]))));
+    if (node.row !== undefined) return node.row;
+    const pairs = new Map(names.map((name) => [name, fields.label(name)]));
+    if (record !== undefined) checkLength(record, pairs.values());
+    return (node.row = this.#table.rowOf(labelSetOf(pairs)));
   }
 
   #cacheRoot(): RowCache {

@@ -81,8 +81,10 @@ export function jsonExtractor(extractions: readonly Extraction[], place: Place):
       for (let index = 0; scanner.nextItem(); index += 1) visit(node.items.get(index));
     } else scanner.readValue();
     if (kind === 'null') return;
+    let text: string | undefined;
     for (const target of node.targets)
-      values[target] ||= kind === 'string' ? scanner.text() : scanner.input.toString('utf8', start, scanner.position);
+      values[target] ||= text ??=
+        kind === 'string' ? scanner.text() : scanner.input.toString('utf8', start, scanner.position);
   }
 
   const visitRoot = (): void => visit(root);

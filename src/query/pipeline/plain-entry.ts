@@ -1,5 +1,6 @@
 /** A record as it is stored, and the entry that shows a view to the pipeline's callers. */
 import { assert } from '../../base/assert.js';
+import { LogboomError } from '../../base/errors.js';
 import type { Entry, RecordView } from '../common/records.js';
 import { detectedLevelLabel, detectLevel } from './detected-level.js';
 import type { Line } from './needle.js';
@@ -84,6 +85,21 @@ export class ViewEntry implements Entry {
   }
 
   fields(): Fields {
-    return this.#view.fields();
+    const fields = this.#view.fields();
+    if (fields.parsed.size > 0) checkLength(this.record, fields.parsed.values());
+    return fields;
   }
+}
+
+/**
+ * Before the labels of a record are written out. A query can make hundreds of labels that each hold the whole line.
+ *
+ * @throws LogboomError QUERY_FAILED
+ */
+export function checkLength({ start, end }: RecordView, values: Iterable<string>): void {
+  let length = 0;
+  for (const value of values) length += value.length;
+  if (length <= 4 * (2 ** 20 + end - start)) return;
+  const problem = 'The query makes labels of more than 4 MiB plus four times the line for one record.';
+  throw new LogboomError('QUERY_FAILED', `${problem} Extract fewer, or drop the long ones.`);
 }

@@ -16,6 +16,8 @@ const queryStepsMax = 100_000;
 /** The table of a class such as `\pL` takes as much memory as so many instructions, and is made anew each time. */
 const unicodeClassSteps = 100;
 const stepsMin = 250;
+/** A search for groups keeps the places of all of them at each instruction. */
+const groupsMax = 200;
 /** The cache of a matcher grows to 8 MB. Behind the first few of a query it stays small. */
 const fullCachesMax = 4;
 const smallCacheBytes = 256 * 1024;
@@ -65,7 +67,10 @@ export function compileRegexp(source: string, { text, position, regexps }: Place
   if (size > instructionsMax) throw invalid(tooLarge);
   spend(Math.max(size, stepsMin));
   regexps.count += 1;
-  return new Regexp(source, tree, extent, regexps.count > fullCachesMax ? smallCacheBytes : undefined);
+  const regexp = new Regexp(source, tree, extent, regexps.count > fullCachesMax ? smallCacheBytes : undefined);
+  if (regexp.groupCount > groupsMax)
+    throw invalid(`has more than ${groupsMax} groups. Write (?:...) for those that only group.`);
+  return regexp;
 }
 
 /** What the parser writes out before a size is known: a few kilobytes of either would take hundreds of megabytes. */
@@ -127,6 +132,10 @@ export class Regexp {
     );
   }
 
+  get groupCount(): number {
+    return this.#engine.groupCount();
+  }
+
   test(text: string): boolean {
     return this.#isWhole ? this.#engine.testExact(text) : this.#engine.test(text);
   }
@@ -158,7 +167,7 @@ export class Regexp {
    */
   *matches(text: string): Generator<Match> {
     const input = MatcherInput.utf16(text);
-    const groupCount = this.#engine.groupCount() + 1;
+    const groupCount = this.groupCount + 1;
     for (let from = 0, lastEnd = -1; from <= text.length;) {
       const [, places] = this.#engine.re2().matchWithGroup(input, from, text.length, unanchored, groupCount) as [
         boolean,

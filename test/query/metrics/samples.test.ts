@@ -49,6 +49,14 @@ describe('errors of stages', () => {
 describe('limits', () => {
   const refusal = (limit: string): object => ({ reason: 'QUERY_LIMIT_EXCEEDED', facts: { limit } });
 
+  it('refuses a hundred labels that each hold a long line', async () => {
+    const records = [{ timeNanos: nanos(1), line: JSON.stringify({ x: 'x'.repeat(100_000) }) }];
+    const names = Array.from({ length: 100 }, (_, index) => `a${index}`);
+    const copies = `rate({} ${names.map((name) => `| json ${name}="x"`).join('')} [1m])`;
+    for (const query of [copies, `sum by (${names.slice(0, 60).join()}) (${copies})`])
+      await expect(run(query, records, stepsOf(60))).rejects.toThrow('labels of more than 4 MiB');
+  });
+
   it('bounds the samples of all range aggregations together', async () => {
     const records = [{ timeNanos: nanos(1), labels: { a: 'x'.repeat(800) }, line: '' }];
     const ratio = (leaves: number): Promise<string[]> => {

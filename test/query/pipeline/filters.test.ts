@@ -180,6 +180,7 @@ describe('refusals', () => {
     [`{} |~ "(?i)${'[b-😀]'.repeat(100)}"`, 4, 'too many wide ranges'],
     [`{} |~ "${'a{0,1000}'.repeat(690)}("`, 4, 'too large'],
     [`{} |~ \`(?i)[${'\\pL\\PL'.repeat(20_000)}]\``, 4, 'too large together'],
+    [`{} |~ "${'(.?)'.repeat(201)}"`, 4, 'more than 200 groups'],
     ['{} |> "<a> b"', 4, 'cannot name a capture'],
     ['{} |> "<_><_>"', 4, 'two captures in a row'],
   ])('query %#', (query, column, problem) => {
