@@ -30,6 +30,17 @@ function commandMeant(word: string, program: Command): string | undefined {
   return synonym ?? (groups.map((group) => `${group.name()} ${word}`).join(' or ') || undefined);
 }
 
+/** Flags of grep and logcli that have another name here. */
+const flagSynonyms: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  search: { '--max-count': '--limit', '-P': '-E', '-G': '-E', '-l': '-c', '--from': '--since', '--to': '--until' },
+  query: { '--from': '--since', '--to': '--until', '--tail': '--follow', '--stats': '--explain' },
+};
+
+const excessHints: Readonly<Record<string, string>> = {
+  search: 'Put quotes around a pattern with spaces and around a glob, and commas between topics. ',
+  query: `Put the whole query in single quotes. It names its topic: '{topic="web"}'. `,
+};
+
 /** commander's errors in the words of this command line. */
 export function usageErrorOf(error: CommanderError, command: Command): UsageError {
   const [first = '', suggestion] = error.message.split('\n');
@@ -42,10 +53,13 @@ export function usageErrorOf(error: CommanderError, command: Command): UsageErro
     .replace(/'([^']*)'/g, '$1')
     .replace(/\.$/, '');
   const isUnknown = error.code === 'commander.unknownCommand' && !command.parent;
+  const flag = /^unknown option (-[\w-]+)/.exec(message)?.[1];
+  const flagMeant = flag === undefined ? undefined : flagSynonyms[command.name()]?.[flag];
   const meant =
-    (isUnknown ? commandMeant(command.args[0] ?? '', command) : undefined) ??
+    (isUnknown ? commandMeant(command.args[0] ?? '', command) : flagMeant) ??
     /Did you mean (.*)\?/.exec(suggestion ?? '')?.[1];
-  const mayBePattern = error.code === 'commander.unknownOption' && command.name() === 'search';
-  const hint = `${mayBePattern ? 'Before a pattern that begins with -, put -e. ' : ''}${helpHint(command)}`;
+  const mayBePattern = error.code === 'commander.unknownOption' && command.name() === 'search' && !flagMeant;
+  const excessHint = error.code === 'commander.excessArguments' ? excessHints[command.name()] : undefined;
+  const hint = `${mayBePattern ? 'Before a pattern that begins with -, put -e. ' : (excessHint ?? '')}${helpHint(command)}`;
   return new UsageError(meant === undefined ? message : `${message}; did you mean ${meant}?`, hint);
 }

@@ -1,4 +1,5 @@
 /** Prints the hits of a log query, and with `--follow` those that come later. */
+import { isLogboomError } from '../../base/errors.js';
 import type { Hit, QueryTailPage } from '../../client/index.js';
 import { formatCount } from '../common/format.js';
 import type { ContextGroups } from './context-groups.js';
@@ -31,7 +32,8 @@ export async function printLogQuery(run: QueryRun, query: LogQuery): Promise<num
   } catch (error) {
     // An interrupt is the ordinary end of following.
     if (!follow || !run.context.signal.aborted) {
-      if (follow) printing.tellHowToGoOn();
+      const isTokenRefused = isLogboomError(error) && error.reason === 'PAGE_TOKEN_INVALID';
+      if (follow && !isTokenRefused) printing.tellHowToGoOn();
       throw error;
     }
   }
@@ -133,11 +135,14 @@ class Printing {
   tellHowToGoOn(): void {
     const run = this.#run;
     const { reverse, follow } = run.options;
+    const { format, messagePalette } = run.context;
+    // Also with raw lines, which have no other place for a token.
+    const tell = (text: string): void => (format === 'json' ? undefined : run.context.note(messagePalette.dim(text)));
     // With the times as instants: `10m` will mean another one.
     if (this.#pageToken !== undefined)
-      run.remark(`more with --page-token ${this.#pageToken}${run.timeFlags}${reverse ? ' --reverse' : ''}`);
-    else if (follow && this.#tailToken !== undefined) run.remark(`what comes later: --tail-token ${this.#tailToken}`);
-    else if (follow && this.count > 0) run.remark('no token begins exactly here: --limit ended within a portion');
+      tell(`more with --page-token ${this.#pageToken}${run.timeFlags}${reverse ? ' --reverse' : ''}`);
+    else if (follow && this.#tailToken !== undefined) tell(`what comes later: --tail-token ${this.#tailToken}`);
+    else if (follow && this.count > 0) tell('no token begins exactly here: --limit ended within a portion');
   }
 
   /** @param areLast no hit comes after these */

@@ -199,7 +199,10 @@ async function hintOf(error: LogboomError, { client, lastQuery, options }: Query
   const { reason, facts } = error;
   if ('line' in facts && 'column' in facts) return pointAt(lastQuery, Number(facts['line']), Number(facts['column']));
   if ('shard' in facts && !options.partial) return 'With --partial the rest is shown, and what is missing is told.';
-  if (reason === 'STREAM_NOT_FOUND') return (await suggestName(client, error, 'topic')) ?? 'See `logboom topic list`.';
+  if (reason === 'STREAM_NOT_FOUND')
+    return (
+      (await suggestName(client, error, 'topic')) ?? 'The topic comes before the pattern. See `logboom topic list`.'
+    );
   if (reason === 'DEADLINE_EXCEEDED')
     return 'Narrow the query with --since or with labels, or allow more: --deadline, and query.timeoutMs of the server.';
   if (reason.startsWith('PAGE_TOKEN_'))

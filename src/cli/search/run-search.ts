@@ -16,6 +16,7 @@ import type { QueryCommandOptions, QueryRun } from './query-run.js';
 export interface SearchOptions extends QueryCommandOptions {
   readonly regexp?: readonly string[];
   readonly extendedRegexp?: boolean;
+  readonly fixedStrings?: boolean;
   readonly ignoreCase?: boolean;
   readonly wordRegexp?: boolean;
   readonly lineRegexp?: boolean;
@@ -56,9 +57,15 @@ export async function runSearch(
     const searched = topics ?? (await expandGlobs(run, names));
     if (options.quiet) found = await findFirst(run, search);
     else found = await (options.count ? printCounts(run, search, searched) : printMatches(run, search, options));
+    const mayBeRegexp = !options.extendedRegexp && !options.fixedStrings && patterns.texts.some(looksLikeRegexp);
+    if (found === 0 && mayBeRegexp && !options.quiet && io.stderr.isTTY === true)
+      run.remark('the pattern was taken as plain text; for a regular expression, add -E');
   });
   if (found === 0 && !options.follow) throw new NoMatch();
 }
+
+/** Plain grep takes these as operators. */
+const looksLikeRegexp = (text: string): boolean => /^\^|\$$|\.[*+]|[|[]|\\[bdsw<]/.test(text);
 
 function patternsOf(pattern: string | undefined, options: SearchOptions): Patterns {
   if (pattern === undefined && options.regexp === undefined)

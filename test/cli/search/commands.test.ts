@@ -69,6 +69,9 @@ describe('search', () => {
     ['web#1 x', 'give the name of the topic'],
     ['web', 'missing required argument pattern'],
     ['web -z', 'put -e'],
+    ['web x --max-count=1', 'did you mean --limit?'],
+    ['web connection refused', 'quotes around a pattern'],
+    ['timeout web', 'The topic comes before the pattern'],
     ['web -e a b', 'neither a pattern nor a topic'],
     ['web -E (a)\\1', '^'],
     ['web x --label host!=a', 'KEY=VALUE'],
@@ -79,6 +82,15 @@ describe('search', () => {
     const { code, errors } = await run(['search', ...args.split(' ')]);
     expect(errors).toContain(message);
     expect(code).toBe(2);
+  });
+
+  test('a terminal is told when a pattern without matches looks like a regular expression', async () => {
+    const errorsOf = async (...args: string[]): Promise<string> =>
+      (await run(['search', 'web', ...args], { errorTerminal: true })).errors;
+    expect(await errorsOf('error.*disk')).toContain('add -E');
+    expect(await errorsOf('-F', 'error.*disk')).not.toContain('-E');
+    expect(await errorsOf('absent')).not.toContain('-E');
+    expect(await run(['search', 'web', 'error.*disk'])).toMatchObject({ code: 1, errors: '' });
   });
 
   test('all matches come, and a limit tells how to go on', async () => {
@@ -168,6 +180,15 @@ describe('following', () => {
     await fill('live', ['skip', 'new 1']);
     const token = /what comes later: --tail-token (\S+)/.exec(errors)?.[1] ?? '';
     expect(await search('live', '-v', 'skip', '--tail-token', token, '-m1')).toEqual(['new 1']);
+  });
+
+  test('tells its token also after raw lines, and never one that was refused', async () => {
+    const raw = follow(['search', 'web', 'disk', '-f', '-o', 'raw']);
+    await raw.shows('error: disk\n');
+    expect((await raw.stop()).errors).toContain('what comes later: --tail-token ');
+    expect((await run(['query', '{topic="many"}', '--limit=1', '-oraw'])).errors).toContain('more with --page-token ');
+    const refused = await run(['search', 'web', 'disk', '--tail-token', 'wrong']);
+    expect(refused.errors).toMatch(/^error: The tail token is not valid/);
   });
 
   test('fails when records are gone, and with --partial says so and goes on', async () => {
