@@ -58,13 +58,16 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
   if (lineFilters.has(at(-1)) || ['=', '=~', 'pattern', 'regexp', 'line_format'].includes(at(-1))) {
     return 'Write a string here: "text" or `text`.';
   }
-  if (found?.kind === 'string' && comparisons.has(at(-1))) return 'Text is compared with =, !=, =~ or !~.';
+  if (found?.kind === 'string' && comparisons.has(at(-1))) {
+    return 'Text is compared with =, !=, =~ or !~. A number has no quotes: status >= 500.';
+  }
   if (lacksRange && (at(0) === ')' || !found)) return `${before[rangeFunction]} needs a range, such as [5m].`;
   if (at(0) === 'and' && tokens[index + 1]?.kind === 'string') return 'To require both, write |= "one" |= "other".';
   if (at(-1) === 'and' && found?.kind === 'string') return 'To require both, write |= "one" |= "other".';
   if (found?.kind === 'string') return 'A line filter is written |= "text".';
   if (at(-1) === 'by' || at(-1) === 'without') return 'The names go in parentheses: by (name, other).';
   if (vectorFunctions.has(at(-1))) return 'Its argument goes in parentheses.';
+  if (found?.kind === 'word' && at(-1) === '}') return `To search for text, write |= ${excerpt(at(0))}.`;
   const count = (text: string): number => before.filter((each) => each === text).length;
   if (!found && count('(') > count(')')) return 'A ")" is missing.';
   return 'See docs/logql.md for the syntax.';

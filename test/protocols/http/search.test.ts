@@ -129,6 +129,7 @@ it('names what is wrong with a request', async () => {
     [{ query, since: '10' }, 'since'],
     [{ query, until: '1h', until_unix_nanos: '1' }, 'until_unix_nanos'],
     [{ query, step: '5' }, 'step'],
+    [{ query, step: '5s' }, 'since'],
     [{ query, follow: '', limit: '1' }, 'limit'],
     [{ query, tail_token: 'x' }, 'tail_token'],
     [{ query: 'vector(1)', format: 'lines' }, 'format'],

@@ -235,6 +235,8 @@ describe('refusals', () => {
     ['{app="web",⌖}', '{name="value"'],
     ['{app="web"⌖', 'end of the query'],
     ["{app=⌖'web'}", 'Single quotes'],
+    ['{app="web"} ⌖error', 'write |= "error"'],
+    ['{} | status >= ⌖"500"', 'A number has no quotes'],
     ['{app="😀"} |= ⌖“web”', 'typographic'],
     ['{⌖service.name="web"}', 'as service_name'],
     ['{} |= ⌖"web', 'not closed'],

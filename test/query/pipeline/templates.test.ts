@@ -134,6 +134,7 @@ describe('line_format', () => {
   it.each([
     ['QUERY_NOT_SUPPORTED', '"a" {{ .a | sha1sum }}', 'sha1sum', 'function sha1sum'],
     ['QUERY_NOT_SUPPORTED', '{{ upper constructor }}', 'constructor', 'function constructor'],
+    ['QUERY_NOT_SUPPORTED', '{{ status }}', 'status', 'write .status'],
     ['QUERY_NOT_SUPPORTED', '{{ template "x" }}', 'template', 'action template'],
     ['QUERY_NOT_SUPPORTED', '{{ __timestamp__.Unix }}', '.Unix', 'method .Unix'],
     ['QUERY_INVALID', 'a {{ .a', '{{', 'without }}'],

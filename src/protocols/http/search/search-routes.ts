@@ -59,11 +59,14 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
   const [, pageToken, firstMs] = /^(.*?)(?:~(\d{1,15}))?$/s.exec(query.text('page_token') ?? '') ?? [];
   const nowMs = firstMs === undefined ? Math.floor(searches.parts.environment.clock.wallMs()) : Number(firstMs);
   const time = timeOf(query, nowMs);
+  const stepMs = stepMsOf(query);
+  if (stepMs !== undefined && time.fields.startUnixNanos === undefined)
+    throw badParameter('since', 'is needed with step');
   const { messages, rest } = await searches.query(exchange, {
     query: needed(query, 'query'),
     topics: query.list('topic'),
     ...time.fields,
-    stepMs: stepMsOf(query),
+    stepMs,
     direction: isSet(query, 'reverse') ? 1 : 0,
     limit: query.count('limit', uint32Max),
     pageToken,

@@ -341,7 +341,8 @@ class Compiler {
   }
 
   #unsupported({ text, offset }: Token, what: string): Error {
-    const problem = `The template ${what} ${text} is not supported. docs/logql.md lists what is.`;
+    const label = what === 'function' ? ` For a label, write .${text} with the dot.` : '';
+    const problem = `The template ${what} ${text} is not supported. docs/logql.md lists what is.${label}`;
     return invalidQuery(this.#place.text, this.#positionOf(offset), problem, 'QUERY_NOT_SUPPORTED');
   }
 
