@@ -67,24 +67,19 @@ export function logQueryOf(topics: readonly string[], labels: LabelChoices, patt
 const timeMsMax = 9_223_372_036_854;
 
 /**
- * The metric queries that count a log query's hits by topic from `sinceMs` up to `untilMs`, each with the time to evaluate it at. A
- * range is at most 292 years, which is half of all event times.
+ * The metric query that counts a log query's hits by topic from `sinceMs` up to `untilMs`, with the time to evaluate it at. Undefined when no
+ * record can have such a time.
  */
-export function countQueriesOf(
+export function countQueryOf(
   logQuery: string,
   sinceMs = -timeMsMax,
   untilMs = timeMsMax,
-): { readonly query: string; readonly endNanos: bigint }[] {
-  const [fromMs, toMs] = [Math.max(sinceMs, -timeMsMax), Math.min(untilMs, timeMsMax)];
-  const windows: [number, number][] = [
-    [Math.max(fromMs, 0), toMs],
-    [fromMs, Math.min(toMs, 0)],
-  ];
-  return windows
-    .filter(([startMs, endMs]) => startMs < endMs)
-    .map(([startMs, endMs]) => ({
-      query: `sum by (topic) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,
-      // A range has its end and lacks its start; --since and --until are the other way round.
-      endNanos: BigInt(endMs) * 1_000_000n - 1n,
-    }));
+): { readonly query: string; readonly endNanos: bigint } | undefined {
+  const [startMs, endMs] = [Math.max(sinceMs, -timeMsMax), Math.min(untilMs, timeMsMax)];
+  if (startMs >= endMs) return undefined;
+  return {
+    query: `sum by (topic) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,
+    // A range has its end and lacks its start; --since and --until are the other way round.
+    endNanos: BigInt(endMs) * 1_000_000n - 1n,
+  };
 }

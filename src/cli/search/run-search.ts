@@ -5,7 +5,7 @@ import type { CommandIo } from '../common/io.js';
 import { ContextGroups, contextLinesMax } from './context-groups.js';
 import { jsonLine } from './hit-output.js';
 import { printLogQuery } from './log-query.js';
-import { countQueriesOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicNames } from './logql.js';
+import { countQueryOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicNames } from './logql.js';
 import type { LabelChoices } from './logql.js';
 import { loadMatcher } from './matcher.js';
 import type { Matcher } from './matcher.js';
@@ -135,14 +135,16 @@ const namesSeveral = (names: readonly string[]): boolean => names.length > 1 || 
 async function printCounts(run: QueryRun, search: Search, searched: readonly string[]): Promise<number> {
   const { context, options } = run;
   const counts = new Map(searched.map((topic) => [topic, 0]));
-  for (const { query, endNanos } of countQueriesOf(search.query, options.since, options.until)) {
+  const counting = countQueryOf(search.query, options.since, options.until);
+  if (counting) {
+    const { query, endNanos } = counting;
     run.begin(query);
     const request = { ...run.request, topics: search.topics, startNanos: undefined, endNanos };
     const { series, stats } = await run.awaited(run.client.search.metrics(query, request));
     run.count(stats);
     for (const { labels, values } of series) {
       const topic = labels['topic'] ?? '';
-      counts.set(topic, Math.min((counts.get(topic) ?? 0) + (values[0] ?? 0), options.limit ?? Infinity));
+      counts.set(topic, Math.min(values[0] ?? 0, options.limit ?? Infinity));
     }
   }
   const total = [...counts.values()].reduce((sum, count) => sum + count, 0);

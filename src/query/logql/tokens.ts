@@ -161,7 +161,8 @@ function quantity(query: string, position: number, text: string): Token {
     }
     const nanos = durationNanos(text.replace(/^-/, ''));
     if (nanos !== undefined) {
-      if (nanos >= 2n ** 63n) throw invalidQuery(query, position, 'A duration is at most 292 years. Shorten it.');
+      // Enough for one range to cover all event times.
+      if (nanos > 2n ** 64n) throw invalidQuery(query, position, 'A duration is at most 584 years. Shorten it.');
       return { kind: 'duration', text, position, value: text.startsWith('-') ? -nanos : nanos };
     }
   }

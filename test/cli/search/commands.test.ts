@@ -129,6 +129,11 @@ describe('search', () => {
     ]);
   });
 
+  test('a count of all times reads each record once', async () => {
+    const last = jsonOf(await run(['search', 'web-old', '-c', 'error', '-o', 'json', '--explain'])).at(-1);
+    expect(last).toMatchObject({ hits: 2, explain: { requests: 1, records_scanned: 2 } });
+  });
+
   test('topics are completed after a comma', async () => {
     expect(linesOf(await run(['__complete', '--', 'search', 'odd,we']))).toEqual(['odd,web', 'odd,web-old']);
   });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Histogram } from '../../../src/cli/search/histogram.js';
-import { countQueriesOf, labelChoices, logQueryOf, regexpOfGlob } from '../../../src/cli/search/logql.js';
+import { countQueryOf, labelChoices, logQueryOf, regexpOfGlob } from '../../../src/cli/search/logql.js';
 import { loadMatcher } from '../../../src/cli/search/matcher.js';
 import type { Patterns } from '../../../src/cli/search/patterns.js';
 import { pointAt } from '../../../src/cli/search/query-run.js';
@@ -77,11 +77,11 @@ test.each([
 });
 
 test('a count of all times is valid LogQL', () => {
-  const queries = countQueriesOf('{topic="web"}');
-  expect(queries.map(({ query }) => parseQuery(query).type)).toEqual(['aggregation', 'aggregation']);
-  expect(countQueriesOf('{}', 1000, 3000)).toEqual([
-    { query: 'sum by (topic) (count_over_time({} [2000ms]))', endNanos: 2_999_999_999n },
-  ]);
+  expect(parseQuery(countQueryOf('{topic="web"}')?.query ?? '').type).toBe('aggregation');
+  expect(countQueryOf('{}', 1000, 3000)).toEqual({
+    query: 'sum by (topic) (count_over_time({} [2000ms]))',
+    endNanos: 2_999_999_999n,
+  });
 });
 
 test('the caret stands below its character, after wide and escaped ones too', () => {

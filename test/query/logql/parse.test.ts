@@ -256,7 +256,7 @@ describe('refusals', () => {
     ['rate({} [⌖$__auto])', '"$__auto" is a variable'],
     ['rate({} [⌖5])', 'such as [5m]'],
     ['rate({} [⌖0s])', 'longer than 0'],
-    ['rate({} [⌖300y])', '292 years'],
+    ['rate({} [⌖600y])', '584 years'],
     ['rate({}⌖)', 'needs a range'],
     ['sum(rate({} | unwrap a⌖) [1m])', 'needs a range'],
     ['sum(rate({}[1m])⌖', '")" is missing'],
