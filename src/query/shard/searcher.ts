@@ -1,4 +1,5 @@
 /** Searches a range of one local shard. The main thread chooses and loads; workers read the index and the records. */
+import { Budget } from '../../api/common/budget.js';
 import { linkAbort, orAborted } from '../../base/abort.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { Clock } from '../../base/ports/clock.js';
@@ -34,6 +35,11 @@ export interface SearcherOptions {
 
 const mib = 2 ** 20;
 const loadBytes = mib;
+/**
+ * Of all searches. A load of many small batches costs the main thread some 10 ms, and those that end together do so in one turn of
+ * the event loop.
+ */
+const loadsAtOnce = 3;
 /** Uncompressed bytes of a task. Within these bounds it is sized to take `taskMs`, since other queries wait behind it. */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
@@ -42,6 +48,7 @@ const progressMs = 100;
 
 export class Searcher implements ShardSearcher {
   readonly #options: SearcherOptions;
+  readonly #loads = new Budget(loadsAtOnce);
 
   constructor(options: SearcherOptions) {
     this.#options = options;
@@ -56,8 +63,15 @@ export class Searcher implements ShardSearcher {
     signal.throwIfAborted();
     const stop = new AbortController();
     const unlink = linkAbort(stop, signal);
+    const inTurns: LocalShard = {
+      stream: () => shard.stream(),
+      load: async (part, storedBytesMax) => {
+        const release = await this.#loads.acquire(1, stop.signal);
+        return shard.load(part, storedBytesMax).finally(release);
+      },
+    };
     try {
-      return await new Search(this.#options, shard, search, stop, onProgress).run(range);
+      return await new Search(this.#options, inTurns, search, stop, onProgress).run(range);
     } finally {
       unlink();
     }
