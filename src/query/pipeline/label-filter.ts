@@ -3,7 +3,7 @@ import type { Requirements } from '../common/records.js';
 import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
 import { both, compileMatcher, equalitiesOf } from './matcher.js';
 import type { CompiledStage, Failure, Fields, Known, Place, Verdict, View } from './stage.js';
-import { addFailure, compilationOf, errorLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
+import { addFailure, compilationOf, failureLabel, isErrorLabel, Layer } from './stage.js';
 import { parseBytes, parseDurationSeconds, parseNumber } from './units.js';
 
 const conversions = {
@@ -117,7 +117,7 @@ function combine(operator: 'and' | 'or', left: Condition, right: Condition): Con
   };
 }
 
-/** A record that has failed passes every comparison: only a text filter can remove it. */
+/** A value that cannot be converted passes, with an error. An error of an earlier stage makes no difference. */
 function compileComparison(filter: LabelFilter & { readonly type: 'number' | 'duration' | 'bytes' }): Condition {
   const { name, value } = filter;
   const { parse, what } = conversions[filter.type];
@@ -125,9 +125,9 @@ function compileComparison(filter: LabelFilter & { readonly type: 'number' | 'du
   return {
     holds(subject) {
       const text = subject.label(name);
-      const number = text === '' ? undefined : parse(text);
-      if (number !== undefined && compare(number, value)) return true;
-      if (number !== undefined || text === '') return subject.label(errorLabel) !== '';
+      if (text === '') return false;
+      const number = parse(text);
+      if (number !== undefined) return compare(number, value);
       subject.fail({ error: 'LabelFilterErr', details: `the value of ${name} is not ${what}` });
       return true;
     },
@@ -135,7 +135,7 @@ function compileComparison(filter: LabelFilter & { readonly type: 'number' | 'du
       const text = known(name);
       const number = text === undefined ? undefined : parse(text);
       if (number !== undefined && compare(number, value)) return 'all';
-      return (number !== undefined || text === '') && known(errorLabel) === '' ? 'none' : 'some';
+      return number !== undefined || text === '' ? 'none' : 'some';
     },
     canFail: true,
   };

@@ -120,7 +120,6 @@ export function compares(name: string, operator: Comparison, limit: string, conv
   return {
     text: `${name} ${operator} ${limit}`,
     passes(row) {
-      if (row.get('__error__') !== '') return true;
       if (row.get(name) === '') return false;
       const value = convert(row.get(name), conversion);
       if (value === undefined) row.fail('LabelFilterErr');

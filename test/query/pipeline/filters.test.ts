@@ -117,13 +117,19 @@ describe('label filters', () => {
   });
 
   it('passes a value that it cannot convert, with an error that only a text filter removes', () => {
-    expect(labelsOf(run('| method > 1 | took > 1B | status < 1', '', labels))).toEqual({
+    expect(labelsOf(run('| method > 1 | took > 1B | status > 1', '', labels))).toEqual({
       ...labels,
       __error__: 'LabelFilterErr',
       __error_details__: 'the value of method is not a number',
     });
     expect(run('| method > 1 | __error__ = ""', '', labels)).toBeUndefined();
     expect(run('| method > 1 and __error__ = ""', '', labels)).toBeUndefined();
+  });
+
+  it('compares also when an earlier stage has failed', () => {
+    expect(run('| json | status >= 500', 'not JSON')).toBeUndefined();
+    expect(run('| method > 1 | status < 1', '', labels)).toBeUndefined();
+    expect(labelsOf(run('| json | status > 1', 'not JSON', labels))).toMatchObject({ __error__: 'JSONParserErr' });
   });
 
   it('does not take a stored label for an error', () => {

@@ -134,7 +134,7 @@ describe('judge', () => {
     ['| keep app, code', 'some'],
     ['| app > 1', 'some'],
     ['| json | other="x"', 'some'],
-    ['| json | code < 500', 'some'],
+    ['| json | code < 500', 'none'],
     ['| label_format app="web" | app="web"', 'some'],
   ])('%s: %s', (query, verdict) => {
     const labels = new Map(Object.entries({ app: 'api', code: '503' }));
