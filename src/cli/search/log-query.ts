@@ -128,7 +128,10 @@ class Printing {
       run.remark([`${formatCount(this.count)} ${this.count === 1 ? 'match' : 'matches'}`, ...span].join(', '));
     }
     if (this.#query.isTerse && !options.follow && context.io.stderr.isTTY !== true) return;
-    if (this.count === 0 && !options.follow) run.remark(`no matches${run.timeFlags && ` with${run.timeFlags}`}`);
+    if (this.count === 0 && !options.follow) {
+      const nothing = ': no topic that you may read has records and fits; see `logboom topic list`';
+      run.remark(`no matches${run.searchedNothing ? nothing : run.timeFlags && ` with${run.timeFlags}`}`);
+    }
     this.tellHowToGoOn();
   }
 

@@ -76,6 +76,15 @@ export class QueryRun {
     return this.#queries.at(-1) ?? '';
   }
 
+  get isIncomplete(): boolean {
+    return this.#gaps.size > 0;
+  }
+
+  /** As when a selector names a topic that is misspelt, or that the token may not read. */
+  get searchedNothing(): boolean {
+    return this.#pages.every(({ shards }) => shards === 0) && !this.isIncomplete;
+  }
+
   /** To be called before a query is sent. */
   begin(query: string): void {
     this.#queries.push(query);

@@ -60,6 +60,9 @@ export async function runSearch(
     const mayBeRegexp = !options.extendedRegexp && !options.fixedStrings && patterns.texts.some(looksLikeRegexp);
     if (found === 0 && mayBeRegexp && !options.quiet && io.stderr.isTTY === true)
       run.remark('the pattern was taken as plain text; for a regular expression, add -E');
+    // A script must not take this for the exit code that says that there is no such line.
+    if (found === 0 && run.isIncomplete && !options.follow)
+      throw new CommandError('INCOMPLETE', 'nothing was found, but not all records could be searched');
   });
   if (found === 0 && !options.follow) throw new NoMatch();
 }

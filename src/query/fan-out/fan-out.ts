@@ -84,7 +84,7 @@ class QueryRuns {
     );
     this.#seconds = metrics.histogram(
       'logboom_query_duration_seconds',
-      'Time of such a call, with its wait for a turn.',
+      'Time of a call of Query or ListSources, including its wait for query.concurrent.',
       [...latencyBoundsSeconds, 30, 60],
     );
     this.#scannedBytes = metrics.counter(

@@ -173,7 +173,13 @@ class FilteredTail {
     for (let fromSeq = slices[0]?.window.fromSeq ?? 0; fromSeq < toSeq;) {
       const batches = slices.filter(({ window }) => window.toSeq > fromSeq);
       const input = { query, topic, shard, batches, range: { fromSeq, toSeq }, bytesMax: messageBytes };
-      const { hits, nextSeq } = await this.#parts.workers.run(filterTask, input, [], this.#ended.signal);
+      const filtering = this.#parts.workers.run(filterTask, input, [], this.#ended.signal);
+      const { hits, nextSeq } = await filtering.catch((error: unknown) => {
+        if (this.#ended.signal.aborted || !isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
+        // Clients resume after a deadline, and would meet the same records again.
+        const { timeoutMs } = this.#parts.configuration.query;
+        throw limitExceeded('query.timeoutMs', timeoutMs, 'The filter is too slow for these records', 'Simplify it.');
+      });
       fromSeq = nextSeq;
       this.#positions.set(stream, { stream, epoch, seq: nextSeq });
       if (hits.length > 0) await this.#send(hits);

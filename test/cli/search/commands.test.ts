@@ -212,6 +212,15 @@ describe('following', () => {
     expect((await partial.stop()).code).toBe(0);
   });
 
+  test('with --partial, does not say "no match" of records that it could not search', async () => {
+    await fill('lost', ['x', 'x']);
+    const last = jsonOf(await run(['search', 'lost', 'x', '-m', '1', '-o', 'json'])).at(-1);
+    await server.client.topics.delete('lost');
+    const rest = await run(['search', 'lost', 'x', '--partial', '--page-token', String(last?.['next_page_token'])]);
+    expect(rest.errors).toContain('not all records could be searched');
+    expect(rest.code).toBe(2);
+  });
+
   test('shows the lines after a match when they come', async () => {
     await fill('trace', [{ value: 'panic', labels: { host: 'a' } }]);
     const following = follow(['search', 'trace', 'panic', '-fA2']);
@@ -235,7 +244,16 @@ describe('query', () => {
     const flags = /more with (.*)/.exec(first.errors)?.[1]?.split(' ') ?? [];
     const second = await run(['query', '# newest\n{topic="many"}', '--limit', '1', ...flags]);
     expect(first.text + second.text).toBe('line 29\nline 28\n');
-    expect(await run(['query', '{topic="none"}'])).toMatchObject({ code: 0, text: '', errors: 'no matches\n' });
+    expect(await run(['query', '{topic="none"}'])).toMatchObject({
+      code: 0,
+      text: '',
+      errors: 'no matches: no topic that you may read has records and fits; see `logboom topic list`\n',
+    });
+    expect(await run(['query', '{topic="web"} |= "none"'])).toMatchObject({
+      code: 0,
+      text: '',
+      errors: 'no matches\n',
+    });
   });
 
   test('prints the values of a metric query', async () => {
