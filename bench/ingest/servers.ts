@@ -58,7 +58,12 @@ export async function startLogboom(parentDirectory: string, nodeFlags: readonly 
 export async function startVictoriaLogs(parentDirectory: string): Promise<Server> {
   const directory = await mkdtemp(path.join(parentDirectory, 'victoria-logs-bench-'));
   const address = `127.0.0.1:${await freePorts(1)}`;
-  const flags = [`-httpListenAddr=${address}`, `-storageDataPath=${directory}`, '-loggerLevel=ERROR', '-search.maxQueryDuration=5m'];
+  const flags = [
+    `-httpListenAddr=${address}`,
+    `-storageDataPath=${directory}`,
+    '-loggerLevel=ERROR',
+    '-search.maxQueryDuration=5m',
+  ];
   const child = spawn(programOf('victoria-logs'), flags, { stdio: ['ignore', 'ignore', 'inherit'] });
   const exited = once(child, 'exit');
   const ask = async (route: string): Promise<string> =>

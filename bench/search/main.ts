@@ -6,7 +6,7 @@ import { LogboomClient } from '../../src/client/index.js';
 import { loadOf, send } from '../ingest/requests.js';
 import { apiPortOf, awaitIndex, logboomUrl, startVictoriaLogs, topic } from '../ingest/servers.js';
 import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
-import { newestWorkload, workloadsOf, type Answer, type Question, type Workload } from './questions.js';
+import { workloadsOf, type Answer, type Question, type Workload } from './questions.js';
 
 const usage = `usage: npm run bench:search -- CORPUS [--copies N] [--no-peer] [--directory DIR] [--profile DIR]
 CORPUS is a directory of plain log files, with those of Loghub's HDFS. With --copies it is then stored N times.
@@ -64,11 +64,11 @@ function askVictoriaLogs(url: string): Ask {
   };
 }
 
-async function medianMs(
+async function timesOf(
   ask: Ask,
   { questions }: Workload,
   expectedOf: (question: Question) => Answer,
-): Promise<number> {
+): Promise<{ medianMs: number; text: string }> {
   const timesMs: number[] = [];
   for (const question of questions) {
     const startedMs = performance.now();
@@ -77,7 +77,8 @@ async function medianMs(
     deepStrictEqual(answer, expectedOf(question));
   }
   const timed = timesMs.slice(1).toSorted((a, b) => a - b);
-  return timed[timed.length >> 1] ?? Number.NaN;
+  const medianMs = timed[timed.length >> 1] ?? Number.NaN;
+  return { medianMs, text: `${medianMs.toFixed(1)} ms (first ${timesMs[0]?.toFixed(0)})` };
 }
 
 /** A page has 100 lines; a count grows with the copies. */
@@ -106,13 +107,10 @@ async function measure(stored: number, peer: Ask | undefined): Promise<void> {
 
 async function timeWorkloads(stored: number, peer: Ask | undefined): Promise<void> {
   for (const workload of workloads) {
-    const isSlow = stored > 1 && workload.name !== newestWorkload;
-    const asked = isSlow ? { ...workload, questions: workload.questions.slice(0, 4) } : workload;
-    const ownMs = await medianMs(askLogboom(node), asked, (question) => expectedAt(stored, question));
-    const peerMs = peer && (await medianMs(peer, asked, (question) => question.expectedOfPeer ?? question.expected));
-    const beside =
-      peerMs === undefined ? '' : `, VictoriaLogs ${peerMs.toFixed(1)} ms, ratio ${(ownMs / peerMs).toFixed(3)}`;
-    console.log(`  ${workload.name.padEnd(28)} ${ownMs.toFixed(1)} ms${beside}`);
+    const own = await timesOf(askLogboom(node), workload, (question) => expectedAt(stored, question));
+    const other = peer && (await timesOf(peer, workload, (question) => question.expectedOfPeer ?? question.expected));
+    const beside = other ? `, VictoriaLogs ${other.text}, ratio ${(own.medianMs / other.medianMs).toFixed(3)}` : '';
+    console.log(`  ${workload.name.padEnd(28)} ${own.text}${beside}`);
   }
 }
 

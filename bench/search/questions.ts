@@ -16,12 +16,12 @@ export type Answer = Readonly<Record<string, number>>;
 
 export interface Workload {
   readonly name: string;
-  /** Each is timed once, after one more that is not. */
+  /** The first is timed apart from the others. */
   readonly questions: readonly Question[];
 }
 
-export const newestWorkload = 'newest 100 of a common word';
-const timedRuns = 7;
+/** Times of a few milliseconds vary much more than those of seconds. */
+const timedRuns = { quick: 21, scan: 5, slow: 3 };
 const word = 'error';
 const expression = '(?i)failed password for [a-z]+';
 const all = `{topic="${topic}"}`;
@@ -38,7 +38,7 @@ export function workloadsOf(corpus: string): Workload[] {
     '': Object.values(countsByFile(...flags)).reduce((sum, each) => sum + each, 0),
   });
   const ids = rareIds(ripgrep, corpus);
-  const repeated = (question: Question): Question[] => Array<Question>(timedRuns + 1).fill(question);
+  const repeated = (runs: number, question: Question): Question[] => Array<Question>(runs + 1).fill(question);
   return [
     {
       name: 'a rare id',
@@ -57,7 +57,7 @@ export function workloadsOf(corpus: string): Workload[] {
     },
     {
       name: 'count of a common word',
-      questions: repeated({
+      questions: repeated(timedRuns.scan, {
         logQl: countOf(`|= "${word}"`),
         logsQl: `${word} | count() as n`,
         expected: count('-F', word),
@@ -66,7 +66,7 @@ export function workloadsOf(corpus: string): Workload[] {
     },
     {
       name: 'count of a substring',
-      questions: repeated({
+      questions: repeated(timedRuns.scan, {
         logQl: countOf(`|= "${word.slice(1)}"`),
         logsQl: `*${word.slice(1)}* | count() as n`,
         expected: count('-F', word.slice(1)),
@@ -74,23 +74,23 @@ export function workloadsOf(corpus: string): Workload[] {
     },
     {
       name: 'regular expression',
-      questions: repeated({
+      questions: repeated(timedRuns.slow, {
         logQl: countOf(`|~ "${expression}"`),
         logsQl: `~"${expression}" | count() as n`,
         expected: count(expression),
-      }).slice(0, 4),
+      }),
     },
     {
       name: 'count by label',
-      questions: repeated({
+      questions: repeated(timedRuns.quick, {
         logQl: `sum by (app) (count_over_time(${all} [7d]))`,
         logsQl: '* | stats by (app) count() as n',
         expected: countsByFile('.'),
       }),
     },
     {
-      name: newestWorkload,
-      questions: repeated({
+      name: 'newest 100 of a common word',
+      questions: repeated(timedRuns.quick, {
         logQl: `${all} |= "${word}"`,
         logsQl: `${word} | sort by (_time desc) limit 100`,
         expected: { '': 100 },
@@ -104,7 +104,7 @@ function rareIds(ripgrep: string, corpus: string): string[] {
   const flags = ['--only-matching', '--no-filename', '--sort=path', String.raw`blk_\d{19}\b`, corpus];
   const ids = execFileSync(ripgrep, flags, { encoding: 'utf8', maxBuffer: 2 ** 30 }).split('\n');
   return Array.from(
-    { length: timedRuns + 1 },
-    (_, at) => ids[Math.floor(((at + 0.5) * ids.length) / (timedRuns + 1))] ?? '',
+    { length: timedRuns.quick + 1 },
+    (_, at) => ids[Math.floor(((at + 0.5) * ids.length) / (timedRuns.quick + 1))] ?? '',
   );
 }

@@ -4,7 +4,7 @@ import type { Gap } from '../../proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import type { Query } from '../common/syntax.js';
 import { planTask } from '../shard/pool-tasks.js';
-import { listShards, type ListingParts, type ListingRequest, type ShardListing } from './shard-listing.js';
+import { listShards, topicsOf, type ListingParts, type ListingRequest, type ShardListing } from './shard-listing.js';
 import type { PinnedShard } from './shards.js';
 
 type PlanParts = Pick<QueryParts, 'workers'>;
@@ -28,15 +28,18 @@ export async function matchingShards(
 ): Promise<MatchingShards> {
   const { shards, gaps } = await listShards(parts, request, context);
   const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
-  const plan = await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal);
+  // A worker's answer takes about a millisecond, which shows in a query that the index answers.
+  const topics =
+    topicsOf(request.query)?.map((topic) => [topic]) ??
+    (await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal)).topics;
   const of = <Item extends PinnedShard | Gap>(items: readonly Item[], names: readonly string[]): Item[] => {
     const wanted = new Set(names);
     return items.filter(({ topic }) => wanted.has(topic));
   };
-  const matching = plan.topics.flat();
+  const matching = topics.flat();
   return {
     shards: of(shards, matching),
     gaps: of(gaps, [...matching, '']),
-    byLeaf: plan.topics.map((names) => of(shards, names)),
+    byLeaf: topics.map((names) => of(shards, names)),
   };
 }

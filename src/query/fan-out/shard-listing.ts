@@ -65,8 +65,8 @@ export async function listShards(
   return lister.listing();
 }
 
-/** Undefined unless every selector has an equality on `topic`. */
-function topicsOf(query: Query): string[] | undefined {
+/** That of each selector; undefined unless every one has an equality on `topic`. */
+export function topicsOf(query: Query): string[] | undefined {
   const logs = query.type === 'log' ? [query] : leavesOf(query).map(({ log }) => log);
   const names = logs.map(({ selector }) => selector.find((each) => each.name === topicLabel && each.operator === '='));
   return names.every((each) => each !== undefined) ? names.map(({ value }) => value) : undefined;

@@ -1,5 +1,5 @@
 /** What filters are asked, for the requirements of a query. */
-import type { Literal, Requirements } from '../common/records.js';
+import { topicLabel, type Literal, type Requirements } from '../common/records.js';
 import { KeySet, viewOf } from './keys.js';
 
 /** Of each group, a filter must hold all keys of one member. */
@@ -19,7 +19,10 @@ export function needlesOf(requirements: Requirements, hasFoldingLetters: boolean
 function makeNeedles({ literals, fields }: Requirements, hasFoldingLetters: boolean): Needles {
   return [
     ...literals.map((group) => group.map((literal) => keysOf((keys) => addLiteral(keys, literal, hasFoldingLetters)))),
-    ...fields.map(({ name, value }) => [keysOf((keys) => keys.addField(name, value))]),
+    // Every block of a shard has the same topic, so asking for it would read a stripe of each file in vain.
+    ...fields
+      .filter(({ name }) => name !== topicLabel)
+      .map(({ name, value }) => [keysOf((keys) => keys.addField(name, value))]),
   ];
 }
 

@@ -1,5 +1,5 @@
 /** Segment files, in worker threads. docs/formats/search-index.md has the layout. Each part is read and checked when it is needed. */
-import { closeSync, openSync, readSync, rmSync } from 'node:fs';
+import { closeSync, openSync, readSync, rmSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { crc32 } from '@node-rs/crc32';
 import type { Block, Segment } from '../common/blocks.js';
@@ -65,9 +65,41 @@ function storedBlockOf(block: BlockContent): StoredBlock {
   return [fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters, stripeBytes, probes];
 }
 
-/** Undefined when the file is gone or damaged. Damage that shows later makes the blocks rule out less. */
-export function readSegment(segment: Segment): Block[] | undefined {
-  return SegmentFile.open(segment.path)?.blocks;
+/** Of directories and summaries as they are encoded; decoded they take about ten times as much. It is enough for 20 GB of logs. */
+const cachedBytesMax = 2 * 2 ** 20;
+/** The files that this thread read last, without their filters. Decoding them again would be most of a count by label. */
+const cached = new Map<string, { readonly version: string; readonly file: SegmentFile }>();
+let lastRead: SegmentFile | undefined;
+
+/**
+ * Undefined when the file is gone or damaged. Damage that shows later makes the blocks rule out less. While the file stays as it
+ * is, the answer may be the same array again.
+ */
+export function readSegment({ path }: Segment): Block[] | undefined {
+  lastRead?.dropStripes();
+  const version = versionOf(path);
+  const known = cached.get(path);
+  cached.delete(path);
+  let bytes = 0;
+  for (const { file } of cached.values()) bytes += file.encodedBytes;
+  for (const [oldest, { file }] of cached) {
+    if (bytes <= cachedBytesMax) break;
+    cached.delete(oldest);
+    bytes -= file.encodedBytes;
+  }
+  if (version === undefined) return undefined;
+  lastRead = known?.version === version ? known.file : SegmentFile.open(path);
+  if (lastRead !== undefined) cached.set(path, { version, file: lastRead });
+  return lastRead?.blocks;
+}
+
+function versionOf(path: string): string | undefined {
+  try {
+    const { ino, size, ctimeMs } = statSync(path);
+    return `${ino} ${size} ${ctimeMs}`;
+  } catch {
+    return undefined;
+  }
 }
 
 /** All of the file, to be written anew with more blocks; undefined when it is gone or damaged. */
@@ -86,6 +118,8 @@ export function readContents(segment: Segment): BlockContent[] | undefined {
 /** Holds no descriptor, so that nobody has to close it. */
 class SegmentFile {
   readonly blocks: FiledBlock[] = [];
+  /** Of what is held decoded, apart from stripes. */
+  encodedBytes: number;
   readonly #path: string;
   readonly #partsStart: number;
   readonly #stripeBytes: number = 0;
@@ -109,7 +143,7 @@ class SegmentFile {
 
   private constructor(path: string, partsStart: number, [, blocks, summariesBytes, checksums]: Directory) {
     this.#path = path;
-    this.#partsStart = partsStart;
+    this.#partsStart = this.encodedBytes = partsStart;
     this.#summariesBytes = summariesBytes;
     this.#checksums = checksums;
     for (const [index, stored] of blocks.entries()) {
@@ -124,10 +158,16 @@ class SegmentFile {
     return this.#stripes.get(stripe);
   }
 
+  dropStripes(): void {
+    this.#stripes.clear();
+  }
+
   summaries(): Summary[] | undefined {
     if (this.#summaries === undefined) {
       const bytes = this.#part(stripeCount, this.#summariesBytes);
-      this.#summaries = { all: bytes && decodeSummaries(bytes) };
+      const decoded = bytes && decodeSummaries(bytes);
+      this.#summaries = { all: decoded?.summaries };
+      this.encodedBytes += decoded?.uncompressedBytes ?? 0;
     }
     return this.#summaries.all;
   }

@@ -31,10 +31,11 @@ export function encodeSummaries(summaries: readonly Summary[], bytesMax: number)
 }
 
 /** @param bytes checked against their checksum */
-export function decodeSummaries(bytes: Uint8Array): Summary[] {
-  const [sets, blocks] = msgpack.unpack(decompressZstd(bytes, uncompressedBytesMax) as Uint8Array) as Stored;
+export function decodeSummaries(bytes: Uint8Array): { summaries: Summary[]; uncompressedBytes: number } {
+  const packed = decompressZstd(bytes, uncompressedBytesMax) as Uint8Array;
+  const [sets, blocks] = msgpack.unpack(packed) as Stored;
   const labelSets = sets.map((pairs): Labels => new Map(pairs));
-  return blocks.map(([sources, attributeNames]) => ({
+  const summaries = blocks.map(([sources, attributeNames]) => ({
     sources: sources?.map(([set, records, valueBytes, minNanos, maxNanos]) => ({
       labels: labelSets[set] as Labels,
       records,
@@ -44,6 +45,7 @@ export function decodeSummaries(bytes: Uint8Array): Summary[] {
     })),
     attributeNames: attributeNames ?? undefined,
   }));
+  return { summaries, uncompressedBytes: packed.length };
 }
 
 function storedOf(summaries: readonly Summary[]): Stored {

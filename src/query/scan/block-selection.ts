@@ -1,6 +1,7 @@
 /** Uses the index: skips blocks, counts from them, and says which are left to scan. */
 import type { Block, Segment, Span } from '../common/blocks.js';
-import type { SeqRange, SourceCount, TimeRange } from '../common/records.js';
+import type { Labels, SeqRange, SourceCount, TimeRange } from '../common/records.js';
+import { timesOf } from '../index/block-content.js';
 import { goalOf } from './goal.js';
 import type { Goal, Subject } from './goal.js';
 import { isBehind, overlap, recordsIn, touches } from './spans.js';
@@ -41,6 +42,12 @@ export function selectBlocks(
   input.segments.forEach((segment, index) => {
     const read = readSegment(segment);
     if (read === undefined) unreadable.push(index);
+    const isWhole = recordsIn(overlap(segment, range)) === recordsIn(segment);
+    if (read !== undefined && isWhole && countsWhole(read, goal)) {
+      work.blocksCounted += read.length;
+      work.recordsDone += recordsIn(segment);
+      return;
+    }
     for (const block of read ?? []) {
       const part = overlap(block, range);
       const verdict = recordsIn(part) === 0 ? 'skipped' : settle(block, recordsIn(part) === recordsIn(block), goal);
@@ -57,6 +64,42 @@ export function selectBlocks(
   });
   const partial = goal.collector?.finish() ?? new Uint8Array(0);
   return { blocks, unreadable, ...work, partial, time: goal.time };
+}
+
+/** Counts all blocks of a segment at once, if all their records count. Most sources are in every block, so that is far less work. */
+function countsWhole(blocks: readonly Block[], { pipeline, collector, time }: Goal): boolean {
+  if (collector === undefined || pipeline.requirements.literals.length > 0) return false;
+  if (!totals.has(blocks)) totals.set(blocks, sumSources(blocks));
+  const sources = totals.get(blocks);
+  const mayHaveAttribute = (name: string): boolean => blocks.some((block) => block.mayHaveAttribute(name));
+  const counts = (source: SourceCount): boolean =>
+    touches(source, time) &&
+    pipeline.judge(source.labels, mayHaveAttribute) === 'all' &&
+    collector.canCount(source, mayHaveAttribute);
+  if (sources === undefined || !sources.every(counts)) return false;
+  for (const source of sources) collector.count(source);
+  return true;
+}
+
+/** They last as long as the blocks are cached. */
+const totals = new WeakMap<readonly Block[], readonly SourceCount[] | undefined>();
+
+/** The blocks of one file share the object of a label set. */
+function sumSources(blocks: readonly Block[]): SourceCount[] | undefined {
+  const sums = new Map<Labels, SourceCount>();
+  for (const block of blocks) {
+    const sources = block.sources();
+    if (sources === undefined) return undefined;
+    for (const source of sources) {
+      const { labels, records, bytes } = source;
+      const sum = sums.get(labels);
+      sums.set(
+        labels,
+        sum ? { labels, records: sum.records + records, bytes: sum.bytes + bytes, ...timesOf([sum, source]) } : source,
+      );
+    }
+  }
+  return [...sums.values()];
 }
 
 type Times = Pick<Span, 'minNanos' | 'maxNanos'>;
@@ -81,8 +124,5 @@ function settle(block: Block, isWhole: boolean, { pipeline, time, collector }: G
     for (const source of sources) collector?.count(source);
     return 'counted';
   }
-  return {
-    minNanos: sources.reduce((least, { minNanos }) => (minNanos < least ? minNanos : least), block.maxNanos),
-    maxNanos: sources.reduce((most, { maxNanos }) => (maxNanos > most ? maxNanos : most), block.minNanos),
-  };
+  return timesOf(sources);
 }

@@ -43,7 +43,7 @@ const loadsAtOnce = 3;
 /** Uncompressed bytes of a task. Within these bounds it is sized to take `taskMs`, since other queries wait behind it. */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
-const selectedBlocksMax = 512;
+const selectedBlocksMax = 2048;
 const progressMs = 100;
 
 export class Searcher implements ShardSearcher {
