@@ -9,9 +9,17 @@ import type { PinnedShard } from './shards.js';
 
 type PlanParts = Pick<QueryParts, 'workers'>;
 
+/** Dashboards, pages and the shards of one query repeat its text. What it parses to depends on nothing else. */
+const parsed = new Map<string, Query>();
+const parsedMax = { queries: 256, length: 2048 };
+
 /** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
 export async function parseInWorker({ workers }: PlanParts, query: string, signal: AbortSignal): Promise<Query> {
+  const known = parsed.get(query);
+  if (known !== undefined) return known;
   const plan = await workers.run(planTask, { query, topics: [] }, [], signal);
+  if (parsed.size >= parsedMax.queries) parsed.clear();
+  if (query.length <= parsedMax.length) parsed.set(query, plan.query);
   return plan.query;
 }
 

@@ -1,5 +1,5 @@
 /** Segment files, in worker threads. docs/formats/search-index.md has the layout. Each part is read and checked when it is needed. */
-import { closeSync, openSync, readSync, rmSync, statSync } from 'node:fs';
+import { closeSync, openSync, readSync, rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import { crc32 } from '@node-rs/crc32';
 import type { Block, Segment } from '../common/blocks.js';
@@ -65,43 +65,6 @@ function storedBlockOf(block: BlockContent): StoredBlock {
   return [fromSeq, toSeq, minNanos, maxNanos, storedBytes, contentBytes, hasFoldingLetters, stripeBytes, probes];
 }
 
-/** Of directories and summaries as they are encoded; decoded they take about ten times as much. It is enough for 20 GB of logs. */
-const cachedBytesMax = 2 * 2 ** 20;
-/** The files that this thread read last, without their filters. Decoding them again would be most of a count by label. */
-const cached = new Map<string, { readonly version: string; readonly file: SegmentFile }>();
-let lastRead: SegmentFile | undefined;
-
-/**
- * Undefined when the file is gone or damaged. Damage that shows later makes the blocks rule out less. While the file stays as it
- * is, the answer may be the same array again.
- */
-export function readSegment({ path }: Segment): Block[] | undefined {
-  lastRead?.dropStripes();
-  const version = versionOf(path);
-  const known = cached.get(path);
-  cached.delete(path);
-  let bytes = 0;
-  for (const { file } of cached.values()) bytes += file.encodedBytes;
-  for (const [oldest, { file }] of cached) {
-    if (bytes <= cachedBytesMax) break;
-    cached.delete(oldest);
-    bytes -= file.encodedBytes;
-  }
-  if (version === undefined) return undefined;
-  lastRead = known?.version === version ? known.file : SegmentFile.open(path);
-  if (lastRead !== undefined) cached.set(path, { version, file: lastRead });
-  return lastRead?.blocks;
-}
-
-function versionOf(path: string): string | undefined {
-  try {
-    const { ino, size, ctimeMs } = statSync(path);
-    return `${ino} ${size} ${ctimeMs}`;
-  } catch {
-    return undefined;
-  }
-}
-
 /** All of the file, to be written anew with more blocks; undefined when it is gone or damaged. */
 export function readContents(segment: Segment): BlockContent[] | undefined {
   const file = SegmentFile.open(segment.path);
@@ -116,7 +79,7 @@ export function readContents(segment: Segment): BlockContent[] | undefined {
 }
 
 /** Holds no descriptor, so that nobody has to close it. */
-class SegmentFile {
+export class SegmentFile {
   readonly blocks: FiledBlock[] = [];
   /** Of what is held decoded, apart from stripes. */
   encodedBytes: number;

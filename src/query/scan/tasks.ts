@@ -2,7 +2,7 @@
 import type { Task } from '../../platform/worker-pool.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
-import { readSegment } from '../index/segment-file.js';
+import { readSegment } from '../index/segment-cache.js';
 import { filterBatches, scanBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
 import { selectBlocks } from './block-selection.js';

@@ -3,7 +3,7 @@ import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { Segment } from '../../../src/query/common/blocks.js';
-import { readSegment } from '../../../src/query/index/segment-file.js';
+import { readSegment } from '../../../src/query/index/segment-cache.js';
 import {
   Comparison,
   appendRandomRecords,

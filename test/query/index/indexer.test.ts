@@ -12,7 +12,7 @@ import type { Workers } from '../../../src/platform/worker-pool.js';
 import type { Segment } from '../../../src/query/common/blocks.js';
 import { localShard } from '../../../src/query/common/local-shard.js';
 import { Indexer } from '../../../src/query/index/indexer.js';
-import { readSegment } from '../../../src/query/index/segment-file.js';
+import { readSegment } from '../../../src/query/index/segment-cache.js';
 import type { SegmentOrder } from '../../../src/query/index/segment-order.js';
 import { writeSegmentTask } from '../../../src/query/index/tasks.js';
 import { BatchReader } from '../../../src/query/records/batch-reader.js';

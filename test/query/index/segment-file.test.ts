@@ -4,7 +4,7 @@ import { basename } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { Block } from '../../../src/query/common/blocks.js';
-import { readSegment } from '../../../src/query/index/segment-file.js';
+import { readSegment } from '../../../src/query/index/segment-cache.js';
 import { parseSegmentName } from '../../../src/query/index/segment-name.js';
 import { writeSegmentTask } from '../../../src/query/index/tasks.js';
 import { rounds } from '../../support/rounds.js';
@@ -101,6 +101,14 @@ describe('a segment file', () => {
         expect(existsSync(segment.path), `byte ${at}`).toBe(false);
       }
     }
+  });
+
+  it('is decoded once while it stays as it is, and read anew when it has changed', async () => {
+    const { segment } = await writeSegment(await temporaryDirectory(), sample);
+    await expect.poll(() => readSegment(segment) === readSegment(segment)).toBe(true);
+    expect(readSegment(segment)?.map(shown)).toEqual(shownSample);
+    writeFileSync(segment.path, Buffer.alloc(readFileSync(segment.path).length));
+    expect(readSegment(segment)).toBeUndefined();
   });
 
   it('is not taken for another, also when it is swapped after it was opened', async () => {

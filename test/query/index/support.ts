@@ -2,7 +2,7 @@ import { Codec } from '../../../src/base/ports/compressor.js';
 import { compressZstd } from '../../../src/platform/worker-zstd.js';
 import type { Block, Segment } from '../../../src/query/common/blocks.js';
 import type { Batch, Requirements } from '../../../src/query/common/records.js';
-import { readSegment } from '../../../src/query/index/segment-file.js';
+import { readSegment } from '../../../src/query/index/segment-cache.js';
 import { writeSegmentTask } from '../../../src/query/index/tasks.js';
 import { writeBigVarint, writeVarint } from '../../../src/base/varint.js';
 
