@@ -216,8 +216,8 @@ export const sourceMutants = {
     patches: [
       replace(
         'src/streams/state/batch-index.ts',
-        'appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs)',
-        'batch.appendTimeMs',
+        'appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) >= timeMs',
+        'batch.appendTimeMs >= timeMs',
       ),
     ],
   },

@@ -52,10 +52,10 @@ test('half-read windows that hold the whole budget do not wait for one another',
   const window = windowOf(Array.from({ length: 100 }, () => 'x'.repeat(300)));
   const senders = await Promise.all([1, 2, 3].map(() => Sender.connect(port)));
   for (const sender of senders) await sender.send(window.subarray(0, 4000));
-  await soon(() => sink.budget.usedBytes).toBeGreaterThan(9000);
+  await soon(() => sink.budget.used).toBeGreaterThan(9000);
   for (const sender of senders) await sender.send(window.subarray(4000));
   await soon(() => senders.map(({ finalAcks }) => finalAcks)).toEqual([[100], [100], [100]]);
-  expect(sink.budget.usedBytes).toBe(0);
+  expect(sink.budget.used).toBe(0);
 });
 
 test('a sender that stalls in a window is cut off, and its memory is free again', async () => {
@@ -63,7 +63,7 @@ test('a sender that stalls in a window is cut off, and its memory is free again'
   const sender = await Sender.connect(port);
   await sender.send(windowOf(['x'.repeat(5000)]).subarray(0, -1));
   await sender.closed;
-  expect([sink.refusals, sink.budget.usedBytes]).toEqual([[expect.stringContaining('ingest.receiveTimeoutMs')], 0]);
+  expect([sink.refusals, sink.budget.used]).toEqual([[expect.stringContaining('ingest.receiveTimeoutMs')], 0]);
 });
 
 test('a sender that stalls in a window is cut off within seconds when another waits for its memory', async () => {
@@ -71,7 +71,7 @@ test('a sender that stalls in a window is cut off within seconds when another wa
   const { sink, port } = await startListener(LumberjackListener, ['--ingest-in-flight-bytes=16KiB'], clock);
   const sender = await Sender.connect(port);
   await sender.send(windowOf(['x'.repeat(5000)]).subarray(0, -1));
-  await soon(() => sink.budget.usedBytes).toBeGreaterThan(0);
+  await soon(() => sink.budget.used).toBeGreaterThan(0);
   await clock.advance(9000);
   expect(sink.refusals).toEqual([]);
   const reserved = sink.budget.acquire(16_384, new AbortController().signal);
