@@ -182,7 +182,12 @@ test('a caller that stops reading loses its turn at the timeout', async () => {
 
 test('the heaviest queries cause no election, and end at their timeout or when their callers leave', async () => {
   const timeoutMs = rounds(4000, 60_000);
-  const { cluster, client } = await clusterWithTopic({ query: { timeoutMs } });
+  // Beside other clusters on two cores, a node can get no processor for half a second whatever it does. One of these queries on
+  // its main thread would keep it for far longer than this. The soak has the default.
+  const electionTimeoutMs = rounds(4000, 500);
+  const { cluster, client } = await clusterWithTopic({ query: { timeoutMs }, cluster: { electionTimeoutMs } });
+  // Balancing the leaders raises a term as an election does.
+  await client.cluster.setSetting('leader-return-delay-ms', '3600000');
   await fill(client, rounds(10_000, 100_000), (seq) => `id=${seq % 10_000} text=${seq.toString(2).repeat(12)}`);
   const terms = async (): Promise<number[][]> =>
     (await client.cluster.partitions()).map(({ replicas }) => replicas.map(({ term }) => term));
