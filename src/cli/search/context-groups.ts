@@ -88,9 +88,13 @@ export class ContextGroups {
 
   async #groupsOfShard(hits: ReadonlyMap<number, { hit: Hit; rank: number }>): Promise<Group[]> {
     const { search, before, after, signal } = this.#setup;
-    const [{ hit: any }] = hits.values() as unknown as [{ hit: Hit }];
-    const stream = streamOf(any);
-    const records = { topic: any.topic, shard: any.shard, seqs: [...hits.keys()].sort((one, other) => one - other) };
+    const [{ hit: first }] = hits.values() as unknown as [{ hit: Hit }];
+    const stream = streamOf(first);
+    const records = {
+      topic: first.topic,
+      shard: first.shard,
+      seqs: [...hits.keys()].sort((one, other) => one - other),
+    };
     const groups: Group[] = [];
     const groupOfSeq = new Map<number, Group>();
     // One line more tells whether a group goes on where another one ends.

@@ -8,6 +8,7 @@ import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { shardName, topicShardsMax } from '../../base/shards.js';
 import type { TaskName } from '../../platform/worker-pool.js';
 import type { GetSourceContextRequest } from '../../proto/generated/logboom/v1/query.js';
+import { PageEnd } from '../../proto/generated/logboom/v1/streams.js';
 import { methods, type ResponseOf } from '../../proto/methods.js';
 import { readLimits, type Direction } from '../../streams/index.js';
 import { limitExceeded } from '../common/errors.js';
@@ -25,8 +26,6 @@ const sideMax = 5000;
 const groupRecordsMax = 4000;
 /** Of a first page, as stored: most neighbours are near. Later pages are larger. */
 const firstPageBytes = 256 * 1024;
-
-const pageEndStream = 2;
 
 type Page = ResponseOf<'Read'>;
 type Start = Readonly<({ fromSeq: number } | { pageToken: string }) & { maxBytes: number }>;
@@ -156,7 +155,7 @@ class GroupSearch {
         context.source = found[index]?.source;
         context.seqs[direction].push(...(found[index]?.seqs ?? []));
       }
-      if (page.end === pageEndStream) break;
+      if (page.end === PageEnd.PAGE_END_STREAM) break;
       start = { pageToken: page.nextPageToken, maxBytes: messageBytes };
       // The way counts from where all records of the group are passed.
       const { fromSeq: low = 0 } = slices[0]?.window ?? {};

@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.js';
 import type { Task } from '../../platform/worker-pool.js';
 import { QueryResponse, ResultType } from '../../proto/generated/logboom/v1/query.js';
+import { messageBytes } from '../common/messages.js';
 import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { parseQuery } from '../logql/parse.js';
@@ -29,8 +30,6 @@ interface EvaluateOutput {
   /** Encoded QueryResponses that have only `series`; none for an empty result. */
   readonly messages: Uint8Array[];
 }
-
-const messageBytes = 2 ** 20;
 
 function parseMetricQuery(text: string): MetricQuery {
   const query = parseQuery(text);
