@@ -18,7 +18,8 @@ export const querySettings = {
       default: 512 * mib,
       min: 32 * mib,
       max: 16 * gib,
-      description: 'JavaScript heap of one such thread. A query that needs more fails, and the thread is replaced.',
+      description:
+        'JavaScript heap of one query thread. A query that outgrows it fails, and the thread is replaced. One very large allocation past it can end the process.',
     }),
     timeoutMs: durationMs({
       default: minuteMs,
