@@ -28,6 +28,7 @@ const layers = {
   streams: ['base'],
   metadata: ['base'],
   parsers: ['base'],
+  pipelines: ['base', 'parsers', 'tailer/content'],
   wal: ['base', 'raft/types.ts'],
   'state-store': ['base'],
   'object-store': ['base'],
@@ -85,7 +86,19 @@ const layers = {
     'protocols',
     'restore',
   ],
-  cli: ['base', 'client', 'tailer', 'api/diagnosis', 'query/common/records.ts', 'config', 'auth', 'node'],
+  agent: ['base', 'proto', 'client', 'tailer', 'parsers', 'pipelines', 'platform'],
+  cli: [
+    'base',
+    'agent',
+    'pipelines',
+    'client',
+    'tailer',
+    'api/diagnosis',
+    'query/common/records.ts',
+    'config',
+    'auth',
+    'node',
+  ],
 };
 
 /**
@@ -108,6 +121,18 @@ const rooms = {
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack'],
+  agent: [
+    'common',
+    'config',
+    'processing',
+    'ledger',
+    'delivery',
+    'files',
+    'containers',
+    'listeners',
+    'central',
+    'status',
+  ],
   cli: ['common', 'input', 'output', 'search', 'local-cluster', 'commands'],
 };
 

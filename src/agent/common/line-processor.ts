@@ -1,0 +1,38 @@
+import type { Labels, RecordLimits, RecordOutput } from './source.js';
+
+/** The current line of a reader, in UTF-8 and without its line feed. A `LineReader` of the tailer is one. */
+export interface Line {
+  readonly buffer: Buffer;
+  readonly start: number;
+  readonly end: number;
+  /** In the file, behind the line. */
+  readonly offset: number;
+  /** Its size before it was cut, or 0. */
+  readonly oversizeBytes: number;
+  readonly warning: string | undefined;
+}
+
+/** Turns the lines of one source into records: container format, multiline, parser, event time. It reports cuts and parse failures. */
+export interface LineProcessor {
+  /** The next line is the first of a file. Unfinished records stay, because a rotation may fall inside one. */
+  beginFile(): void;
+  push(line: Line, out: RecordOutput): void;
+  /** How long the source must be silent before `flush` is due; undefined while nothing is held back. */
+  readonly flushAfterMs: number | undefined;
+  /** Writes what is held back. @param isEnd nothing can follow, so a container's partial line goes too */
+  flush(out: RecordOutput, isEnd: boolean): void;
+  /** What is held back or remembered, for the checkpoint; undefined when nothing is. */
+  state(): Buffer | undefined;
+}
+
+export interface LineProcessorOptions {
+  readonly labels: Labels;
+  /** With `docker` and `cri`, records also get the label `stream`. */
+  readonly format: 'plain' | 'docker' | 'cri';
+  readonly limits: RecordLimits;
+  /** From `state()`, perhaps under another configuration. Nothing of it is lost. */
+  readonly state: Buffer | undefined;
+}
+
+/** One for each pipeline: patterns and formats are compiled once. */
+export type LineProcessorFactory = (options: LineProcessorOptions) => LineProcessor;

@@ -1,0 +1,74 @@
+/** A pipeline, as it is after validation: a source, how its lines become records, and a topic. */
+
+export interface Pipeline {
+  readonly name: string;
+  readonly topic: string;
+  /** Added to the labels of its sources. */
+  readonly labels: Readonly<Record<string, string>>;
+  readonly source: FilesSource | ContainersSource | ListenerSource;
+  readonly multiline?: Multiline | undefined;
+  readonly parser?: Parser | undefined;
+  readonly time?: EventTime | undefined;
+}
+
+export interface FilesSource {
+  readonly type: 'files';
+  /** Globs. */
+  readonly paths: readonly string[];
+  readonly exclude: readonly string[];
+  readonly encoding?: string | undefined;
+  /** Where to begin in the files that are there when the pipeline first runs. */
+  readonly start: 'beginning' | 'end';
+}
+
+export interface ContainersSource {
+  readonly type: 'containers';
+  /** A container must match all of this. */
+  readonly include: ContainerSelector;
+  /** A container must match none of this. */
+  readonly exclude: ContainerSelector;
+  /** Globs of files inside the container. Without any, its stdout and stderr are read. */
+  readonly paths: readonly string[];
+  readonly excludePaths: readonly string[];
+  readonly encoding?: string | undefined;
+}
+
+/** Values are patterns, in which `*` stands for any text. Of a list, one must match. */
+export interface ContainerSelector {
+  readonly env?: Readonly<Record<string, string>> | undefined;
+  readonly labels?: Readonly<Record<string, string>> | undefined;
+  readonly namespaces?: readonly string[] | undefined;
+  readonly names?: readonly string[] | undefined;
+}
+
+export interface ListenerSource {
+  readonly type: 'syslog' | 'lumberjack';
+  /** HOST:PORT */
+  readonly listen: string;
+}
+
+export interface Multiline {
+  /** Exactly one of `preset` and `start`. */
+  readonly preset?: 'java' | 'python' | 'go' | undefined;
+  /** A regular expression that matches the first line of a record. */
+  readonly start?: string | undefined;
+  /** A record is complete when its source has been silent for so long. */
+  readonly timeoutMs: number;
+}
+
+export type Parser =
+  | { readonly type: 'json' | 'logfmt' }
+  | { readonly type: 'csv'; readonly columns?: readonly string[] | undefined; readonly delimiter?: string | undefined }
+  | { readonly type: 'regex'; readonly pattern: string }
+  /** The text of `log_format` or `LogFormat`, or the name of a format that the program ships with. */
+  | { readonly type: 'nginx' | 'apache'; readonly format: string }
+  /** Only in an agent's own configuration. */
+  | { readonly type: 'module'; readonly path: string };
+
+export interface EventTime {
+  readonly field: string;
+  /** As for strptime, or the name of a common layout. Without one, the layout is recognised. */
+  readonly layout?: string | undefined;
+  /** For times that name no zone. */
+  readonly zone?: string | undefined;
+}
