@@ -37,7 +37,7 @@ export interface Loss {
   readonly detail?: string | undefined;
 }
 
-/** `more`: it wants another turn. `idle`: not before it wakes. `ended`: it is gone for good, and its checkpoint can go. */
+/** `more`: it wants another turn. `idle`: not before it wakes. `ended`: it is gone for good, and its checkpoint can go; delivery closes it. */
 export type TurnOutcome = 'more' | 'idle' | 'ended';
 
 /** One ordered origin of lines. Delivery never has two calls of one source under way. */
@@ -54,6 +54,8 @@ export interface Source {
   /** Behind all that `read` has written. An entry that has not changed should be the same Buffer as before. */
   checkpoint(): Checkpoint;
   status(): SourceStatus;
+  /** Nothing more will be written: the turns that follow also give what is held back. A dry run calls it after `restore`. */
+  finish?(): void;
   close(): Promise<void>;
 }
 
@@ -75,7 +77,7 @@ export interface SourceHandle {
 
 /** Delivery, as those who find sources see it. */
 export interface SourceRegistry {
-  /** Never waits for the server. */
+  /** Never waits for the server. An id is free again as soon as `remove` was called, or a turn has answered `ended`. */
   add(source: Source, topic: string): SourceHandle;
   /** The checkpoints of the sources that this agent has sent to the topic, by id. Waits until they are known. */
   saved(topic: string): Promise<ReadonlyMap<string, Checkpoint>>;
