@@ -117,12 +117,19 @@ export const methodTable: MethodTable = {
 
   CreateTopic: {
     requires: onStream('admin'),
-    route: routes.topicLeader({ isIdempotent: false }, (leader, ...call) => leader.create(...call)),
+    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.create(...call)),
     handle: ({ topicChanges }, request, context) => topicChanges.create(request, context),
+  },
+  EnsureTopic: {
+    requires: onStream('append', 'admin'),
+    route: routes.topicLeader({ isIdempotent: true }, ({ releasedLeader, newTopics }, ...call) =>
+      newTopics.ensure(...call, releasedLeader),
+    ),
+    handle: ({ newTopics }, request, context) => newTopics.ensure(request, context),
   },
   GetTopic: {
     requires: onStream('append', 'read', 'admin'),
-    route: routes.topicLeader({ isIdempotent: true }, (leader, ...call) => leader.get(...call)),
+    route: routes.topicLeader({ isIdempotent: true }, ({ releasedLeader }, ...call) => releasedLeader.get(...call)),
     handle: ({ topicCatalog }, request, context) => topicCatalog.get(request, context),
   },
   ListTopics: {
@@ -132,12 +139,12 @@ export const methodTable: MethodTable = {
   },
   UpdateTopic: {
     requires: onStream('admin'),
-    route: routes.topicLeader({ isIdempotent: false }, (leader, ...call) => leader.update(...call)),
+    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.update(...call)),
     handle: ({ topicChanges }, request, context) => topicChanges.update(request, context),
   },
   DeleteTopic: {
     requires: onStream('admin'),
-    route: routes.topicLeader({ isIdempotent: false }, (leader, ...call) => leader.delete(...call)),
+    route: routes.topicLeader({ isIdempotent: false }, ({ releasedLeader }, ...call) => releasedLeader.delete(...call)),
     handle: ({ topicChanges }, request, context) => topicChanges.delete(request, context),
   },
   ReadTopic: {
@@ -150,12 +157,13 @@ export const methodTable: MethodTable = {
     handle: ({ topicReads }, ...call) => topicReads.tail(...call),
   },
   GetShardPlan: {
-    requires: onStream('admin'),
+    // This and the next are steps of EnsureTopic too. They only carry out a plan that is stored already.
+    requires: onStream('append', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
     handle: ({ shards }, { name }, context) => shards.plan(name, context),
   },
   SyncShard: {
-    requires: onStream('admin'),
+    requires: onStream('append', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
     handle: ({ shards }, { name }, context) => shards.sync(name, context).then(() => ({})),
   },

@@ -5,7 +5,7 @@ import { methods, type Method, type MethodName } from '../proto/methods.js';
 import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
-import { isUnknownMethod, type ReleasedLeader } from './topics/released-leader.js';
+import { isUnknownMethod } from './topics/released-leader.js';
 import { encodeColdResponse } from './wire/cold-responses.js';
 
 type Encoded = UnaryMethod<Buffer, Buffer>;
@@ -32,18 +32,15 @@ export const streamLeader =
 export const topicLeader =
   <Request>(
     how: Forwarded,
-    instead: (leader: ReleasedLeader, request: Request, context: CallContext) => Promise<object>,
+    instead: (services: Services, request: Request, context: CallContext) => Promise<object>,
   ): Route<Request> =>
-  ({ forwarding, releasedLeader }, name, local, request) =>
+  (services, name, local, request) =>
   async (bytes, context) => {
     try {
-      return await forwarding.bytes({ name, ...how }, local)(bytes, context);
+      return await services.forwarding.bytes({ name, ...how }, local)(bytes, context);
     } catch (error) {
       if (!isUnknownMethod(error)) throw error;
-      return encodeColdResponse(
-        methods[name] as Method<unknown, object>,
-        await instead(releasedLeader, request, context),
-      );
+      return encodeColdResponse(methods[name] as Method<unknown, object>, await instead(services, request, context));
     }
   };
 

@@ -34,6 +34,7 @@ import { StreamMethods } from './streams/stream-service.js';
 import { Tails } from './streams/tails.js';
 import { streamCalls } from './topic-reads/stream-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
+import { NewTopics } from './topics/new-topics.js';
 import { ReleasedLeader } from './topics/released-leader.js';
 import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
@@ -93,6 +94,7 @@ interface TopicServices {
   readonly topicReads: TopicReads;
   readonly topicCatalog: TopicCatalog;
   readonly topicChanges: TopicChanges;
+  readonly newTopics: NewTopics;
   readonly shards: ShardSync;
   readonly releasedLeader: ReleasedLeader;
 }
@@ -198,11 +200,16 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const { clock, crc32 } = parts.environment;
   const shards = new ShardSync(streams, forwarding);
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
+  const changes = new TopicChanges({ streams, shards, catalog, forwarding });
   return {
     shards,
     releasedLeader: new ReleasedLeader(streams, forwarding),
     topicCatalog: catalog,
-    topicChanges: new TopicChanges({ streams, shards, catalog, forwarding }),
+    topicChanges: changes,
+    newTopics: new NewTopics(
+      { get: catalog.get.bind(catalog), create: changes.create.bind(changes) },
+      parts.configuration.newTopics,
+    ),
     topicReads: new TopicReads({
       ...streamCalls(forwarding, local),
       clock,

@@ -6,6 +6,9 @@ import { encodeUtf8 } from './bytes.js';
 
 export const topicShardsMax = 256;
 
+/** Where agents record what they could not save. An ordinary topic, but for the retention that it is created with. */
+export const ledgerTopic = 'logboom.losses';
+
 /** One spelling for each shard: no sign, no leading zero, and no `#0`. */
 const shardSuffix = /#([1-9][0-9]{0,2})$/;
 

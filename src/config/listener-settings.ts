@@ -1,6 +1,6 @@
 /** The settings of the listeners for senders, and of what they share. Part of the table in settings.ts. */
 import { topicShardsMax } from '../base/shards.js';
-import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
+import { bytes, durationMs, file, flag, flagOrAuto, integer, oneOf, optionalInteger, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
 
 const kib = 2 ** 10;
@@ -137,24 +137,27 @@ export const listenerSettings = {
     }),
   },
   newTopics: {
+    right: oneOf(['append', 'admin'], {
+      default: 'append',
+      description: 'The right on its name that a sender or agent needs to have a missing topic created automatically.',
+    }),
     shards: integer({
       default: 1,
       min: 1,
       max: topicShardsMax,
-      description: 'Number of shards for a topic that is created automatically on ingest.',
+      description: 'Number of shards for a topic that is created automatically.',
     }),
     retentionAgeMs: durationMs({
       default: 0,
       min: 0,
       max: 36_500 * dayMs,
-      description: 'Retention by age for a topic that is created automatically on ingest; 0 means no limit.',
+      description: 'Retention by age for a topic that is created automatically; 0 means no limit.',
     }),
     retentionBytes: bytes({
       default: 0,
       min: 0,
       max: 2 ** 50,
-      description:
-        'Retention by size, per shard, for a topic that is created automatically on ingest; 0 means no limit.',
+      description: 'Retention by size, per shard, for a topic that is created automatically; 0 means no limit.',
     }),
   },
   workers: {

@@ -22,7 +22,6 @@ import type { Decoded, DecodeJob } from './decode-task.js';
 import type { Format } from './format.js';
 import type { IngestLimits } from './limits.js';
 import type { Problem, Routing, WrittenRecords } from './record-writer.js';
-import type { NewTopic } from './topic-directory.js';
 
 export interface SinkParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
@@ -35,7 +34,6 @@ export interface SinkParts {
   readonly inFlightBytes: number;
   /** How long a request waits for memory, and how long for a leader. */
   readonly waitMs: number;
-  readonly newTopic: NewTopic;
 }
 
 export interface IngestProducer {
@@ -86,7 +84,7 @@ export class Sink {
   constructor(parts: SinkParts) {
     this.#parts = parts;
     this.limits = parts.limits;
-    this.#topics = new TopicDirectory(parts.api, parts.environment.clock, parts.newTopic);
+    this.#topics = new TopicDirectory(parts.api, parts.environment.clock);
     this.#metrics = new IngestMetrics(parts.environment);
     // Those who wait are bounded by the listeners' limits on connections.
     this.#budget = new Budget(parts.inFlightBytes);

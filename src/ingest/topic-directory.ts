@@ -1,15 +1,8 @@
 /** What the sink knows of topics: how many shards each has, and which of them holds a producer. */
-import { isLogboomError, LogboomError } from '../base/errors.js';
+import { isLogboomError } from '../base/errors.js';
 import { shardName, shardOfKey } from '../base/shards.js';
 import type { Api, RequestContext } from '../api/api.js';
 import type { Clock } from '../base/ports/clock.js';
-
-/** What a topic is created with when a sender names it first. */
-export interface NewTopic {
-  readonly shards: number;
-  readonly retentionAgeMs: number;
-  readonly retentionBytes: number;
-}
 
 interface Known {
   readonly shardCount: number;
@@ -24,13 +17,11 @@ const knownMax = 10_000;
 export class TopicDirectory {
   readonly #api: Api;
   readonly #clock: Clock;
-  readonly #newTopic: NewTopic;
   readonly #known = new Map<string, Known>();
 
-  constructor(api: Api, clock: Clock, newTopic: NewTopic) {
+  constructor(api: Api, clock: Clock) {
     this.#api = api;
     this.#clock = clock;
-    this.#newTopic = newTopic;
   }
 
   /** Creates a missing topic. An old count is checked in the background, so that an election in one shard holds up no other. */
@@ -69,7 +60,7 @@ export class TopicDirectory {
     } catch (error) {
       if (!isLogboomError(error) || error.reason !== 'STREAM_NOT_FOUND') throw error;
     }
-    await this.#create(topic, this.#newTopic, context);
+    await this.#api.call('EnsureTopic', { name: topic }, context);
     return this.#find(topic, context);
   }
 
@@ -79,22 +70,5 @@ export class TopicDirectory {
     if (this.#known.size >= knownMax) this.#known.clear();
     this.#known.set(topic, { shardCount, checkedMs: this.#clock.monotonicMs() });
     return shardCount;
-  }
-
-  async #create(name: string, { shards, ...config }: NewTopic, context: RequestContext): Promise<void> {
-    try {
-      await this.#api.call('CreateTopic', { name, shards, config, ifNotExists: true }, context);
-    } catch (cause) {
-      // During an upgrade. The topic can grow later, whereas senders discard what is refused.
-      if (shards > 1 && isLogboomError(cause, 'FEATURE_LEVEL_UNSUPPORTED'))
-        return this.#create(name, { ...config, shards: 1 }, context);
-      if (!isLogboomError(cause) || cause.reason !== 'PERMISSION_DENIED') throw cause;
-      throw new LogboomError(
-        'STREAM_NOT_FOUND',
-        `there is no topic ${JSON.stringify(name)}, and creating it takes the right admin, which the token lacks: ` +
-          `run \`logboom topic create ${name}\``,
-        { facts: { stream: name }, cause },
-      );
-    }
   }
 }

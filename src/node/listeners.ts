@@ -39,7 +39,7 @@ export class Listeners {
   readonly #running: Listener[] = [];
 
   constructor(parts: ListenersParts) {
-    const { ingest, newTopics, workers } = parts.configuration;
+    const { ingest, workers } = parts.configuration;
     this.#workers = new WorkerPool({ module: workerModule, wording, logger: parts.environment.logger, ...workers });
     const sink = new Sink({
       ...parts,
@@ -48,7 +48,6 @@ export class Listeners {
       limits: { bodyBytes: ingest.bodyBytes, nesting: ingest.nesting, records: streamsLimitsOf(parts.configuration) },
       inFlightBytes: ingest.inFlightBytes,
       waitMs: ingest.waitMs,
-      newTopic: newTopics,
     });
     this.parts = { ...parts, sink, workers: this.#workers };
   }

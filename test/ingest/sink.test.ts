@@ -2,7 +2,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Api } from '../../src/api/api.js';
-import { requireShardsLevel } from '../../src/api/streams/stream-service.js';
 import { openAuthenticator } from '../../src/auth/authenticator.js';
 import { LogboomError } from '../../src/base/errors.js';
 import type { Reason } from '../../src/base/errors.js';
@@ -55,7 +54,6 @@ function sinkOn(api: Api, faults: Fault[] = [], more: Partial<SinkParts> = {}) {
     limits: { ...testLimits, records: { ...testLimits.records, batchRecordsMax: 2 } },
     inFlightBytes: 1000,
     waitMs: 10_000,
-    newTopic: { shards: 1, retentionAgeMs: 0, retentionBytes: 0 },
     ...more,
   });
   const write = (topic: string, text: string, producer?: IngestProducer) =>
@@ -107,7 +105,8 @@ test('writes reach a real node through faults', async () => {
   expect(await stored('once')).toEqual(['g h i j']);
 
   // A source stays in one shard, in order.
-  const spread = sinkOn(api, [], { newTopic: { shards: 3, retentionAgeMs: 0, retentionBytes: 0 } });
+  await api.call('CreateTopic', { name: 'spread', shards: 3 }, {});
+  const spread = sinkOn(api);
   const letters = [...'abcdefghij'];
   for (const round of [1, 2]) await spread.write('spread', letters.map((letter) => letter + round).join(' '));
   const shards = await stored('spread');
@@ -123,17 +122,6 @@ test('writes reach a real node through faults', async () => {
   const invalid = await failureOf(write('../up', 'a'));
   expect([invalid.reason, isTransient(invalid)]).toEqual(['STREAM_NAME_INVALID', false]);
   await client.close();
-});
-
-test('a sender creates a topic of one shard while the feature level allows no more', async () => {
-  const { node } = await startTestNode();
-  const call: Api['call'] = async (name, request, context) => {
-    if (name === 'CreateTopic' && (request as { shards: number }).shards > 1) requireShardsLevel(1);
-    return node.api.call(name, request, context);
-  };
-  const api = { call } as Api;
-  const newTopic = { shards: 4, retentionAgeMs: 0, retentionBytes: 0 };
-  expect(await sinkOn(api, [], { featureLevel: () => 1, newTopic }).write('new', 'a')).toMatchObject({ accepted: 1 });
 });
 
 test('no body is decoded while the batches of others exceed the budget, or after its sender has left', async () => {

@@ -58,6 +58,17 @@ export class Topics {
     return { ...topicInfoOf(response.topic), created: response.created };
   }
 
+  /**
+   * For senders, who need only the right `append`: the server creates a missing topic as its settings `newTopics.*` say.
+   *
+   * @throws LogboomError STREAM_NOT_FOUND when these demand a right that the token lacks
+   */
+  async ensure(name: string, options: CallOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
+    const call = { ...bounds(options), stream: name, idempotent: true };
+    const { topic, created } = await this.#unary(methods.EnsureTopic, { name }, call);
+    return { ...topicInfoOf(topic), created };
+  }
+
   async get(name: string, options: CallOptions = {}): Promise<TopicInfo> {
     const call = { ...bounds(options), stream: name, idempotent: true };
     return topicInfoOf((await this.#unary(methods.GetTopic, { name }, call)).topic);

@@ -33,6 +33,15 @@ export interface CreateTopicResponse {
   readonly created: boolean;
 }
 
+export interface EnsureTopicRequest {
+  readonly name: string;
+}
+
+export interface EnsureTopicResponse {
+  readonly topic: Topic | undefined;
+  readonly created: boolean;
+}
+
 export interface GetTopicRequest {
   readonly name: string;
 }
@@ -423,6 +432,128 @@ export const CreateTopicResponse: MessageFns<CreateTopicResponse> = {
   },
   fromPartial(object: DeepPartial<CreateTopicResponse>): CreateTopicResponse {
     const message = createBaseCreateTopicResponse() as any;
+    message.topic = (object.topic !== undefined && object.topic !== null) ? Topic.fromPartial(object.topic) : undefined;
+    message.created = object.created ?? false;
+    return message;
+  },
+};
+
+function createBaseEnsureTopicRequest(): EnsureTopicRequest {
+  return { name: "" };
+}
+
+export const EnsureTopicRequest: MessageFns<EnsureTopicRequest> = {
+  encode(message: EnsureTopicRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.name !== "") {
+      writer.uint32(10).string(message.name);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EnsureTopicRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEnsureTopicRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EnsureTopicRequest>): EnsureTopicRequest {
+    return EnsureTopicRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EnsureTopicRequest>): EnsureTopicRequest {
+    const message = createBaseEnsureTopicRequest() as any;
+    message.name = object.name ?? "";
+    return message;
+  },
+};
+
+function createBaseEnsureTopicResponse(): EnsureTopicResponse {
+  return { topic: undefined, created: false };
+}
+
+export const EnsureTopicResponse: MessageFns<EnsureTopicResponse> = {
+  encode(message: EnsureTopicResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== undefined) {
+      Topic.encode(message.topic, writer.uint32(10).fork()).join();
+    }
+    if (message.created !== false) {
+      writer.uint32(16).bool(message.created);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EnsureTopicResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEnsureTopicResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = Topic.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.created = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<EnsureTopicResponse>): EnsureTopicResponse {
+    return EnsureTopicResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<EnsureTopicResponse>): EnsureTopicResponse {
+    const message = createBaseEnsureTopicResponse() as any;
     message.topic = (object.topic !== undefined && object.topic !== null) ? Topic.fromPartial(object.topic) : undefined;
     message.created = object.created ?? false;
     return message;
@@ -1912,6 +2043,18 @@ export const TopicServiceDefinition = {
       requestType: CreateTopicRequest as typeof CreateTopicRequest,
       requestStream: false,
       responseType: CreateTopicResponse as typeof CreateTopicResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * For senders: answers the topic, and creates a missing one as the server's settings newTopics.* say. If these demand a right
+     * that the token lacks, the topic stays missing: STREAM_NOT_FOUND.
+     */
+    ensureTopic: {
+      name: "EnsureTopic",
+      requestType: EnsureTopicRequest as typeof EnsureTopicRequest,
+      requestStream: false,
+      responseType: EnsureTopicResponse as typeof EnsureTopicResponse,
       responseStream: false,
       options: {},
     },

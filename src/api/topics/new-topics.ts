@@ -1,0 +1,58 @@
+/** EnsureTopic: topics that come into being because a sender names them. Ingest and the agent both use it. */
+import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { ledgerTopic } from '../../base/shards.js';
+import type { Configuration } from '../../config/index.js';
+import type * as messages from '../../proto/generated/logboom/v1/topics.js';
+import type { CallContext } from '../common/context.js';
+import type { TopicCatalog } from './topic-catalog.js';
+import type { TopicChanges } from './topic-changes.js';
+
+type Topics = Pick<TopicCatalog, 'get'> & Pick<TopicChanges, 'create'>;
+
+/** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
+const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
+
+export class NewTopics {
+  readonly #topics: Topics;
+  readonly #settings: Configuration['newTopics'];
+
+  constructor(topics: Topics, settings: Configuration['newTopics']) {
+    this.#topics = topics;
+    this.#settings = settings;
+  }
+
+  /** @throws LogboomError STREAM_NOT_FOUND when the topic is missing and the caller may not create it */
+  async ensure(
+    { name }: messages.EnsureTopicRequest,
+    context: CallContext,
+    topics = this.#topics,
+  ): Promise<messages.EnsureTopicResponse> {
+    try {
+      return { ...(await topics.get({ name }, context)), created: false };
+    } catch (error) {
+      if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+    }
+    if (!context.caller.mayOn(name, [this.#settings.right, 'admin'])) throw mayNotCreate(name, 'newTopics.right');
+    const { shards, retentionAgeMs, retentionBytes } = name === ledgerTopic ? ledger : this.#settings;
+    const config = { retentionAgeMs, retentionBytes, indexDisabled: false };
+    const create = async (count: number): Promise<messages.EnsureTopicResponse> => {
+      try {
+        return await topics.create({ name, shards: count, config, ifNotExists: true }, context);
+      } catch (error) {
+        // During an upgrade. The topic can grow later, whereas senders discard what is refused.
+        if (count > 1 && isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) return create(1);
+        throw isLogboomError(error, 'PERMISSION_DENIED') ? mayNotCreate(name, 'a node of release 0.1.0') : error;
+      }
+    };
+    return create(shards);
+  }
+}
+
+function mayNotCreate(name: string, demandedBy: string): LogboomError {
+  return new LogboomError(
+    'STREAM_NOT_FOUND',
+    `there is no topic ${JSON.stringify(name)}, and creating it takes the right admin (${demandedBy}), ` +
+      `which the token lacks: run \`logboom topic create ${name}\``,
+    { facts: { stream: name } },
+  );
+}
