@@ -1,0 +1,166 @@
+/** The written form of pipelines (docs/agent.md): from plain data to `Pipeline`, and back. */
+import { formatDurationMs } from '../base/units.js';
+import { Field, FieldError } from './field.js';
+import type { EventTime, Multiline, Parser, Pipeline } from './pipeline.js';
+import { readContainersSource, readFilesSource, readListenerSource } from './sources.js';
+import { readLabels, readName, readPath, readTopic } from './values.js';
+import type { LocalPlace } from './values.js';
+
+const sourceKeys = ['files', 'containers', 'syslog', 'lumberjack'] as const;
+const pipelineKeys = ['name', 'topic', 'labels', ...sourceKeys, 'multiline', 'parser', 'time'] as const;
+const underFiles = 'put it under "files", as in files: {paths: /var/log/*.log, exclude: debug.log}';
+const pipelineHints = {
+  ...Object.fromEntries(['paths', 'path', 'exclude', 'encoding', 'start'].map((key) => [key, underFiles])),
+  ...Object.fromEntries(['source', 'input', 'type'].map((key) => [key, `write one of ${sourceKeys.join(', ')}`])),
+  stream: 'did you mean topic?',
+  format: 'did you mean parser?',
+  timestamp: 'did you mean time?',
+};
+
+/**
+ * @param place of an agent's own configuration. Without one, paths must be absolute and no module can be named.
+ * @throws LogboomError CONFIGURATION_INVALID, whose message begins with the field
+ */
+export function parsePipeline(value: unknown, place?: LocalPlace): Pipeline {
+  return readPipeline(new Field(value), place);
+}
+
+/** Pipelines that are to run together. */
+export function readPipelines(fields: readonly Field[], place?: LocalPlace): Pipeline[] {
+  const pipelines: Pipeline[] = [];
+  for (const field of fields) {
+    const pipeline = readPipeline(field, place);
+    const { name, source } = pipeline;
+    for (const other of pipelines) {
+      if (other.name === name) throw new FieldError([...field.path, 'name'], `another pipeline is named ${name} too`);
+      const isTaken = 'listen' in source && 'listen' in other.source && other.source.listen === source.listen;
+      if (isTaken && !source.listen.endsWith(':0'))
+        throw new FieldError([...field.path, source.type], `pipeline ${other.name} listens on ${source.listen} too`);
+    }
+    pipelines.push(pipeline);
+  }
+  return pipelines;
+}
+
+function readPipeline(field: Field, place: LocalPlace | undefined): Pipeline {
+  const fields = field.fields(pipelineKeys, pipelineHints);
+  const { name, topic, labels, multiline, parser, time } = fields;
+  const [type, second] = sourceKeys.filter((key) => fields[key] !== undefined);
+  const source = type && fields[type];
+  if (!source) field.refuse(`a pipeline needs a source: one of ${sourceKeys.join(', ')}`);
+  if (second) fields[second]?.refuse(`this pipeline has the source "${type}"; begin another with "- name:"`);
+  const pipeline: Pipeline = {
+    name: readName(name ?? field.refuse('a pipeline needs a "name"')),
+    topic: readTopic(topic ?? field.refuse('a pipeline needs a "topic"')),
+    labels: readLabels(labels),
+    source:
+      type === 'files'
+        ? readFilesSource(source, place)
+        : type === 'containers'
+          ? readContainersSource(source)
+          : readListenerSource(type, source),
+    multiline: multiline && readMultiline(multiline),
+    parser: parser && readParser(parser, place),
+    time: time && readTime(time),
+  };
+  if (pipeline.topic.startsWith('logboom.')) topic?.refuseValue('begins with "logboom.", as only system topics do');
+  if ('listen' in pipeline.source)
+    (multiline ?? parser ?? time)?.refuse(`is for files and containers; ${type} brings its own records and fields`);
+  if (!parser) time?.refuse('needs a "parser", which finds the field');
+  return pipeline;
+}
+
+const presets = ['java', 'python', 'go'] as const;
+const multilineTimeoutMs = 1000;
+
+function readMultiline(field: Field): Multiline {
+  if (!field.isMap) {
+    if (/\W/.test(field.text())) field.refuseValue("is not a preset; write a pattern as {start: '...'}");
+    return { preset: field.word(presets), timeoutMs: multilineTimeoutMs };
+  }
+  const { preset, start, timeout } = field.fields(['preset', 'start', 'timeout'], {
+    pattern: 'the pattern of a first line is "start"',
+  });
+  if (!preset === !start) field.refuse('needs either "preset" or "start"');
+  const timeoutMs = timeout?.durationMs(10, 3_600_000) ?? multilineTimeoutMs;
+  return preset ? { preset: preset.word(presets), timeoutMs } : { start: start?.text(), timeoutMs };
+}
+
+const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'module'] as const;
+
+/** `json`, or `{nginx: FORMAT}`. */
+function readParser(field: Field, place: LocalPlace | undefined): Parser {
+  const hint = 'write "parser: json", or "parser: {regex: PATTERN}"';
+  const given = field.isMap ? field.fields(parserTypes, { type: hint }) : undefined;
+  const [type, second] = given ? parserTypes.filter((key) => given[key]) : [field.word(parserTypes)];
+  if (type === undefined || second !== undefined) field.refuse(`needs exactly one parser; ${hint}`);
+  const options = given?.[type]?.value === null ? undefined : given?.[type];
+  switch (type) {
+    case 'json':
+    case 'logfmt':
+      if (options && !(options.isMap && options.entries().length === 0))
+        options.refuse(`has no options; write "parser: ${type}"`);
+      return { type };
+    case 'csv': {
+      const { columns, delimiter } = options?.fields(['columns', 'delimiter']) ?? {};
+      if (columns && !Array.isArray(columns.value)) columns.refuseValue('is not a list, such as [time, level, text]');
+      const separator = delimiter?.text();
+      return {
+        type,
+        columns: columns?.items().map((column) => column.line()),
+        delimiter: separator === 'tab' || separator === '\\t' ? '\t' : separator,
+      };
+    }
+    case 'regex':
+      return { type, pattern: (options ?? field.refuse("needs its pattern: {regex: '(?<level>\\w+) .*'}")).text() };
+    case 'nginx':
+    case 'apache':
+      return { type, format: options?.text() ?? 'combined' };
+    case 'module':
+      if (!place) field.refuse("a module can be named only in an agent's own configuration, never from the server");
+      return { type, path: readPath(options ?? field.refuse('needs its file: {module: ./parse.mjs}'), place) };
+  }
+}
+
+function readTime(field: Field): EventTime {
+  const given = field.isMap
+    ? field.fields(['field', 'layout', 'zone'], { format: 'did you mean layout?', timezone: 'did you mean zone?' })
+    : { field };
+  return {
+    field: (given.field ?? field.refuse('needs "field", the name of the parsed field that has the time')).line(),
+    layout: given.layout?.text(),
+    zone: given.zone?.line(),
+  };
+}
+
+/** The written form, with defaults spelled out and keys in one order. `parsePipeline` reads it back. */
+export function pipelineData({ name, topic, labels, source, multiline, parser, time }: Pipeline): object {
+  const { type, ...options } = source;
+  const data = {
+    name,
+    topic,
+    labels,
+    [type]: options,
+    multiline: multiline && {
+      preset: multiline.preset,
+      start: multiline.start,
+      timeout: formatDurationMs(multiline.timeoutMs),
+    },
+    parser: parser && parserData(parser),
+    time,
+  };
+  // Drops what is undefined.
+  return JSON.parse(JSON.stringify(data)) as object;
+}
+
+/** The same text for pipelines that are the same, however they were written. */
+export function canonicalJson(pipeline: Pipeline): string {
+  return JSON.stringify(pipelineData(pipeline));
+}
+
+function parserData(parser: Parser): unknown {
+  if (parser.type === 'csv') return { csv: { columns: parser.columns, delimiter: parser.delimiter } };
+  if (parser.type === 'regex') return { regex: parser.pattern };
+  if (parser.type === 'module') return { module: parser.path };
+  return 'format' in parser ? { [parser.type]: parser.format } : parser.type;
+}
