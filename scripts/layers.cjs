@@ -28,7 +28,7 @@ const layers = {
   streams: ['base'],
   metadata: ['base'],
   parsers: ['base'],
-  pipelines: ['base', 'parsers', 'tailer/content'],
+  pipelines: ['base', 'parsers', 'tailer/content', 'config/suggest.ts', 'streams/common/stream-name.ts'],
   wal: ['base', 'raft/types.ts'],
   'state-store': ['base'],
   'object-store': ['base'],

@@ -1,4 +1,5 @@
 /** The written form of a pipeline's source. */
+import { findTimeZone } from '../parsers/time-zone.js';
 import type { Field } from './field.js';
 import type { ContainerSelector, ContainersSource, FilesSource, ListenerSource } from './pipeline.js';
 import { byKey, readEncoding, readExclusion, readGlob, readListenAddress } from './values.js';
@@ -63,6 +64,17 @@ function readSelector(field: Field | undefined): ContainerSelector {
 }
 
 export function readListenerSource(type: ListenerSource['type'], field: Field): ListenerSource {
-  const { listen } = field.isMap ? field.fields(['listen']) : { listen: field };
-  return { type, listen: readListenAddress(listen ?? field.refuse('needs "listen", such as 127.0.0.1:5514')) };
+  const { listen, tls, udp, timeZone } = field.isMap
+    ? field.fields(['listen', 'tls', 'udp', 'timeZone'])
+    : { listen: field };
+  if (type === 'lumberjack') (udp ?? timeZone)?.refuse('is only for syslog');
+  if (timeZone && !findTimeZone(timeZone.line()))
+    timeZone.refuseValue('is not a time zone, such as local, UTC, +05:30 or Europe/Berlin');
+  return {
+    type,
+    listen: readListenAddress(listen ?? field.refuse('needs "listen", such as 127.0.0.1:5514')),
+    ...(tls && { tls: tls.flag() }),
+    ...(udp && { udp: udp.flag() }),
+    ...(timeZone && { timeZone: timeZone.line() }),
+  };
 }

@@ -9,7 +9,7 @@ import type { FieldPath } from './field.js';
 import type { Pipeline } from './pipeline.js';
 import { readPipelines } from './schema.js';
 
-export const fileBytesMax = 1 << 20;
+const fileBytesMax = 1 << 20;
 
 /** @throws LogboomError CONFIGURATION_INVALID */
 export async function readSmallFile(file: string): Promise<Buffer> {
