@@ -8,13 +8,15 @@ export type FieldPath = readonly (string | number)[];
 
 /** Its reason is CONFIGURATION_INVALID. */
 export class FieldError extends LogboomError {
-  constructor(
-    readonly path: FieldPath,
-    readonly problem: string,
-  ) {
+  readonly path: FieldPath;
+  readonly problem: string;
+
+  constructor(path: FieldPath, problem: string) {
     const field = path.map((step, at) => (typeof step === 'number' ? `[${step}]` : at ? `.${step}` : step)).join('');
     const message = printable(field ? `${field}: ${problem}` : problem);
     super('CONFIGURATION_INVALID', message, { facts: { field: printable(field).slice(0, 200) } });
+    this.path = path;
+    this.problem = problem;
   }
 }
 
@@ -27,10 +29,13 @@ const itemsMax = 1000;
 
 /** One value, and where it stands. Every method throws `FieldError`. */
 export class Field {
-  constructor(
-    readonly value: unknown,
-    readonly path: FieldPath = [],
-  ) {}
+  readonly value: unknown;
+  readonly path: FieldPath;
+
+  constructor(value: unknown, path: FieldPath = []) {
+    this.value = value;
+    this.path = path;
+  }
 
   get isMap(): boolean {
     return typeof this.value === 'object' && this.value !== null && !Array.isArray(this.value);
