@@ -1,4 +1,5 @@
 /** What the query pool does for a search. */
+import { freeBytes } from '../../platform/free-bytes.js';
 import type { Task } from '../../platform/worker-pool.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
@@ -40,7 +41,11 @@ export const selectBlocksTask: Task<SelectionInput, Selection> = {
 
 export const scanTask: Task<ScanInput, ScanOutput> = {
   name: 'scan-batches',
-  run: scanBatches,
+  run(input) {
+    const output = scanBatches(input);
+    freeBytes(input.batches.payloads);
+    return output;
+  },
   moved: ({ hits }) => [hits.bytes.buffer],
 };
 

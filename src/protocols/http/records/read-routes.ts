@@ -1,5 +1,6 @@
 /** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
 import { Budget, waitingReads } from '../../../api/common/budget.js';
+import { PageEnd } from '../../../proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, Route } from '../server/exchange.js';
@@ -15,7 +16,6 @@ export const contextParameters = ['seq', 'before', 'after', 'same_producer', ...
 /** Of the batches of a page, as they are stored. */
 const maxBytes = 3 * 1024 * 1024;
 const uint32Max = 0xffff_ffff;
-const pageEndStream = 2;
 
 interface Page {
   readonly batches: readonly BatchSliceMessage[];
@@ -59,7 +59,7 @@ class HttpReads {
       const { batches, nextPageToken, end } = await (source.shard === undefined
         ? api.call('ReadTopic', { topic: source.name, ...request }, context)
         : api.call('Read', { stream: source.name, ...request }, context));
-      return { batches, facts: { next_page_token: nextPageToken, more: end !== pageEndStream } };
+      return { batches, facts: { next_page_token: nextPageToken, more: end !== PageEnd.PAGE_END_STREAM } };
     });
   }
 
