@@ -298,14 +298,17 @@ export class NodeSecurity {
     const { advertisedAddresses } = this.#configuration;
     const { logger } = this.#environment;
     if (this.#authenticator !== undefined && isListed(this.#configuration) && this.#link === undefined) {
-      logger.warn('calls need tokens, and links do not need certificates: whoever reaches the links needs no token', {
-        setting: 'cluster.linkCertificateFile',
-      });
+      logger.warn(
+        'clients need tokens, but the peer port needs no certificate: anyone who can reach it bypasses authentication',
+        {
+          setting: 'cluster.linkCertificateFile',
+        },
+      );
     }
     const leaf = this.#grpc?.tls.own.chain[0];
     for (const address of leaf === undefined ? [] : advertisedAddresses) {
       if (isCertifiedFor(leaf as NonNullable<typeof leaf>, hostOf(address))) continue;
-      logger.warn('the certificate of gRPC is not one for an advertised address: clients will refuse it', {
+      logger.warn('the gRPC certificate does not cover an advertised address: clients will reject it', {
         address,
         certified: leaf?.subjectAltName,
       });

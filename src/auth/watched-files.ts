@@ -66,7 +66,7 @@ export class WatchedFiles<Content> {
       this.#refused = undefined;
       const { what, files } = this.#options;
       this.#reloads.add(1, { files: what, outcome: 'in-force' });
-      this.#environment.logger.info('changed files are in force', { what, files: files.map(({ path }) => path) });
+      this.#environment.logger.info('security files reloaded', { what, files: files.map(({ path }) => path) });
       return content;
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
@@ -82,7 +82,7 @@ export class WatchedFiles<Content> {
     this.#refused.isTold = true;
     const { what } = this.#options;
     this.#reloads.add(1, { files: what, outcome: 'refused' });
-    this.#environment.logger.error('changed files are refused: what was in force stays so', {
+    this.#environment.logger.error('security files not reloaded: the previous ones stay in effect', {
       what,
       detail: this.#refused.message,
     });

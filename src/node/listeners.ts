@@ -62,7 +62,7 @@ export class Listeners {
       } catch (error) {
         if (enabled !== 'auto') throw error;
         const cause = (error as Error).message;
-        this.parts.environment.logger.warn('the node does without a listener', { listener: name, cause });
+        this.parts.environment.logger.warn('listener disabled: it could not be started', { listener: name, cause });
       }
     }
   }

@@ -230,7 +230,7 @@ export class NodeServer {
     const ended = services.calls.close().then(() => timeout.abort());
     await sleep(clock, timeoutMs, timeout.signal);
     if (!timeout.signal.aborted) {
-      logger.warn('calls are cancelled: they did not end in time', { timeoutMs });
+      logger.warn('drain timed out; cancelling the remaining calls', { timeoutMs });
       services.calls.abortAll();
       // What waits for a majority does not end by that.
       await this.#manager?.drain(0);

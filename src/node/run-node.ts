@@ -40,7 +40,7 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
     const request = requests.take(signal, performance.now());
     if (request === 'echo') return;
     if (request === 'now') {
-      logger.warn('a second signal: the node ends at once', { signal });
+      logger.warn('second signal received; exiting immediately', { signal });
       process.exit(1);
     }
     logger.info('the node stops', { signal });

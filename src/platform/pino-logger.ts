@@ -15,8 +15,7 @@ export interface LoggerOptions {
  * exit are there.
  */
 export function makeLogger(options: LoggerOptions, destination: DestinationStream | number = 2): Logger {
-  const onDropped = (lines: number): void =>
-    logger.warn('lines of the log could not be written and are lost', { lines });
+  const onDropped = (lines: number): void => logger.warn('log lines could not be written and are lost', { lines });
   const target = typeof destination === 'number' ? new DescriptorLines(destination, onDropped) : destination;
   const settings = {
     level: options.level,

@@ -151,7 +151,7 @@ export class RetentionTask {
     if (Math.abs(leapMs) > clockLeapMsMax) {
       this.#distrustedUntilMs = monotonicMs + clockDistrustMs;
       const facts = { partition: this.#replica.partitionId, leapMs, forMs: clockDistrustMs };
-      logger.warn('the clock has leapt: retention deletes nothing by age for a while', facts);
+      logger.warn('the clock jumped: retention deletes nothing by age for a while', facts);
     }
     const startEndsMs = this.#startedMs + startDistrustMs;
     if (monotonicMs < startEndsMs && this.#distrustedUntilMs < startEndsMs) {

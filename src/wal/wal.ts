@@ -135,7 +135,7 @@ export class Wal implements WriteAheadLog {
     }
     for (const segment of recovered.footerless) this.seal(segment);
     if (recovered.cutBytes > 0) {
-      environment.logger.info('the write-ahead log ended in a torn group, which was cut', { directory });
+      environment.logger.info('truncated a torn write at the end of the write-ahead log', { directory });
     }
   }
 

@@ -418,7 +418,7 @@ describe('the cluster', () => {
     ]);
   });
 
-  test('ListPartitions keeps rule 1', async () => {
+  test('ListPartitions keeps the LSN order', async () => {
     const { partitions, metadata } = await unary<ClusterResponses>(cluster)('listPartitions', {});
     expect(partitions.map((partition) => partition.id)).toEqual([1, 2, 3]);
     expect(partitions.reduce((sum, { slotCount }) => sum + slotCount, 0)).toBe(4096);

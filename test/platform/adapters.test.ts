@@ -192,7 +192,7 @@ describe('pino', () => {
     expect(torn).toHaveLength(10);
     expect(lines.map((line) => JSON.parse(line) as object)).toMatchObject([
       { msg: 'there is space' },
-      { msg: 'lines of the log could not be written and are lost', lines: 2 },
+      { msg: 'log lines could not be written and are lost', lines: 2 },
       { msg: 'it goes on' },
     ]);
   });

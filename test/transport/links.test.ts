@@ -142,7 +142,7 @@ describe('two processes with one data directory', () => {
       reason: 'NODE_RUNS_TWICE',
       message: expect.stringContaining('stop the one that was started with the copy') as string,
     });
-    expect([one.warnings, copy.warnings]).toEqual([['refused a stream of another node'], ['a link is refused']]);
+    expect([one.warnings, copy.warnings]).toEqual([['peer stream rejected'], ['a link is refused']]);
     copy.links.send(one.id, p1, [heartbeat(1)]);
     original.links.send(one.id, p1, [heartbeat(2)]);
     await until(() => one.delivered.length > 0, 'a message');
@@ -200,7 +200,7 @@ describe('strangers', () => {
     one.links.send(expected ?? two.id, p1, [heartbeat(1)]);
     expect(two.delivered).toEqual([]);
     expect(one.warnings).toEqual(['a link is refused']);
-    expect(two.warnings).toEqual(['refused a stream of another node']);
+    expect(two.warnings).toEqual(['peer stream rejected']);
   });
 
   it('at the other end are refused by the node that connects', async () => {

@@ -173,7 +173,7 @@ class History {
       const before = this.persistedLsns.get(model.replicaId) ?? 0;
       const persisted = random.integer(Math.min(before, model.hardState.commit), model.hardState.commit);
       if (persisted <= before) return;
-      // Only what is applied is persisted, and only what is durable is applied (rule 1).
+      // Only what is applied is persisted, and only what is durable is applied (safety rule "LSN order").
       if (persisted > log.durableLsn) return;
       this.persistedLsns.set(model.replicaId, persisted);
       log.setPersistedLsn(asLsn(persisted));

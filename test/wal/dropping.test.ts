@@ -39,7 +39,7 @@ async function fill(wal: Wal, log: PartitionLog, segments: number): Promise<void
   while (wal.stats.segments < segments) await appended(log, entries(log.lastLsn + 1, log.lastLsn + 1, 1, 500));
 }
 
-describe('a segment goes only when no partition needs it (rule 3)', () => {
+describe('a segment goes only when no partition needs it', () => {
   test('trimmed but not persisted, nothing goes, and everything stays readable', () =>
     run(async (sim) => {
       const { wal, a } = await openTwo(sim);

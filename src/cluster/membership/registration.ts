@@ -42,7 +42,7 @@ export async function registerSelf(parts: RegistrationParts): Promise<void> {
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       if (!error.retryable) {
-        environment.logger.error('the cluster does not take what this node says of itself', { error });
+        environment.logger.error('node registration rejected by the metadata leader', { error });
         return;
       }
     }

@@ -56,7 +56,7 @@ export async function keepRepositoryVerified(
         // The entry has changed meanwhile: the next look is at the new one.
         const isOutdated = error.reason === 'METADATA_VERSION_MISMATCH';
         if (!error.retryable && !isOutdated && error.message !== problem)
-          logger.warn('the cluster does not take which repository this node sees', { error: error.message });
+          logger.warn('snapshot repository report rejected by the metadata leader', { error: error.message });
         problem = error.message;
       }
     }

@@ -86,7 +86,7 @@ export class ScaleOut {
       .snapshot()
       .catch((error: unknown) => {
         if (!isLogboomError(error)) throw error;
-        this.#parts.logger.warn('the snapshot that a second node waits for has failed; it is tried again', {
+        this.#parts.logger.warn('snapshot for the joining node failed; retrying', {
           partition: partitionId,
           error,
         });

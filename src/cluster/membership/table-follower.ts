@@ -113,7 +113,7 @@ export class TableFollower {
     const { environment, onFatal, signal } = this.#parts;
     if (this.#isRemoved || signal.aborted) return;
     this.#isRemoved = true;
-    environment.logger.error('this node was removed from the cluster: it ends in a moment', { error });
+    environment.logger.error('this node was removed from the cluster; shutting down', { error });
     void sleep(environment.clock, removedGraceMs, signal).then(() => {
       if (!signal.aborted) onFatal(error);
     });

@@ -96,7 +96,7 @@ export class GroupReconciler {
         // Another leader, a full queue, a store that is reopened, a replica that stops: the next look sees what has become of it.
         if (!isLogboomError(error)) throw error;
         this.#isSettled = false;
-        environment.logger.debug('a group could not be changed', { partition: replica.partitionId, error });
+        environment.logger.debug('Raft membership change failed', { partition: replica.partitionId, error });
       }
     }
   }
@@ -142,7 +142,7 @@ export class GroupReconciler {
         if (takesVoterOut(step, replica.confState) && !this.#isTested(replica, group)) return;
         const steps = step.operations.map(({ type, replicaId }) => ({ type, replica: replicaId }));
         const what = steps.map(({ type, replica: id }) => `${type} ${id}`).join(', ');
-        environment.logger.info('the group changes', { partition: partitionId, change: what });
+        environment.logger.info('changing Raft membership', { partition: partitionId, change: what });
         replica.proposeConfChange({ transition: 'auto', steps, context });
         return;
       }
@@ -153,7 +153,7 @@ export class GroupReconciler {
         // The core gives one up after an election timeout.
         if (nowMs < group.transferUntilMs) return;
         group.transferUntilMs = nowMs + 2 * electionTimeoutMs;
-        environment.logger.info('leadership is handed over: this replica is to go', {
+        environment.logger.info('transferring leadership before this replica is removed', {
           partition: partitionId,
           to: step.to,
         });
@@ -181,7 +181,7 @@ export class GroupReconciler {
       (error: unknown) => {
         if (!isLogboomError(error)) throw error;
         this.#pauses.failed(partitionId, to, error);
-        environment.logger.debug('leadership was not handed over', { partition: partitionId, error });
+        environment.logger.debug('leadership transfer failed', { partition: partitionId, error });
       },
     );
   }
@@ -196,7 +196,7 @@ export class GroupReconciler {
     for (const [key, atMs] of this.#reportedMs) if (nowMs - atMs > 60_000) this.#reportedMs.delete(key);
     if (due.length === 0) return;
     this.#parts.proposals.report(due).catch((error: unknown) => {
-      this.#parts.environment.logger.debug('the metadata could not be told', { error });
+      this.#parts.environment.logger.debug('metadata update failed', { error });
     });
   }
 }

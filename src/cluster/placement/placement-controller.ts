@@ -118,7 +118,7 @@ export class PlacementController {
       ...Array.from(links.hellos.values(), ({ featureLevel }) => featureLevel),
     ];
     if (level === undefined || supported.some((own) => level > own)) return;
-    environment.logger.info('the feature level of the cluster rises', { from: state.featureLevel, to: level });
+    environment.logger.info('raising the cluster feature level', { from: state.featureLevel, to: level });
     await proposals.propose({ type: 'raise-feature-level', level });
   }
 
@@ -129,7 +129,7 @@ export class PlacementController {
     if (move === undefined) return false;
     const { partitionId, expectedVersion, desired, reason, from, to } = move;
     const requestId = nextIdentity(environment.random);
-    environment.logger.info('the placement changes', {
+    environment.logger.info('changing replica placement', {
       partition: partitionId,
       reason,
       ...(from === undefined ? {} : { fromReplica: from }),
@@ -165,7 +165,12 @@ export class PlacementController {
     reason,
   }: LeaderTransfer): Promise<void> {
     const { environment, leadership } = this.#parts;
-    environment.logger.info('leadership is moved', { partition: partitionId, reason, from: fromNodeId, to: toNodeId });
+    environment.logger.info('rebalancing leadership', {
+      partition: partitionId,
+      reason,
+      from: fromNodeId,
+      to: toNodeId,
+    });
     try {
       await leadership.transfer(fromNodeId, { partitionId, replicaId });
       this.#pauses.transferred(partitionId);
@@ -178,7 +183,7 @@ export class PlacementController {
   /** Refused because things have changed meanwhile, or not done for another reason that passes: the next look sees it. */
   #failed(error: unknown): void {
     if (!isLogboomError(error)) throw error;
-    this.#parts.environment.logger.debug('the placement could not be changed', { error });
+    this.#parts.environment.logger.debug('placement change failed', { error });
   }
 }
 

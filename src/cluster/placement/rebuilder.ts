@@ -59,11 +59,11 @@ export class Rebuilder {
       await this.#parts.proposals.report([report]);
       this.#acceptedMs.set(partitionId, clock.monotonicMs());
       this.#problems.delete(partitionId);
-      logger.warn('a replica that has diverged is made anew under another id', facts);
+      logger.warn('rebuilding a diverged replica under a new id', facts);
     } catch (error) {
       const problem = error instanceof Error ? error.message : String(error);
       if (this.#problems.get(partitionId) !== problem)
-        logger.warn('a replica that has diverged cannot be made anew yet', { ...facts, error: problem });
+        logger.warn('a diverged replica cannot be rebuilt yet', { ...facts, error: problem });
       this.#problems.set(partitionId, problem);
     }
   }

@@ -79,7 +79,7 @@ export class ReplicaReconciler {
     const { signal } = this.#stopping;
     const passes = isDiskError(error) || (isLogboomError(error) && error.retryable && error.reason !== 'SHUTTING_DOWN');
     if (signal.aborted || !passes) throw error;
-    logger.error('the node cannot hold what the metadata gives to it yet', {
+    logger.error('an assigned replica cannot be created or removed yet', {
       error: String(error),
       retryInMs: tryAgainMs,
     });

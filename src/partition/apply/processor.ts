@@ -470,7 +470,7 @@ export class Processor<Result> {
     const isNew = this.#heldUp?.reason !== error.reason;
     this.#heldUp = error;
     if (!isNew) return;
-    this.#environment.logger.error('nothing is applied until the state store goes on', { error: error.message });
+    this.#environment.logger.error('nothing is applied until the state store recovers', { error: error.message });
     this.#events.onHeldUp(error);
   }
 }

@@ -152,7 +152,7 @@ export class Archiver {
     const message = error instanceof Error ? error.message : String(error);
     this.#failure = { message, count, retryAtMs: environment.clock.monotonicMs() + delayMs * jitter };
     metrics.snapshotFailed();
-    environment.logger.warn('a snapshot failed; nothing is trimmed for it', {
+    environment.logger.warn('snapshot failed; the Raft log is not trimmed', {
       error: message,
       attempts: count,
       retryInMs: delayMs,

@@ -44,7 +44,7 @@ export class GarbageCollection {
       .catch((error: unknown) => {
         if (signal.aborted) return;
         this.#bringForward();
-        environment.logger.warn('old snapshots could not be collected', { error: String(error) });
+        environment.logger.warn('snapshot garbage collection failed', { error: String(error) });
       })
       .finally(() => {
         this.#underWay = undefined;

@@ -149,7 +149,7 @@ export class StateAgreement {
       const judgement = own === undefined ? undefined : judgeCheckpoint(replica.confState, own, hashes);
       if (judgement?.type === 'agreed' && own !== undefined) {
         for (const differing of judgement.differing) {
-          logger.error('a replica has another state than the majority; it is told to stop', {
+          logger.error('replica state differs from the majority; fencing the replica', {
             replica: differing,
             lsn,
           });

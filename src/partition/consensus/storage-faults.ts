@@ -109,7 +109,7 @@ export class StorageFaults {
     this.#namedForSpace.push(next);
     this.#namedTicks = 0;
     onLeadershipGivenUp('full');
-    logger.warn('leadership is given up, because the node is short of disk space', { term: status.term, to: next });
+    logger.warn('stepping down as leader, because the node is short of disk space', { term: status.term, to: next });
   }
 
   #mayNameForSpace(isShort: boolean): boolean {
@@ -142,7 +142,7 @@ export class StorageFaults {
     core.onStorageFault(fault);
     if (!leads) return;
     onLeadershipGivenUp(fault);
-    logger.warn(`leadership is given up, because ${describeStorageFault(fault)}`, { term: status.term });
+    logger.warn(`stepping down as leader, because ${describeStorageFault(fault)}`, { term: status.term });
   }
 
   #clear(): void {
@@ -159,7 +159,7 @@ export class StorageFaults {
     this.#partInSpiteOf = fault;
     this.#clear();
     const why = describeStorageFault(fault);
-    logger.warn(`nobody leads: the replica takes part in elections again, although ${why}`);
+    logger.warn(`the partition has no leader: the replica takes part in elections again, although ${why}`);
   }
 
   /** A stalled leader leads on until another does: what others ask of its log, it can still do. */
@@ -174,7 +174,7 @@ export class StorageFaults {
     if (next === undefined || !core.transferLeader(next).ok) return;
     this.#transferTicks = 0;
     const why = describeStorageFault('stall');
-    logger.warn(`leadership is given up, because ${why}`, { term: status.term, to: next });
+    logger.warn(`stepping down as leader, because ${why}`, { term: status.term, to: next });
   }
 
   /** Undefined when none is known to have applied more than this one. */
@@ -278,7 +278,7 @@ class ApplyWatch {
     }
     if (wasStalled && !this.#isStalled) {
       this.#timeoutFactor = Math.min(timeoutFactorMax, 2 * this.#timeoutFactor);
-      logger.info('the replica applies again', { appliedLsn: applied, commitLsn: commit });
+      logger.info('apply resumed', { appliedLsn: applied, commitLsn: commit });
     }
     this.#calmTicks = this.#stillTicks >= stallTicks ? 0 : this.#calmTicks + 1;
     if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0)

@@ -49,11 +49,11 @@ export class WalStallDetector {
     // A disk that is full takes votes for a long time yet; one that hangs takes nothing.
     this.#fault = this.#lateTicks >= 2 ? 'hang' : this.#isFull ? 'full' : undefined;
     if (this.#fault === 'hang' && before !== 'hang') {
-      logger.error('the disk hangs: a write to the log does not come to an end', { writeAgeMs, hangMs });
+      logger.error('the disk hangs: a WAL write has not completed', { writeAgeMs, hangMs });
     }
     if (before === 'hang' && this.#fault !== 'hang') {
       this.#timeoutFactor = Math.min(timeoutFactorMax, 2 * this.#timeoutFactor);
-      logger.info('the disk takes writes to the log again');
+      logger.info('WAL writes complete again');
     }
     this.#calmTicks = writeAgeMs > this.#parts.hangMs ? 0 : this.#calmTicks + 1;
     if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0)

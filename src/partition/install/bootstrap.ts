@@ -159,7 +159,7 @@ export class Bootstrap {
     let isTold = false;
     while (!signal.aborted && isNeeded(start)) {
       if (!isTold) {
-        logger.info('the log of the group begins behind what this replica has: it needs a snapshot', {
+        logger.info('required Raft entries were trimmed; installing a snapshot', {
           neededLsn: start.lsn,
         });
       }
@@ -181,7 +181,7 @@ export class Bootstrap {
         metrics.bootstrapFailed();
         logger.warn('the replica cannot be brought up to date yet', { error: this.#problem, retryInMs: delayMs });
         if (isLogboomError(error, 'DISK_FULL') && this.#parts.permits.isInTheWay(this.#parts.partitionId)) {
-          logger.warn('what was imported so far gives way to imports of other partitions', {});
+          logger.warn('partial snapshot import discarded to free space for other partitions', {});
           // What cannot be removed is gone on from, or removed by the next attempt.
           await this.#cleanUp().catch(() => {});
         }
@@ -271,7 +271,7 @@ export class Bootstrap {
         return await install({ lsn, term, confState }, undefined);
       } catch (error) {
         if (signal.aborted || !isAbout(error, unusableReasons)) throw error;
-        environment.logger.warn('a snapshot cannot be used; another one is looked for', {
+        environment.logger.warn('a snapshot cannot be used; looking for another', {
           manifest: name,
           error: String(error),
         });

@@ -119,7 +119,10 @@ export class ReplicaStorage {
   fence(partitionId: PartitionId, replicaId: ReplicaId, reason: LogboomError): void {
     this.fenced.add(partitionId, replicaId, reason).catch((error: unknown) => {
       const facts = { partition: partitionId, replica: replicaId, error: String(error) };
-      this.#environment.logger.error('a replica that must not serve would do so after a restart of the node', facts);
+      this.#environment.logger.error(
+        'the fence marker could not be written: this replica would serve again after a restart',
+        facts,
+      );
     });
   }
 
@@ -143,10 +146,10 @@ export class ReplicaStorage {
       }
       await disk.syncDirectory(folder);
       if (!isThere) return;
-      logger.warn('the state that has diverged is kept', { partition: partitionId, directory: target });
+      logger.warn('diverged state kept for inspection', { partition: partitionId, directory: target });
     } catch (error) {
       if (!isDiskError(error)) throw error;
-      logger.error('the state that has diverged cannot be kept', { partition: partitionId, error: error.message });
+      logger.error('diverged state could not be kept', { partition: partitionId, error: error.message });
     }
   }
 

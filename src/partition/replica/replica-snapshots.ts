@@ -456,7 +456,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     }
     this.#isInstalling = false;
     replica.installed(imported);
-    environment.logger.info('the replica goes on from a snapshot', { lsn: imported.lsn, term: imported.term });
+    environment.logger.info('snapshot installed', { lsn: imported.lsn, term: imported.term });
     return true;
   }
 }

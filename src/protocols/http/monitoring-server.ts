@@ -50,7 +50,7 @@ export class MonitoringServer {
       this.#server.once('error', onError);
       this.#server.listen(port, host.replace(/^\[(.*)\]$/, '$1'), () => {
         this.#server.off('error', onError);
-        this.#server.on('error', (error) => this.#parts.logger.error('the HTTP server has a problem', { error }));
+        this.#server.on('error', (error) => this.#parts.logger.error('metrics listener error', { error }));
         const address = this.#server.address();
         resolve(typeof address === 'object' && address ? address.port : port);
       });

@@ -160,7 +160,10 @@ export class SnapshotWriter {
         isLogboomError(error, 'SNAPSHOT_NOT_FOUND') ||
         isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
       if (!isUseless) throw error;
-      this.#archive.tools.logger.warn('an earlier snapshot cannot be built upon', { name, error: error.message });
+      this.#archive.tools.logger.warn('an earlier snapshot cannot be the base of an incremental one', {
+        name,
+        error: error.message,
+      });
       return undefined;
     }
   }

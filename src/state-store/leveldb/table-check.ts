@@ -78,7 +78,7 @@ export class TableCheck {
     const { disk, clock, logger } = this.#surroundings;
     if (!this.#hasWarned) {
       logger.warn(
-        `the node was not stopped in good order, so its tables are checked. If it ended with SIGBUS (exit code 135), the disk could not read one. ${advice}`,
+        `unclean shutdown; checking the LevelDB tables. If it ended with SIGBUS (exit code 135), the disk could not read one. ${advice}`,
       );
     }
     this.#hasWarned = true;
@@ -105,20 +105,20 @@ export class TableCheck {
           this.#reportProgress(startedMs);
           const problem = await readProblem(disk, path);
           if (problem !== undefined)
-            logger.error(`${problem}: the node ends with SIGBUS when it needs that part. ${advice}`, { path });
+            logger.error(`${problem}: the node will crash with SIGBUS when it reads that part. ${advice}`, { path });
           // Three quarters of the disk's time are left to the node's own work.
           await sleep(clock, 3 * (clock.monotonicMs() - startedMs), closed).catch(() => {});
         }
         this.#tablesLeft -= 1;
       }
-      if (this.#tablesLeft === 0 && !closed.aborted) logger.info('the check of the tables has ended');
+      if (this.#tablesLeft === 0 && !closed.aborted) logger.info('LevelDB table check finished');
     });
   }
 
   #reportProgress(nowMs: number): void {
     if (nowMs - this.#reportedMs < progressEveryMs) return;
     this.#reportedMs = nowMs;
-    this.#surroundings.logger.info('the check of the tables goes on in the background', {
+    this.#surroundings.logger.info('LevelDB table check continues in the background', {
       tablesLeft: this.#tablesLeft,
     });
   }

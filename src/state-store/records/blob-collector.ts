@@ -79,7 +79,7 @@ export class BlobCollector {
         // What fails for one file mostly does for all.
         if (failed.size > 1) continue;
         const fields = { firstLsn: file.firstLsn, error: String(error) };
-        this.#parts.logger.warn('the space of deleted records could not be given back yet', fields);
+        this.#parts.logger.warn('disk space of deleted records could not be reclaimed yet', fields);
       }
     }
     this.#isRunning = false;

@@ -107,7 +107,7 @@ export class IncomingCall {
   #failure(error: unknown): LogboomError {
     if (isLogboomError(error)) return error;
     if (this.#abort.signal.aborted) return this.#abort.signal.reason as LogboomError;
-    this.#parts.environment.logger.error('a call of another node failed', { method: this.#name, error });
+    this.#parts.environment.logger.error('peer request failed', { method: this.#name, error });
     return new LogboomError('INTERNAL', `${this.#name} failed on the other node; its log has the details`);
   }
 

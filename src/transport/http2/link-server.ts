@@ -85,7 +85,7 @@ export class LinkServer {
     this.#server.on('session', (session) => this.#onSession(session));
     this.#server.on('stream', (stream, headers) => this.#onStream(stream, headers));
     const { logger } = parts.environment;
-    this.#server.on('sessionError', (error) => logger.debug('a session of another node broke', { error }));
+    this.#server.on('sessionError', (error) => logger.debug('peer connection lost', { error }));
     // Without a listener, a stranger's bytes would be an uncaught error.
     this.#server.on('tlsClientError', (error) => logger.debug('a TLS handshake failed', { error }));
   }
@@ -103,7 +103,7 @@ export class LinkServer {
       this.#server.listen(port, host, () => {
         this.#server.off('error', onError);
         const { logger } = this.#parts.environment;
-        this.#server.on('error', (error) => logger.error('the server of links has a problem', { error }));
+        this.#server.on('error', (error) => logger.error('peer listener error', { error }));
         const address = this.#server.address();
         resolve({ host, port: typeof address === 'object' && address !== null ? address.port : port });
       });
@@ -303,7 +303,7 @@ export class LinkServer {
     const heldBack = this.#refusalLog.take(environment.clock.monotonicMs());
     if (heldBack !== undefined) {
       const remote = stream.session?.socket.remoteAddress;
-      environment.logger.warn('refused a stream of another node', {
+      environment.logger.warn('peer stream rejected', {
         remote,
         reason: error.reason,
         detail: error.message,

@@ -222,7 +222,7 @@ test.runIf(isSoak)('new replicas begin with snapshots where the log is trimmed',
   await client.cluster.drainNode(1);
   await settled(client, (onNode) => onNode.get(1) === 0);
   await loaded.progress(100);
-  expect(four.process.log).toContain('the replica goes on from a snapshot');
+  expect(four.process.log).toContain('snapshot installed');
   await loaded.stopWriters();
   await agree(client);
   await loaded.checkAll([1, 2, 3, 4]);

@@ -1,4 +1,4 @@
-/** A failed fsync of the log is final (rule 7). */
+/** A failed fsync of the log is final (safety rule "a failed write is not retried in place"). */
 import { expect, test } from 'vitest';
 import { readStream } from '../support/contents.js';
 import { FaultyDisk } from '../support/faulty-disk.js';

@@ -82,7 +82,7 @@ test('a second signal ends the node at once, with code 1; what was acknowledged 
   await stopping.logged('the node drains');
   stopping.signal('SIGINT');
   expect(await stopping.exited, stopping.log).toEqual({ code: 1, signal: null });
-  expect(stopping.log).toContain('a second signal');
+  expect(stopping.log).toContain('second signal received');
   await host.start();
   const records = await expectEverything(host, writers);
   console.log(`second signal: exit code 1, ${records} records`);

@@ -73,7 +73,7 @@ test('a node on a new disk, and damage wherever it looks', async () => {
   );
   const away = (await cluster.leaderOf(1, client)) === 3 ? 2 : 3;
   const host = await cluster.beginAnew(away, client);
-  const unusable = 'a snapshot cannot be used; another one is looked for';
+  const unusable = 'a snapshot cannot be used; looking for another';
   expect(await host.process.logged(unusable)).toMatchObject({ manifest: newest.manifest });
   expect(await host.process.logged('snapshot imported')).toMatchObject({ lsn: older.archivedLsn });
   await expectAll(host, client);

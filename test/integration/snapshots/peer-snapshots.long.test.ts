@@ -10,7 +10,7 @@ import type { ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith, WrittenCluster } from '../support/written-cluster.js';
 
-const needsOne = 'the log of the group begins behind what this replica has: it needs a snapshot';
+const needsOne = 'required Raft entries were trimmed; installing a snapshot';
 const offersOne = 'a snapshot is offered to replicas that need it';
 const importedOne = 'the state of another replica was imported';
 

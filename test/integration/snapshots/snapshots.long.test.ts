@@ -34,7 +34,7 @@ async function killFetcher(running: WrittenCluster, random: SeededRandom): Promi
   const away = await running.follower();
   const host = running.cluster.node(away);
   const had = await running.trimPast(away);
-  await host.spawn().logged('the log of the group begins behind what this replica has: it needs a snapshot');
+  await host.spawn().logged('required Raft entries were trimmed; installing a snapshot');
   await pause(random.below(400));
   await host.process.kill();
   await host.start();

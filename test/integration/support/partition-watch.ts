@@ -1,4 +1,4 @@
-/** Holds what a node says of its partitions against rule 1, and against what it said before, across its restarts. */
+/** Holds what a node says of its partitions against the LSN order, and against what it said before, across its restarts. */
 import type { LogboomClient } from '../../../src/client/index.js';
 import type { Writer } from './writers.js';
 
@@ -26,7 +26,7 @@ export class PartitionWatch {
       const said = `partition ${id} says persisted ${persistedLsn}, applied ${appliedLsn}, commit ${commitLsn}, durable ${durableLsn}, trim point ${trimPoint}`;
       const ordered =
         persistedLsn <= appliedLsn && appliedLsn <= commitLsn && commitLsn <= durableLsn && trimPoint <= persistedLsn;
-      if (!ordered) throw new Error(`rule 1: ${said}`);
+      if (!ordered) throw new Error(`LSN order: ${said}`);
       if (fault !== '') throw new Error(`partition ${id} has a fault: ${fault}`);
       const persistedBefore = this.#persistedLsn.get(id) ?? 0;
       if (persistedLsn < persistedBefore)

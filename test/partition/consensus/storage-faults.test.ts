@@ -183,7 +183,7 @@ describe('a leader whose disk hangs', () => {
       expect(leader.replica.status).toMatchObject({ role: 'leader', fault: undefined });
       await leader.replica.awaitLinearizable();
       expect(await under).toBe(2);
-      expect(leader.complaints.filter((line) => line.includes('given up'))).toEqual([]);
+      expect(leader.complaints.filter((line) => line.includes('stepping down'))).toEqual([]);
     }),
   );
 });
@@ -403,7 +403,9 @@ describe('a leader whose state store makes no progress', () => {
           hangStores(group, leader, 60_000);
           await appendFor(group, 12 * electionMs);
           const successor = await served(group, othersOf(group, leader), 2 * electionMs);
-          expect(leader.complaints.filter((line) => line.includes(`given up, because ${stalled}`))).toHaveLength(1);
+          expect(
+            leader.complaints.filter((line) => line.includes(`stepping down as leader, because ${stalled}`)),
+          ).toHaveLength(1);
           expect(leader.replica.status).toMatchObject({ role: 'follower', fault: stalled });
           expect(leader.replica.status.appliedLsn).toBeLessThan(leader.replica.status.commitLsn);
           await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn);
@@ -444,7 +446,9 @@ describe('a leader whose state store makes no progress', () => {
         await appendFor(group, 80 * electionMs);
         const terms = new Set(group.nodes.map(({ replica }) => replica.status.term));
         expect(Math.max(...terms)).toBeLessThanOrEqual(term + 2);
-        const givenUp = group.nodes.flatMap(({ complaints }) => complaints.filter((line) => line.includes('given up')));
+        const givenUp = group.nodes.flatMap(({ complaints }) =>
+          complaints.filter((line) => line.includes('stepping down')),
+        );
         expect(givenUp.length).toBeLessThanOrEqual(2);
         await group.world.sleep(30_000);
         await group.propose(await group.leader(), 'goes on');

@@ -157,7 +157,7 @@ describe('a replica that needs what was trimmed', () => {
       await group.world.sleep(3000);
       heal();
       await expectEqualReplicas(group);
-      expect(away.complaints.some((complaint) => complaint.includes('another one is looked for'))).toBe(true);
+      expect(away.complaints.some((complaint) => complaint.includes('looking for another'))).toBe(true);
     });
   });
 

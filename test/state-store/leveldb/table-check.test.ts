@@ -74,7 +74,7 @@ test('what the start has no time for is read in the background', async () => {
   stored.isFailing = true;
   await stored.leaveUnclosed();
   await stored.open(0);
-  await expect.poll(() => stored.logger.info.mock.lastCall).toEqual(['the check of the tables has ended']);
+  await expect.poll(() => stored.logger.info.mock.lastCall).toEqual(['LevelDB table check finished']);
   expect(stored.logger.info).toHaveBeenCalledWith(expect.any(String), { tablesLeft: 1 });
   expect(stored.logger.error).toHaveBeenCalledExactlyOnceWith(expect.stringContaining('SIGBUS'), {
     path: stored.table,

@@ -120,7 +120,7 @@ export class HttpServer {
       server.once('error', onError);
       server.listen(port, host.replace(/^\[(.*)\]$/, '$1'), () => {
         server.off('error', onError);
-        server.on('error', (error) => environment.logger.error('the HTTP API has a problem', { error }));
+        server.on('error', (error) => environment.logger.error('HTTP API listener error', { error }));
         resolve((server.address() as AddressInfo).port);
       });
     });
