@@ -14,14 +14,19 @@ export interface Line {
 
 /** Turns the lines of one source into records: container format, multiline, parser, event time. It reports cuts and parse failures. */
 export interface LineProcessor {
-  /** The next line is the first of a file. Unfinished records stay, because a rotation may fall inside one. */
+  /** The next line is the first of a file, also of the source's first. Unfinished records stay, because a rotation may fall inside one. */
   beginFile(): void;
+  /** It lacks a CSV file's header. If the next line is not the first of its file, `readHeader` should come before it. */
+  readonly needsHeader: boolean;
+  /** Takes the first lines of the current file, as far as it needs them, and makes no records of them. */
+  readHeader(lines: Iterable<Line>): void;
+  /** A CR at the end of the line is dropped. */
   push(line: Line, out: RecordOutput): void;
-  /** How long the source must be silent before `flush` is due; undefined while nothing is held back. */
+  /** How long the source must be silent before `flush` is due; undefined while it would write nothing but at the end. */
   readonly flushAfterMs: number | undefined;
   /** Writes what is held back. @param isEnd nothing can follow, so a container's partial line goes too */
   flush(out: RecordOutput, isEnd: boolean): void;
-  /** What is held back or remembered, for the checkpoint; undefined when nothing is. */
+  /** What is held back or remembered, for the checkpoint; undefined when nothing is. The same Buffer while it does not change. */
   state(): Buffer | undefined;
 }
 

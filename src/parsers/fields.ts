@@ -1,0 +1,113 @@
+/** What the parsers of lines give: named ranges of bytes, in storage that the next line uses again. */
+import { copyBytes } from './json-scanner.js';
+
+/** Made once for each name, so that a line costs no strings. */
+export interface FieldKey {
+  readonly text: string;
+  /** Of `text` in UTF-8. */
+  readonly bytes: number;
+  /** As a query spells it: `container.id` is `container_id`. */
+  readonly queryName: string;
+}
+
+export function fieldKey(name: string): FieldKey {
+  const encoded = Buffer.from(name);
+  const text = encoded.toString();
+  return { text, bytes: encoded.length, queryName: text.replaceAll(/\W/gu, '_') };
+}
+
+/** Adds the fields of `[start, end)` of `bytes`. Answers what is wrong with the line; the fields that it added count all the same. */
+export type FieldParser = (bytes: Buffer, start: number, end: number, fields: Fields) => string | undefined;
+
+const scratchBytesMin = 4096;
+
+export class Fields {
+  count = 0;
+  readonly keys: FieldKey[] = [];
+  readonly buffers: Buffer[] = [];
+  readonly starts: number[] = [];
+  readonly ends: number[] = [];
+  /** Where the free part of the buffer from `room` begins. */
+  used = 0;
+  #scratch: Buffer = Buffer.allocUnsafeSlow(scratchBytesMin);
+
+  clear(): void {
+    this.count = 0;
+    this.used = 0;
+  }
+
+  /** The bytes are not copied. */
+  add(key: FieldKey, bytes: Buffer, start: number, end: number): void {
+    const index = this.count++;
+    this.keys[index] = key;
+    this.buffers[index] = bytes;
+    this.starts[index] = start;
+    this.ends[index] = end;
+  }
+
+  addText(key: FieldKey, text: string): void {
+    const scratch = this.room(3 * text.length);
+    this.addWritten(key, this.used + scratch.write(text, this.used));
+  }
+
+  addCopy(key: FieldKey, bytes: Buffer, start: number, end: number): void {
+    const scratch = this.room(end - start);
+    this.addWritten(key, copyBytes(bytes, start, end, scratch, this.used));
+  }
+
+  /** A buffer with so many free bytes from `used` on, for a value that differs from its text in the line. */
+  room(bytes: number): Buffer {
+    if (this.used + bytes > this.#scratch.length) {
+      // Earlier fields keep the old buffer.
+      this.#scratch = Buffer.allocUnsafeSlow(this.used + Math.max(bytes, this.used, scratchBytesMin));
+    }
+    return this.#scratch;
+  }
+
+  /** Adds what was written to `room`, up to `end`. */
+  addWritten(key: FieldKey, end: number): void {
+    this.add(key, this.#scratch, this.used, end);
+    this.used = end;
+  }
+
+  /** Of a repeated key, the last; -1 when there is none. */
+  indexOf(name: string): number {
+    let index = this.count - 1;
+    while (index >= 0 && (this.keys[index] as FieldKey).text !== name) index -= 1;
+    return index;
+  }
+
+  text(index: number): string {
+    return (this.buffers[index] as Buffer).toString('utf8', this.starts[index], this.ends[index]);
+  }
+}
+
+const knownKeysMax = 2048;
+const knownKeyBytesMax = 200;
+
+/** Finds the key of a name that the line itself gives. */
+export class KnownKeys {
+  readonly #byHash = new Map<number, { readonly name: Buffer; readonly key: FieldKey }>();
+
+  of(bytes: Buffer, start: number, end: number): FieldKey {
+    if (end - start > knownKeyBytesMax) return fieldKey(bytes.toString('utf8', start, end));
+    let hash = 0;
+    for (let at = start; at < end; at += 1) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+    // A small integer, which a Map takes without allocating.
+    hash >>= 2;
+    const known = this.#byHash.get(hash);
+    if (known?.name.length === end - start && hasAt(bytes, start, end, known.name)) return known.key;
+    if (this.#byHash.size === knownKeysMax) this.#byHash.clear();
+    const name = Buffer.alloc(end - start, bytes.subarray(start, end));
+    const key = fieldKey(name.toString());
+    this.#byHash.set(hash, { name, key });
+    return key;
+  }
+}
+
+/** Whether `[at, end)` of `bytes` begins with `text`. */
+export function hasAt(bytes: Buffer, at: number, end: number, text: Buffer): boolean {
+  if (end - at < text.length) return false;
+  for (let index = 0; index < text.length; index += 1) if (bytes[at + index] !== text[index]) return false;
+  return true;
+}
