@@ -98,7 +98,7 @@ export class SoupChecker {
     }
   }
 
-  /** Rule 1 of the design: nothing is applied that the own WAL does not hold synced. */
+  /** Safety rule "LSN order": nothing is applied that the own WAL does not hold synced. */
   onAppliable(replica: CheckedReplica, lsn: Lsn): void {
     check(
       replica.disk.firstLsn > lsn ||

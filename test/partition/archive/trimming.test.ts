@@ -1,4 +1,4 @@
-/** What goes from the log, and when: rules 1 to 3 of the design, at a running replica. */
+/** What goes from the log, and when: the safety rules of trimming, at a running replica. */
 import { describe, expect, it } from 'vitest';
 import { asReplicaId } from '../../../src/base/ids.js';
 import type { ConfChange } from '../../../src/raft/types.js';
