@@ -5,6 +5,7 @@ import { LogboomError } from '../base/errors.js';
 import { exposureViolations } from '../config/index.js';
 import { Sink } from '../ingest/sink.js';
 import { WorkerPool } from '../platform/worker-pool.js';
+import { nodeReceiver } from '../protocols/common/node-receiver.js';
 import type { ListenerName } from '../config/index.js';
 import type { Listener, ListenerParts } from '../protocols/common/listener.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
@@ -17,9 +18,14 @@ const makers: Record<ListenerName, (parts: ListenerParts) => Promise<Listener>> 
     const { lokiRoutes } = await import('../protocols/loki/routes.js');
     return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts)]);
   },
-  syslog: async (parts) => new (await import('../protocols/syslog/syslog-listener.js')).SyslogListener(parts),
-  lumberjack: async (parts) =>
-    new (await import('../protocols/lumberjack/lumberjack-listener.js')).LumberjackListener(parts),
+  syslog: async (parts) => {
+    const { SyslogListener } = await import('../protocols/syslog/syslog-listener.js');
+    return nodeReceiver(parts, 'syslog', (receiver) => new SyslogListener(receiver, parts.configuration.syslog));
+  },
+  lumberjack: async (parts) => {
+    const { LumberjackListener } = await import('../protocols/lumberjack/lumberjack-listener.js');
+    return nodeReceiver(parts, 'lumberjack', (receiver) => new LumberjackListener(receiver));
+  },
 };
 
 /** The same from src/ and dist/: a worker thread cannot load TypeScript. */

@@ -45,6 +45,12 @@ export interface ListenerSource {
   readonly type: 'syslog' | 'lumberjack';
   /** HOST:PORT */
   readonly listen: string;
+  /** False keeps TCP plain although the agent has a certificate. */
+  readonly tls?: boolean | undefined;
+  /** Of syslog. By default there is UDP unless TCP uses TLS. */
+  readonly udp?: boolean | undefined;
+  /** Of syslog, for times that name no zone. */
+  readonly timeZone?: string | undefined;
 }
 
 export interface Multiline {

@@ -8,6 +8,8 @@ import { noLogger } from '../../src/base/ports/logger.js';
 import { noMetrics } from '../../src/base/ports/metrics.js';
 import { loadConfiguration } from '../../src/config/index.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
+import { nodeReceiver } from '../../src/protocols/common/node-receiver.js';
+import { SyslogListener } from '../../src/protocols/syslog/syslog-listener.js';
 import { decodeRecords, testLimits } from './ingest.js';
 import type { Socket } from 'node:net';
 import type { LogboomError } from '../../src/base/errors.js';
@@ -15,6 +17,8 @@ import type { Clock } from '../../src/base/ports/clock.js';
 import type { IngestRequest } from '../../src/ingest/sink.js';
 import type { Task } from '../../src/platform/worker-pool.js';
 import type { Listener, ListenerParts } from '../../src/protocols/common/listener.js';
+import type { ReceiverParts } from '../../src/protocols/common/receiver.js';
+import type { SyslogOptions } from '../../src/protocols/syslog/syslog-listener.js';
 import type { PlainRecord } from './ingest.js';
 
 export class TestSink {
@@ -69,7 +73,7 @@ export class TestSink {
 }
 
 export async function startListener(
-  Kind: new (parts: ListenerParts) => Listener,
+  Kind: new (parts: ReceiverParts, options: SyslogOptions) => Listener,
   flags: readonly string[] = [],
   clock: Clock = nodeEnvironmentParts.clock,
 ): Promise<{ listener: Listener; sink: TestSink; port: number }> {
@@ -77,7 +81,9 @@ export async function startListener(
   const sink = new TestSink(configuration.ingest);
   const workers = { run: async (task: Task<unknown, unknown>, input: unknown) => await task.run(input) };
   const environment = { ...nodeEnvironmentParts, clock, logger: noLogger, metrics: noMetrics };
-  const listener = new Kind({ environment, configuration, sink, workers } as unknown as ListenerParts);
+  const parts = { environment, configuration, sink, workers } as unknown as ListenerParts;
+  const protocol = Kind === SyslogListener ? 'syslog' : 'lumberjack';
+  const listener = nodeReceiver(parts, protocol, (receiver) => new Kind(receiver, configuration.syslog));
   onTestFinished(() => listener.stop());
   return { listener, sink, port: portOf(await listener.run()) };
 }

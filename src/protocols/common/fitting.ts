@@ -1,5 +1,22 @@
 /** For protocols that cannot tell a sender that one record was rejected: what exceeds a limit is cut or stored whole, and marked. */
+import type { IngestLimits } from '../../ingest/limits.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
+
+type Writing = 'hasLabelCodec' | 'labels' | 'begin' | 'value' | 'timestamp' | 'timestampWords' | 'attribute' | 'end';
+type Limit =
+  | 'recordBytesMax'
+  | 'labelledAttributesPerRecordMax'
+  | 'attributesPerRecordMax'
+  | 'attributeBytesPerRecordMax';
+
+/** The part of a `RecordWriter` that these protocols use. An agent has its own, which also reports the marks. */
+export interface MessageOutput extends Pick<RecordWriter, Writing> {
+  readonly limits: Omit<IngestLimits, 'records'> & { readonly records: Pick<IngestLimits['records'], Limit> };
+  /** So many bytes of the open record are missing. */
+  onCut?(bytes: number): void;
+  /** The open record, or a part of it, did not parse. */
+  onUnparsed?(why: string): void;
+}
 
 /** The tags and lengths around an attribute. */
 export const fieldOverheadBytes = 12;
@@ -7,7 +24,7 @@ export const fieldOverheadBytes = 12;
 const marks = { count: 2, bytes: 128 };
 
 /** Whether a record can hold so many labels and attributes, of so many bytes in all, and still has room for a value. */
-export function fieldsFit(out: RecordWriter, count: number, bytes: number): boolean {
+export function fieldsFit(out: MessageOutput, count: number, bytes: number): boolean {
   const limits = out.limits.records;
   if (bytes > limits.recordBytesMax / 2) return false;
   if (out.hasLabelCodec) return count + marks.count <= limits.labelledAttributesPerRecordMax;
@@ -22,9 +39,16 @@ export function fieldsFit(out: RecordWriter, count: number, bytes: number): bool
  * @param fieldBytes of the record's labels and attributes
  * @param missingBytes what was cut off before
  */
-export function writeFittingValue(out: RecordWriter, value: Buffer, fieldBytes: number, missingBytes = 0): void {
+export function writeFittingValue(out: MessageOutput, value: Buffer, fieldBytes: number, missingBytes = 0): void {
   const length = Math.max(0, Math.min(value.length, out.limits.records.recordBytesMax - fieldBytes - marks.bytes));
   out.value(value, 0, length);
   const truncatedBytes = missingBytes + value.length - length;
-  if (truncatedBytes > 0) out.attribute('truncated_bytes', String(truncatedBytes));
+  if (truncatedBytes === 0) return;
+  out.attribute('truncated_bytes', String(truncatedBytes));
+  out.onCut?.(truncatedBytes);
+}
+
+export function markUnparsed(out: MessageOutput, why: string): void {
+  out.attribute('unparsed', why);
+  out.onUnparsed?.(why);
 }

@@ -4,12 +4,11 @@ import { createServer } from 'node:net';
 import { createServer as createTlsServer } from 'node:tls';
 import { LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
-import { listenerAddress } from '../../config/index.js';
 import { formatAddress, listenError } from '../../platform/listen.js';
 import { emptyKernelQueue } from './kernel-queue.js';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import type { Clock } from '../../base/ports/clock.js';
-import type { ListenerParts } from './listener.js';
+import type { ReceiverParts } from './receiver.js';
 
 /** Senders keep idle connections for days, so dead peers are found by TCP keep-alive and not by a timeout. */
 const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
@@ -118,7 +117,7 @@ export class Connection {
 
 export class TcpServer {
   readonly isTls: boolean;
-  readonly #parts: ListenerParts;
+  readonly #parts: ReceiverParts;
   readonly #name: 'syslog' | 'lumberjack';
   readonly #server: Server;
   /** Those in a TLS handshake too. */
@@ -128,12 +127,12 @@ export class TcpServer {
   #onDrain: ((connection: Connection) => void) | undefined;
 
   /** @param serve the connection is closed when it settles; a rejection is counted and logged */
-  constructor(parts: ListenerParts, name: 'syslog' | 'lumberjack', serve: (connection: Connection) => Promise<void>) {
+  constructor(parts: ReceiverParts, name: 'syslog' | 'lumberjack', serve: (connection: Connection) => Promise<void>) {
     this.#parts = parts;
     this.#name = name;
-    const { connections, receiveTimeoutMs } = parts.configuration.ingest;
+    const { connections, receiveTimeoutMs, tls } = parts;
     const accept = (socket: Socket): void => {
-      const connection = new Connection(socket, parts.environment.clock, receiveTimeoutMs);
+      const connection = new Connection(socket, parts.clock, receiveTimeoutMs);
       const served = serve(connection)
         .catch((error: unknown) => this.#refuse(connection.peer, error))
         .finally(() => {
@@ -143,7 +142,6 @@ export class TcpServer {
       this.#served.set(connection, served);
       this.#onDrain?.(connection);
     };
-    const tls = parts.configuration[name].tls ? parts.tls : undefined;
     this.isTls = tls !== undefined;
     if (tls === undefined) this.#server = createServer(socketOptions, accept);
     else {
@@ -169,13 +167,13 @@ export class TcpServer {
       socket.once('close', () => this.#sockets.delete(socket));
     });
     this.#server.on('error', (error) => {
-      if (this.#server.listening) parts.sink.refused(name, error);
+      if (this.#server.listening) parts.sink.refused(error);
     });
   }
 
   /** @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID */
   async listen(): Promise<AddressInfo> {
-    const { host, port } = listenerAddress(this.#parts.configuration, this.#name);
+    const { host, port } = this.#parts;
     try {
       await once(this.#server.listen({ host: host.replace(/^\[(.*)\]$/, '$1'), port }), 'listening');
     } catch (error) {
@@ -186,7 +184,7 @@ export class TcpServer {
 
   /** Accepts no more connections; resolves when all are served. `onDrain` tells each to finish. */
   async drain(onDrain: (connection: Connection) => void): Promise<void> {
-    const { clock } = this.#parts.environment;
+    const { clock } = this.#parts;
     await emptyKernelQueue(() => this.#accepted, clock, arrivalMs);
     this.#server.close();
     this.#onDrain = onDrain;
@@ -201,11 +199,7 @@ export class TcpServer {
   }
 
   #refuse(peer: string | undefined, error: unknown): void {
-    const named =
-      error instanceof LogboomError && peer !== undefined
-        ? new LogboomError(error.reason, `${peerName(peer)}: ${error.message}`, { facts: error.facts })
-        : error;
-    this.#parts.sink.refused(this.#name, named);
+    this.#parts.sink.refused(error, peer === undefined ? undefined : peerName(peer));
   }
 }
 

@@ -2,11 +2,11 @@
 import { JsonFields } from '../../parsers/json-fields.js';
 import { JsonError } from '../../parsers/json-scanner.js';
 import { TimeParser } from '../../parsers/time.js';
-import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitting.js';
+import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import { forEachEvent } from './frames.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
-import type { RecordWriter } from '../../ingest/record-writer.js';
+import type { MessageOutput } from '../common/fitting.js';
 
 /**
  * The labels choose the shard, so only fields that stay the same for a source are among them. `agent.ephemeral_id` and
@@ -30,7 +30,7 @@ const attributeNames: ReadonlyMap<string, string> = new Map([
   ['span.id', 'span_id'],
 ]);
 
-export const lumberjackFormat: Format = {
+export const lumberjackFormat: Format<undefined, MessageOutput> = {
   name: 'lumberjack',
   decode(body, out) {
     const writer = new EventWriter(out);
@@ -39,12 +39,12 @@ export const lumberjackFormat: Format = {
 };
 
 class EventWriter {
-  readonly #out: RecordWriter;
+  readonly #out: MessageOutput;
   readonly #fields: JsonFields;
   readonly #time = new TimeParser();
   #lastSource: { readonly pairs: ReadonlyMap<string, string>; readonly labels: LabelSet } | undefined;
 
-  constructor(out: RecordWriter) {
+  constructor(out: MessageOutput) {
     this.#out = out;
     this.#fields = new JsonFields(out.limits.nesting);
   }
@@ -94,7 +94,7 @@ class EventWriter {
     out.begin();
     writeFittingValue(out, event, labels?.encoded.length ?? 0);
     if (hasTime) out.timestampWords(this.#time.low, this.#time.high);
-    out.attribute('unparsed', why);
+    markUnparsed(out, why);
     out.end(labels);
   }
 

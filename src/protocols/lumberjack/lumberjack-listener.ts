@@ -5,7 +5,6 @@
 import { Rounds } from '../../base/rounds.js';
 import { Slots } from '../../base/slots.js';
 import { formatAddress } from '../../platform/listen.js';
-import { ConfiguredIdentity } from '../common/configured-identity.js';
 import { StallWatch } from '../common/stall-watch.js';
 import { TcpServer } from '../common/tcp-server.js';
 import { lumberjackFormat } from './format.js';
@@ -13,31 +12,28 @@ import { ackFrame, countEvents } from './frames.js';
 import { WindowMemory } from './window-memory.js';
 import { WindowReader } from './window-reader.js';
 import type { LogboomError } from '../../base/errors.js';
-import type { Listener, ListenerParts } from '../common/listener.js';
+import type { Listener } from '../common/listener.js';
+import type { ReceiverParts } from '../common/receiver.js';
 import type { Connection } from '../common/tcp-server.js';
 import type { CountJob, EventCount } from './frames.js';
 
-const protocol = 'lumberjack';
 /** Beats give up on a server that is silent for 30 s. */
 const keepAliveMs = 2000;
 /** A sender that leaves so many bytes of acknowledgements unread does not read them at all. */
 const unreadAckBytesMax = 4096;
 
 export class LumberjackListener implements Listener {
-  readonly #parts: ListenerParts;
-  readonly #identity: ConfiguredIdentity;
+  readonly #parts: ReceiverParts;
   readonly #tcp: TcpServer;
   readonly #overdraft = new Slots(1);
   #isDraining = false;
 
-  constructor(parts: ListenerParts) {
+  constructor(parts: ReceiverParts) {
     this.#parts = parts;
-    this.#identity = new ConfiguredIdentity(parts, protocol);
-    this.#tcp = new TcpServer(parts, protocol, (connection) => this.#serve(connection));
+    this.#tcp = new TcpServer(parts, 'lumberjack', (connection) => this.#serve(connection));
   }
 
   async run(): Promise<string> {
-    await this.#identity.run();
     const { address, port } = await this.#tcp.listen();
     return `${this.#tcp.isTls ? 'tls' : 'tcp'}://${formatAddress(address, port)}`;
   }
@@ -48,22 +44,21 @@ export class LumberjackListener implements Listener {
     return this.#tcp.drain((connection) => connection.stopReading(0, 0));
   }
 
-  stop(): Promise<void> {
+  stop(): void {
     this.#tcp.stop();
-    return this.#identity.stop();
   }
 
   /** One window after another: those that a sender pipelines wait in the socket, and so keep their order. */
   async #serve(connection: Connection): Promise<void> {
-    const { environment, sink, workers } = this.#parts;
+    const { clock, sink, workers } = this.#parts;
     const { socket } = connection;
-    const bytesMax = sink.limits.bodyBytes;
-    const memory = new WindowMemory({ sink, clock: environment.clock, overdraft: this.#overdraft });
+    const bytesMax = sink.bodyBytes;
+    const memory = new WindowMemory({ sink, clock, overdraft: this.#overdraft });
     let isIdle = true;
     let isReading = false;
     let stall: LogboomError | undefined;
     const stallWatch = new StallWatch(
-      { clock: environment.clock, isMemoryAwaited: () => isReading && sink.isMemoryAwaited },
+      { clock, isMemoryAwaited: () => isReading && sink.isMemoryAwaited },
       (error) => {
         stall = error;
         connection.stopReading(0, 0);
@@ -73,7 +68,7 @@ export class LumberjackListener implements Listener {
       if (socket.writableLength > unreadAckBytesMax) socket.destroy();
       else if (socket.writable) socket.write(ackFrame(sequence));
     };
-    const keepAlive = new Rounds(environment.clock, keepAliveMs, () => (isIdle ? undefined : acknowledge(0)));
+    const keepAlive = new Rounds(clock, keepAliveMs, () => (isIdle ? undefined : acknowledge(0)));
     const reader = new WindowReader({
       bytesMax,
       read: async (isInWindow) => {
@@ -113,9 +108,7 @@ export class LumberjackListener implements Listener {
   async #storeNext(reader: WindowReader): Promise<number | undefined> {
     const window = await reader.next();
     if (window === undefined || window.frames.length === 0) return window?.lastSequence;
-    const { topic, context } = this.#identity;
-    const request = { protocol, topic, format: lumberjackFormat, options: undefined, body: window.frames };
-    return this.#parts.sink.write(request, context).then(
+    return this.#parts.sink.write(lumberjackFormat, undefined, window.frames).then(
       () => window.lastSequence,
       () => undefined,
     );

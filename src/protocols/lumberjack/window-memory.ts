@@ -6,10 +6,10 @@
 import { sleep } from '../../base/ports/clock.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Slots } from '../../base/slots.js';
-import type { Sink } from '../../ingest/sink.js';
+import type { ReceiverSink } from '../common/receiver.js';
 
 export interface WindowMemoryParts {
-  readonly sink: Pick<Sink, 'reserve'>;
+  readonly sink: Pick<ReceiverSink, 'reserve'>;
   readonly clock: Clock;
   /** One slot for all connections. */
   readonly overdraft: Slots;

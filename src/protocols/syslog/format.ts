@@ -6,10 +6,10 @@
 import { assert } from '../../base/assert.js';
 import { facilityNames, parseSyslog, severityNames } from '../../parsers/syslog.js';
 import { findTimeZone } from '../../parsers/time-zone.js';
-import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitting.js';
+import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
-import type { RecordWriter } from '../../ingest/record-writer.js';
+import type { MessageOutput } from '../common/fitting.js';
 import type { SyslogContext, SyslogMessage } from '../../parsers/syslog.js';
 import type { TimeZone } from '../../parsers/time-zone.js';
 
@@ -41,7 +41,7 @@ export function writeEntry({ message, missingBytes, isUnfinished, peer }: Entry,
 /** A zone remembers its offsets, so it is kept between bodies. */
 const zones = new Map<string, TimeZone>();
 
-export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: number }> = {
+export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: number }, MessageOutput> = {
   name: 'syslog',
   decode(body, out, { timeZone, nowMs }) {
     const zone = zones.get(timeZone) ?? findTimeZone(timeZone);
@@ -63,12 +63,12 @@ type Pair = readonly [string, string];
 const unfinishedMark: Pair = ['unfinished', 'true'];
 
 class MessageWriter {
-  readonly #out: RecordWriter;
+  readonly #out: MessageOutput;
   readonly #context: SyslogContext;
   /** By host and app, neither of which has a space. */
   readonly #sources = new Map<string, LabelSet>();
 
-  constructor(out: RecordWriter, context: SyslogContext) {
+  constructor(out: MessageOutput, context: SyslogContext) {
     this.#out = out;
     this.#context = context;
   }
@@ -87,7 +87,10 @@ class MessageWriter {
     out.begin();
     writeFittingValue(out, entry.message.subarray(parsed.textStart), fieldBytes, entry.missingBytes);
     if (parsed.timeNanos !== undefined) out.timestamp(parsed.timeNanos);
-    for (const [key, value] of attributes) out.attribute(key, value);
+    for (const [key, value] of attributes) {
+      if (key === 'unparsed') markUnparsed(out, value);
+      else out.attribute(key, value);
+    }
     out.end(labels);
   }
 
@@ -95,7 +98,7 @@ class MessageWriter {
     const labels = this.#labels(peer, undefined);
     this.#out.begin();
     writeFittingValue(this.#out, message, labels.encoded.length, missingBytes);
-    this.#out.attribute('unparsed', why);
+    markUnparsed(this.#out, why);
     if (isUnfinished) this.#out.attribute(...unfinishedMark);
     this.#out.end(labels);
   }

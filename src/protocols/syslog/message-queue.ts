@@ -12,13 +12,15 @@ export interface MessageQueueParts {
   /** Of one write; the largest entry fits into it. */
   readonly bodyBytes: number;
   readonly write: (body: Buffer) => Promise<unknown>;
-  readonly onDropped: (messages: number, error: LogboomError) => void;
+  readonly onDropped: (messages: number, bytes: number, error: LogboomError) => void;
 }
 
 interface Batch {
   readonly bytes: Buffer;
   length: number;
   messages: number;
+  /** Of the messages alone. */
+  messageBytes: number;
 }
 
 const retryBackoff = { minMs: 50, maxMs: 5000 };
@@ -48,15 +50,17 @@ export class MessageQueue {
 
   /** Copies the message. Callers bound the queue by looking at `bytes`. */
   add(entry: Entry): void {
-    if (this.#stopReason !== undefined) return this.#parts.onDropped(1, this.#stopReason);
+    if (this.#stopReason !== undefined) return this.#parts.onDropped(1, entry.message.length, this.#stopReason);
     const size = entryBytes(entry);
     if (this.#open === undefined || this.#open.length + size > this.#open.bytes.length) {
-      this.#open = { bytes: this.#spare ?? Buffer.allocUnsafeSlow(this.#parts.bodyBytes), length: 0, messages: 0 };
+      const bytes = this.#spare ?? Buffer.allocUnsafeSlow(this.#parts.bodyBytes);
+      this.#open = { bytes, length: 0, messages: 0, messageBytes: 0 };
       this.#spare = undefined;
       this.#batches.push(this.#open);
     }
     this.#open.length = writeEntry(entry, this.#open.bytes, this.#open.length);
     this.#open.messages += 1;
+    this.#open.messageBytes += entry.message.length;
     this.bytes += size;
     if (this.#isWriting) return;
     this.#isWriting = true;
@@ -73,8 +77,8 @@ export class MessageQueue {
   stop(reason: LogboomError): void {
     this.#stopReason = reason;
     this.#stopping.abort();
-    const messages = this.#batches.splice(0).reduce((sum, batch) => sum + batch.messages, 0);
-    if (messages > 0) this.#parts.onDropped(messages, reason);
+    for (const { messages, messageBytes } of this.#batches.splice(0))
+      this.#parts.onDropped(messages, messageBytes, reason);
     this.#release(this.bytes);
   }
 
@@ -90,7 +94,7 @@ export class MessageQueue {
     this.#isWriting = false;
   }
 
-  async #write({ bytes, length, messages }: Batch): Promise<void> {
+  async #write({ bytes, length, messages, messageBytes }: Batch): Promise<void> {
     const { clock, write, onDropped } = this.#parts;
     const { signal } = this.#stopping;
     for (let failures = 1, faults = 0; !signal.aborted; failures += 1) {
@@ -99,7 +103,7 @@ export class MessageQueue {
         return;
       } catch (error) {
         if (isLogboomError(error) && batchFaults.includes(error.reason) && ++faults === batchFaultsMax)
-          return onDropped(messages, error);
+          return onDropped(messages, messageBytes, error);
       }
       await sleep(clock, backoffMs(retryBackoff, failures), signal);
     }

@@ -3,7 +3,6 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { LogboomError } from '../../base/errors.js';
 import { formatAddress, listenError } from '../../platform/listen.js';
-import { ConfiguredIdentity } from '../common/configured-identity.js';
 import { emptyKernelQueue } from '../common/kernel-queue.js';
 import { peerName, TcpServer } from '../common/tcp-server.js';
 import { entryOverheadBytesMax, syslogFormat } from './format.js';
@@ -11,17 +10,25 @@ import { SyslogFramer, withoutTrailer } from './framing.js';
 import { MessageQueue } from './message-queue.js';
 import type { Socket } from 'node:dgram';
 import type { AddressInfo } from 'node:net';
-import type { Listener, ListenerParts } from '../common/listener.js';
+import type { Listener } from '../common/listener.js';
+import type { ReceiverParts } from '../common/receiver.js';
 import type { Connection } from '../common/tcp-server.js';
 
-const protocol = 'syslog';
+export interface SyslogOptions {
+  /** `auto`: unless TCP uses TLS. */
+  readonly udp: boolean | 'auto';
+  readonly timeZone: string;
+  readonly messageBytes: number;
+  readonly queueBytes: number;
+}
+
 const mib = 2 ** 20;
 /** At a stop, a sender that has been silent for so long has nothing more on its way. */
 const quietMs = 100;
 
 export class SyslogListener implements Listener {
-  readonly #parts: ListenerParts;
-  readonly #identity: ConfiguredIdentity;
+  readonly #parts: ReceiverParts;
+  readonly #options: SyslogOptions;
   readonly #tcp: TcpServer;
   readonly #queue: MessageQueue;
   readonly #messageBytes: number;
@@ -31,31 +38,27 @@ export class SyslogListener implements Listener {
   #udp: Socket | undefined;
   #datagrams = 0;
 
-  constructor(parts: ListenerParts) {
-    const { environment, configuration, sink } = parts;
-    const { clock } = environment;
-    const { messageBytes, queueBytes, timeZone } = configuration.syslog;
-    const bodyBytes = Math.min(sink.limits.bodyBytes, Math.max(mib, messageBytes + entryOverheadBytesMax));
-    const identity = new ConfiguredIdentity(parts, protocol);
-    const request = { protocol, topic: identity.topic, format: syslogFormat };
+  constructor(parts: ReceiverParts, options: SyslogOptions) {
+    const { clock, sink } = parts;
+    const { messageBytes, queueBytes, timeZone } = options;
+    const bodyBytes = Math.min(sink.bodyBytes, Math.max(mib, messageBytes + entryOverheadBytesMax));
     this.#parts = parts;
-    this.#identity = identity;
+    this.#options = options;
     this.#messageBytes = Math.min(messageBytes, bodyBytes - entryOverheadBytesMax);
     this.#holdBytes = Math.min(2 * mib, queueBytes / 2);
     this.#queueFull = new LogboomError('QUEUE_FULL', `syslog.queueBytes (${queueBytes}) is full, and UDP cannot wait`);
-    this.#tcp = new TcpServer(parts, protocol, (connection) => this.#serve(connection));
+    this.#tcp = new TcpServer(parts, 'syslog', (connection) => this.#serve(connection));
     this.#queue = new MessageQueue({
       clock,
       bodyBytes,
-      write: (body) => sink.write({ ...request, options: { timeZone, nowMs: clock.wallMs() }, body }, identity.context),
-      onDropped: (messages, error) => sink.dropped(protocol, messages, error),
+      write: (body) => sink.write(syslogFormat, { timeZone, nowMs: clock.wallMs() }, body),
+      onDropped: (messages, bytes, error) => sink.dropped(messages, bytes, error),
     });
   }
 
   async run(): Promise<string> {
-    const { udp } = this.#parts.configuration.syslog;
+    const { udp } = this.#options;
     const { isTls } = this.#tcp;
-    await this.#identity.run();
     const address = await this.#tcp.listen();
     const hasUdp = udp === 'auto' ? !isTls : udp;
     if (hasUdp) await this.#bind(address);
@@ -64,23 +67,22 @@ export class SyslogListener implements Listener {
 
   async drain(): Promise<void> {
     // The other half is for storing what was read.
-    const readMs = this.#parts.configuration.shutdown.drainMs / 2;
+    const readMs = this.#parts.drainMs / 2;
     const tcp = this.#tcp.drain((connection) => {
       // Senders notice this end of the connection, and keep further messages for the next one.
       connection.socket.end();
       connection.stopReading(quietMs, readMs);
     });
-    await emptyKernelQueue(() => this.#datagrams, this.#parts.environment.clock, readMs);
+    await emptyKernelQueue(() => this.#datagrams, this.#parts.clock, readMs);
     this.#closeUdp();
     await tcp;
     while (this.#queue.bytes > 0) await this.#queue.shrunk();
   }
 
-  async stop(): Promise<void> {
-    this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the node stopped before they could be stored'));
+  stop(): void {
+    this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the listener stopped before they could be stored'));
     this.#tcp.stop();
     this.#closeUdp();
-    await this.#identity.stop();
   }
 
   async #serve(connection: Connection): Promise<void> {
@@ -111,7 +113,7 @@ export class SyslogListener implements Listener {
     } catch (error) {
       throw listenError(error, `${formatAddress(address, port)} (UDP)`, 'syslog.port');
     }
-    socket.on('error', (error) => this.#parts.sink.refused(protocol, error));
+    socket.on('error', (error) => this.#parts.sink.refused(error));
     try {
       socket.setRecvBufferSize(4 * mib);
     } catch {
@@ -120,10 +122,9 @@ export class SyslogListener implements Listener {
   }
 
   #onDatagram(whole: Buffer, peer: string): void {
-    const { configuration, sink } = this.#parts;
     this.#datagrams += 1;
     if (whole.length === 0) return;
-    if (this.#queue.bytes >= configuration.syslog.queueBytes) return sink.dropped(protocol, 1, this.#queueFull);
+    if (this.#queue.bytes >= this.#options.queueBytes) return this.#parts.sink.dropped(1, whole.length, this.#queueFull);
     const message = whole.subarray(0, this.#messageBytes);
     this.#queue.add({ message, missingBytes: whole.length - message.length, peer });
   }
