@@ -12,7 +12,7 @@ import { crc32 } from 'node:zlib';
 import { asLsn } from '../src/base/ids.js';
 import type { Crc32 } from '../src/base/ports/environment.js';
 import type { IndexWrite } from '../src/base/state-machine.js';
-import { nodeClock } from '../src/platform/node-environment.js';
+import { nodeClock } from '../src/platform/node-clock.js';
 import { nodeDisk } from '../src/platform/node-disk.js';
 import {
   ApplyTransaction,

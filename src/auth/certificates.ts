@@ -1,6 +1,8 @@
 /** Certificates and keys as files have them: PEM, checked before anybody relies on them. */
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
+import type { SecureContextOptions } from 'node:tls';
 import { LogboomError } from '../base/errors.js';
 import type { NamedFile } from './watched-files.js';
 
@@ -62,6 +64,15 @@ export function requireIssuedBy(
     file,
     `is not signed by an authority of ${authorityFile.path} (${authorityFile.setting}), so the other nodes would refuse it`,
   );
+}
+
+/** What OpenSSL refuses, such as a key that is too short, is told now and not at the first connection. */
+export function requireUsable(file: NamedFile, options: SecureContextOptions): void {
+  try {
+    createSecureContext(options);
+  } catch (error) {
+    throw invalid(file, `cannot be used: ${error instanceof Error ? error.message : String(error)}`, error);
+  }
 }
 
 export const expiryOf = (certificate: X509Certificate): number => Date.parse(certificate.validTo);

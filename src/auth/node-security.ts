@@ -1,12 +1,11 @@
 /** What secures a node's listeners, from its files: read at the start, and again as they change. */
-import { createSecureContext } from 'node:tls';
 import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { LogboomError } from '../base/errors.js';
 import { Rounds } from '../base/rounds.js';
 import { isCertifiedFor } from '../transport/index.js';
-import { expiryOf, readAuthorities, readOwnCertificate, requireIssuedBy } from './certificates.js';
+import { expiryOf, readAuthorities, readOwnCertificate, requireIssuedBy, requireUsable } from './certificates.js';
 import { openAuthenticator, TokenAuthenticator } from './authenticator.js';
 import { TokenTable } from './token-table.js';
 import { parseTokensFile } from './tokens-file.js';
@@ -322,19 +321,6 @@ export class NodeSecurity {
 
 function contextOf({ own, clientCa }: GrpcTls): SecureContextOptions {
   return { cert: own.certificate, key: own.key, ...(clientCa === undefined ? {} : { ca: clientCa }) };
-}
-
-/** What OpenSSL refuses, such as a key that is too short, is told now and not at the first connection. */
-function requireUsable({ setting, path }: NamedFile, options: SecureContextOptions): void {
-  try {
-    createSecureContext(options);
-  } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error);
-    throw new LogboomError('CONFIGURATION_INVALID', `${setting}: ${path} cannot be used: ${detail}`, {
-      facts: { setting, file: path },
-      cause: error,
-    });
-  }
 }
 
 /** Of `HOST:PORT`, brackets of IPv6 kept. */

@@ -19,6 +19,10 @@ export interface WatchedFilesOptions<Content> {
   readonly parse: (bytes: readonly Buffer[]) => Content;
 }
 
+type WatchEnvironment = Pick<Environment, 'logger' | 'metrics'> & {
+  readonly disk: Pick<Environment['disk'], 'readFile'>;
+};
+
 /** Larger ones are no such files. */
 const fileBytesMax = 4 * 1024 * 1024;
 
@@ -28,13 +32,13 @@ const fileBytesMax = 4 * 1024 * 1024;
  * once it was seen twice, because files that belong together are not replaced at one moment.
  */
 export class WatchedFiles<Content> {
-  readonly #environment: Pick<Environment, 'disk' | 'logger'>;
+  readonly #environment: WatchEnvironment;
   readonly #options: WatchedFilesOptions<Content>;
   readonly #reloads: Counter;
   #inForce: readonly Buffer[] = [];
   #refused: { readonly bytes: readonly Buffer[] | undefined; readonly message: string; isTold: boolean } | undefined;
 
-  constructor(environment: Pick<Environment, 'disk' | 'logger' | 'metrics'>, options: WatchedFilesOptions<Content>) {
+  constructor(environment: WatchEnvironment, options: WatchedFilesOptions<Content>) {
     this.#environment = environment;
     this.#options = options;
     this.#reloads = environment.metrics.counter(

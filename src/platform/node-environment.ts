@@ -1,31 +1,11 @@
 /** Time, randomness, checksums and disk of the real world. The server adds compressor, logger and metrics. */
 import { randomFillSync, webcrypto } from 'node:crypto';
 import { crc32 } from '@node-rs/crc32';
-import { timerMsMax } from '../base/deadlines.js';
-import type { Clock } from '../base/ports/clock.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Random } from '../base/ports/random.js';
 import { withShortCrc32 } from '../base/short-crc32.js';
+import { nodeClock } from './node-clock.js';
 import { nodeDisk } from './node-disk.js';
-
-export const nodeClock: Clock = {
-  // Not performance.timeOrigin + now(): that never sees the system clock being set.
-  wallMs: () => Date.now(),
-  monotonicMs: () => performance.now(),
-  setTimer(delayMs, callback) {
-    const deadlineMs = performance.now() + delayMs;
-    let timeout: NodeJS.Timeout;
-    const arm = (): void => {
-      const restMs = Math.max(0, deadlineMs - performance.now());
-      if (restMs > timerMsMax) timeout = setTimeout(arm, timerMsMax);
-      // Node rounds down to whole milliseconds; a timer must not fire early.
-      else timeout = setTimeout(callback, Math.ceil(restMs));
-      timeout.unref();
-    };
-    arm();
-    return { cancel: () => clearTimeout(timeout) };
-  },
-};
 
 /** The operating system's generator, taken in pages: a call of its own for each number would cost microseconds. */
 export const nodeRandom: Random = {

@@ -4,10 +4,7 @@ import type { RecordWriter } from '../../ingest/record-writer.js';
 
 type Writing = 'hasLabelCodec' | 'labels' | 'begin' | 'value' | 'timestamp' | 'timestampWords' | 'attribute' | 'end';
 type Limit =
-  | 'recordBytesMax'
-  | 'labelledAttributesPerRecordMax'
-  | 'attributesPerRecordMax'
-  | 'attributeBytesPerRecordMax';
+  'recordBytesMax' | 'labelledAttributesPerRecordMax' | 'attributesPerRecordMax' | 'attributeBytesPerRecordMax';
 
 /** The part of a `RecordWriter` that these protocols use. An agent has its own, which also reports the marks. */
 export interface MessageOutput extends Pick<RecordWriter, Writing> {

@@ -57,13 +57,10 @@ export class LumberjackListener implements Listener {
     let isIdle = true;
     let isReading = false;
     let stall: LogboomError | undefined;
-    const stallWatch = new StallWatch(
-      { clock, isMemoryAwaited: () => isReading && sink.isMemoryAwaited },
-      (error) => {
-        stall = error;
-        connection.stopReading(0, 0);
-      },
-    );
+    const stallWatch = new StallWatch({ clock, isMemoryAwaited: () => isReading && sink.isMemoryAwaited }, (error) => {
+      stall = error;
+      connection.stopReading(0, 0);
+    });
     const acknowledge = (sequence: number): void => {
       if (socket.writableLength > unreadAckBytesMax) socket.destroy();
       else if (socket.writable) socket.write(ackFrame(sequence));

@@ -124,7 +124,8 @@ export class SyslogListener implements Listener {
   #onDatagram(whole: Buffer, peer: string): void {
     this.#datagrams += 1;
     if (whole.length === 0) return;
-    if (this.#queue.bytes >= this.#options.queueBytes) return this.#parts.sink.dropped(1, whole.length, this.#queueFull);
+    if (this.#queue.bytes >= this.#options.queueBytes)
+      return this.#parts.sink.dropped(1, whole.length, this.#queueFull);
     const message = whole.subarray(0, this.#messageBytes);
     this.#queue.add({ message, missingBytes: whole.length - message.length, peer });
   }

@@ -208,6 +208,7 @@ export class MemoryRegistry implements SourceRegistry {
     const checkpoint = new Map(source.checkpoint());
     if (checkpoint.size > 0) this.checkpoints.set(source.id, { topic, checkpoint });
     else this.checkpoints.delete(source.id);
+    if (this.#acknowledged === undefined) source.stored?.(checkpoint);
     if (outcome === 'more') this.#wake(added);
   }
 }
