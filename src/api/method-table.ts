@@ -91,6 +91,16 @@ export const methodTable: MethodTable = {
     route: routes.streamLeader({ isIdempotent: true }),
     handle: ({ streams }, request, context) => streams.getProducer(request, context),
   },
+  FenceProducer: {
+    requires: onStream('append'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ appender }, request, { signal }) => appender.fenceProducer(request, signal),
+  },
+  ReadCheckpoint: {
+    requires: onStream('append', 'read', 'admin'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ streams }, request, context) => streams.readCheckpoint(request, context),
+  },
   Append: {
     requires: onStream('append'),
     route: routes.appendLeader,

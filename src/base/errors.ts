@@ -170,6 +170,17 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'The context of the same producer was requested for a record that was appended without a producer id.',
   },
+  CHECKPOINT_MISMATCH: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      "The change does not follow the stored version of the producer's checkpoint; read it and go on from there.",
+  },
+  CHECKPOINT_TOO_LARGE: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: "An entry, a change or the whole of a producer's checkpoint exceeds its limit; the facts say which.",
+  },
   PAGE_TOKEN_INVALID: {
     status: GrpcStatus.invalidArgument,
     retryable: false,

@@ -2,7 +2,7 @@
 import { InvariantViolation } from './assert.js';
 
 /** A list holds texts, or one array of fields an item. */
-export type HeaderField = number | string | boolean | null | readonly HeaderField[];
+export type HeaderField = number | string | boolean | null | Uint8Array | readonly HeaderField[];
 
 /**
  * A command's header is an array: the command's version, the leader's time, then its own fields.
@@ -49,6 +49,12 @@ export class HeaderReader {
     throw this.#unexpected(value, 'a boolean');
   }
 
+  bytes(): Uint8Array {
+    const value = this.#take();
+    if (value instanceof Uint8Array) return value;
+    throw this.#unexpected(value, 'bytes');
+  }
+
   texts(): readonly string[] {
     const value = this.#take();
     if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
@@ -92,9 +98,13 @@ export class HeaderReader {
     return this.#isNull() ? undefined : this.texts();
   }
 
+  get isAtEnd(): boolean {
+    return this.#next >= this.#fields.length;
+  }
+
   /** A last field, which entries may lack. */
   trailingBoolean(): boolean | undefined {
-    return this.#next < this.#fields.length ? this.boolean() : undefined;
+    return this.isAtEnd ? undefined : this.boolean();
   }
 
   /** To be called last. */

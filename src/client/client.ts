@@ -13,6 +13,8 @@ import { chooseShard } from './append/shard-choice.js';
 import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
 import { TopicAppender } from './append/topic-appender.js';
 import { shardName } from '../base/shards.js';
+import { Checkpoints, epochStep, requireCheckpoints } from './admin/checkpoints.js';
+import type { CheckpointWriter } from './append/checkpoint-writer.js';
 import { Cluster } from './admin/cluster.js';
 import type { Limits } from './admin/cluster.js';
 import { Connection } from './routing/connection.js';
@@ -60,7 +62,7 @@ export interface ProducerState {
   /** Number of the record that the producer is expected to append next; 0 when it is not known. */
   readonly nextRecordNumber: number;
   readonly streamEpoch: number;
-  /** Position of its last record; undefined when it is not known. */
+  /** Position of its last record; undefined when it has none. */
   readonly lastSeq: number | undefined;
 }
 
@@ -112,9 +114,6 @@ const limitsAgeMsMax = 60_000;
 
 const defaultAddress = '127.0.0.1:7400';
 
-/** Producers that take over at the same time must not get the same epoch: neither would fence the other. */
-const epochStepMax = 1000;
-
 /**
  * A client of a Logboom cluster. Connects when it is first used. All calls take an `AbortSignal` and a deadline, and retry
  * what is safe to retry; see docs/client.md. `close()` it at the end: open connections keep the process alive.
@@ -124,6 +123,7 @@ export class LogboomClient {
   readonly topics: Topics;
   readonly cluster: Cluster;
   readonly search: Search;
+  readonly checkpoints: Checkpoints;
   readonly #connection: Connection;
   readonly #sessionCalls: SessionCalls;
   readonly #compressor: ClientCompressor;
@@ -131,6 +131,7 @@ export class LogboomClient {
   readonly #codec: Codec;
   readonly #reader: ReaderSetup;
   readonly #appenders = new Set<Appender>();
+  readonly #writers = new Set<CheckpointWriter>();
   #isClosing = false;
   #limitsAskedAtMs: number | undefined;
 
@@ -163,6 +164,12 @@ export class LogboomClient {
     this.topics = new Topics(this.#connection);
     this.cluster = new Cluster(this.#connection);
     this.search = new Search(this.#connection);
+    this.checkpoints = new Checkpoints({
+      calls: this.#sessionCalls,
+      compressor: this.#compressor,
+      limits: (bounds) => this.#limits(bounds),
+      writers: this.#writers,
+    });
   }
 
   /** The address of calls for which no leader is known, or needed. */
@@ -185,7 +192,8 @@ export class LogboomClient {
     const codec = options.codec === undefined ? this.#codec : codecOf(options.codec);
     const takesLabels = async (bounds: CallOptions): Promise<boolean> =>
       (await this.#limits(bounds)).labels !== undefined;
-    const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels };
+    const takesCheckpoints = (bounds: CallOptions): Promise<unknown> => this.#limits(bounds).then(requireCheckpoints);
+    const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels, takesCheckpoints };
     return appendBatch(setup, stream, records, options);
   }
 
@@ -211,8 +219,8 @@ export class LogboomClient {
     if (signal?.aborted) throw abortError(signal);
     if (this.#isClosing) throw new ClientError('CLOSED', 'the client is closed');
     const limits = appenderLimits(options, serverLimits);
-    const epochStep = wanted?.takeOver ? 1 + Math.floor(this.#connection.options.random() * epochStepMax) : 0;
-    const epoch = wanted?.epoch ?? state.epoch + epochStep;
+    const step = wanted?.takeOver ? epochStep(this.#connection.options.random()) : 0;
+    const epoch = wanted?.epoch ?? state.epoch + step;
     const appender: Appender = new Appender({
       calls: this.#sessionCalls,
       compressor: this.#compressor,
@@ -298,7 +306,7 @@ export class LogboomClient {
     const request = { stream, producerId };
     const bounds = { ...options, stream, idempotent: true };
     const state = await this.#connection.unary(methods.GetProducer, request, bounds);
-    return { ...state, lastSeq: state.known ? state.lastSeq : undefined };
+    return { ...state, lastSeq: state.nextRecordNumber > 0 ? state.lastSeq : undefined };
   }
 
   /** One page of records. */
@@ -367,6 +375,7 @@ export class LogboomClient {
   async close(): Promise<void> {
     this.#isClosing = true;
     const closings = await Promise.allSettled([...this.#appenders].map((appender) => appender.close()));
+    for (const writer of this.#writers) writer.close();
     this.#connection.close();
     this.#compressor.close();
     for (const closing of closings) if (closing.status === 'rejected') throw closing.reason;

@@ -8,6 +8,15 @@ export type { RecordFields, RecordInput } from './append/batch-buffer.js';
 export { TopicAppender } from './append/topic-appender.js';
 export type { TopicAppendResult, TopicRecordFields, TopicRecordInput } from './append/topic-appender.js';
 export type { ChosenShard, RecordSource } from './append/shard-choice.js';
+export type { CheckpointWriter, CheckpointWriterOptions, EncodedRecords } from './append/checkpoint-writer.js';
+export type {
+  CheckpointingLimits,
+  CheckpointOptions,
+  Checkpoints,
+  ProducerCheckpoint,
+  UpdateCheckpointOptions,
+} from './admin/checkpoints.js';
+export type { CheckpointChange, CheckpointEdit } from './wire/checkpoint-change.js';
 export type { Labels } from './append/labels.js';
 export type {
   Cause,

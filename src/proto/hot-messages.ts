@@ -24,6 +24,13 @@ export type RecordBatchMessage = MessageValue<typeof recordBatch>;
 /** At most one of the two. */
 export const readBound = message({ atLeastLsn: field.optionalUint64(1), stale: field.optionalBool(2) });
 
+export const checkpointEntry = message({ key: field.string(1), value: field.bytes(2) });
+export const checkpointChange = message({
+  version: field.uint64(1),
+  set: field.messages(2, checkpointEntry),
+  remove: field.strings(3),
+});
+
 export const appendRequest = message({
   stream: field.string(1),
   batch: field.message(2, recordBatch),
@@ -31,6 +38,8 @@ export const appendRequest = message({
   expectedNextSeq: field.optionalUint64(4),
   fencingToken: field.optionalString(5),
   expectedEpoch: field.optionalUint64(6),
+  checkpoint: field.message(7, checkpointChange),
+  checkpointedBatch: field.message(8, recordBatch),
 });
 export const appendResponse = message({
   firstSeq: field.uint64(1),

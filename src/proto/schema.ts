@@ -199,6 +199,7 @@ export const field = {
   optionalUint32: (number: number) => present(number, unsignedType('uint32')),
   optionalUint64: (number: number) => present(number, unsignedType('uint64')),
   optionalInt64: (number: number) => present(number, signedType('int64')),
+  strings: (number: number) => list(number, stringType),
   enums: (number: number) => list(number, unsignedType('enum')),
   messages: <F>(number: number, inner: Message<F>) => list(number, embedded(inner)),
   /** `map<string, string>` */

@@ -6,10 +6,12 @@
 import { LogboomError } from '../base/errors.js';
 import type {
   AppendCommand,
+  CheckpointChange,
   ConfigChange,
   CreateStreamCommand,
   DeleteStreamCommand,
   ResetTimeCommand,
+  UpdateProducerCommand,
   UpdateStreamCommand,
 } from './commands/commands.js';
 import { encodeUtf8 } from '../base/bytes.js';
@@ -98,9 +100,11 @@ export function appendCommand(
   batch: VerifiedBatch,
   conditions: AppendConditions,
   limits: StreamsLimits,
+  checkpoint?: CheckpointChange,
 ): AppendCommand {
   const { producer, expectedNextSeq, fencingToken, expectedEpoch } = conditions;
-  if (producer !== undefined) requireProducer(producer, batch, limits);
+  if (producer !== undefined) requireProducer(producer, batch.recordCount, limits);
+  else if (checkpoint !== undefined) throw needsProducer();
   requireUnsigned('expected_next_seq', expectedNextSeq ?? 0);
   if (fencingToken !== undefined) requireTextBytes('fencing_token', fencingToken, 0, limits.fencingTokenBytesMax);
   requireEpoch(stream, expectedEpoch);
@@ -117,13 +121,51 @@ export function appendCommand(
     expectedNextSeq,
     fencingToken,
     expectedEpoch,
+    checkpoint,
   };
 }
 
-function requireProducer(producer: ProducerPosition, batch: VerifiedBatch, limits: StreamsLimits): void {
+/**
+ * @param checkpoint undefined only fences
+ * @throws LogboomError INVALID_ARGUMENT, STREAM_EPOCH_MISMATCH
+ */
+export function updateProducerCommand(
+  stream: StreamView,
+  conditions: AppendConditions,
+  limits: StreamsLimits,
+  checkpoint?: CheckpointChange,
+): UpdateProducerCommand {
+  const { producer, fencingToken, expectedEpoch } = conditions;
+  if (producer === undefined) throw needsProducer();
+  requireProducer(producer, 0, limits);
+  if (conditions.expectedNextSeq !== undefined) {
+    throw new LogboomError('INVALID_ARGUMENT', 'expected_next_seq needs records.', {
+      facts: { field: 'expected_next_seq' },
+    });
+  }
+  if (fencingToken !== undefined) requireTextBytes('fencing_token', fencingToken, 0, limits.fencingTokenBytesMax);
+  requireEpoch(stream, expectedEpoch);
+  const producersMax = limits.producersPerStreamMax;
+  return {
+    type: 'update-producer',
+    streamId: stream.id,
+    producer,
+    producersMax,
+    fencingToken,
+    expectedEpoch,
+    checkpoint,
+  };
+}
+
+const needsProducer = (): LogboomError =>
+  new LogboomError('INVALID_ARGUMENT', 'A checkpoint belongs to a producer; name one.', {
+    facts: { field: 'producer' },
+  });
+
+function requireProducer(producer: ProducerPosition, recordCount: number, limits: StreamsLimits): void {
   requireTextBytes('producer.id', producer.id, 1, limits.producerIdBytesMax);
   requireUnsigned('producer.epoch', producer.epoch);
-  inRange('producer.first_record_number', producer.firstRecordNumber, 0, Number.MAX_SAFE_INTEGER - batch.recordCount);
+  inRange('producer.first_record_number', producer.firstRecordNumber, 0, Number.MAX_SAFE_INTEGER - recordCount);
 }
 
 const requireUnsigned = (field: string, value: number): number => inRange(field, value, 0, Number.MAX_SAFE_INTEGER);

@@ -19,15 +19,15 @@
  * In the background: the leader proposes what `retentionCommand` and `expiredProducers` answer for each stream; every
  * replica runs the loop of `nextPhysicalDeletion`.
  */
-export { defaultStreamsLimits, readLimits } from './common/limits.js';
+export { checkpointLimitsOf, defaultStreamsLimits, readLimits } from './common/limits.js';
 export type { StreamsLimits } from './common/limits.js';
 export type * from './common/types.js';
 
 export { parseRecordBatch, verifyBatch } from './format/record-batch.js';
 export type { VerifiedBatch } from './format/record-batch.js';
 
-export { encodeCommand, requireIndexSwitchLevel } from './commands/codec.js';
-export type { AppendCommand, ConfigChange, StreamsCommand } from './commands/commands.js';
+export { encodeCommand, requireCheckpointsLevel, requireIndexSwitchLevel } from './commands/codec.js';
+export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
 export { isSameConfig } from './commands/stream-config.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
@@ -36,8 +36,10 @@ export {
   createStreamCommand,
   deleteStreamCommand,
   resetTimeCommand,
+  updateProducerCommand,
   updateStreamCommand,
 } from './admission.js';
+export { verifyCheckpointChange } from './checkpoint-admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { clockToleranceMs } from './common/time-reset.js';
@@ -52,6 +54,7 @@ export { pageBytes, pageLimit } from './read/read-options.js';
 export { recordOffsets, sliceRecords } from './format/record-walk.js';
 export { batchHolding } from './state/batch-index.js';
 export { listStreams } from './read/list.js';
+export { readCheckpointPage } from './state/checkpoint-entries.js';
 export { getProducer } from './state/producer-table.js';
 
 export { countIdleProducers, expiredProducers, retentionCommand } from './retention/retention.js';

@@ -14,6 +14,7 @@ import { applyDropProducers } from './commands/drop-producers.js';
 import { applyResetTime } from './commands/reset-time.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
+import { applyUpdateProducer } from './commands/update-producer.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
 import { EntryTime } from './commands/entry-time.js';
@@ -72,7 +73,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     };
     const result = applyCommand(stamped.command, context);
     this.#appliedLsn = lsn;
-    const isUnchanged = result.type === 'refused' || (result.type === 'appended' && result.repeated);
+    const isUnchanged = result.type === 'refused' || ('repeated' in result && result.repeated);
     if (!isUnchanged) this.#time.keep(stamped, timeMs, transaction);
     return result;
   }
@@ -151,6 +152,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applyDeleteShard(command, context);
     case 'append':
       return applyAppend(command, context);
+    case 'update-producer':
+      return applyUpdateProducer(command, context);
     case 'reset-time':
       return applyResetTime(command, context);
     case 'set-first-seq':

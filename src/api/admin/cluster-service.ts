@@ -1,7 +1,7 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
 import { isLogboomError } from '../../base/errors.js';
 import { asPartitionId, type PartitionId } from '../../base/ids.js';
-import { clockToleranceMs, readLimits } from '../../streams/index.js';
+import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../streams/index.js';
 import { formatStateHash } from '../../state-store/index.js';
 import type { StateStoreVerification } from '../../state-store/common/types.js';
 import type { ReplicaStatus } from '../../partition/index.js';
@@ -137,8 +137,14 @@ export class ClusterMethods {
         attributesPerRecord: limits.attributesPerRecord,
         attributeBytesPerRecord: limits.attributeBytesPerRecord,
         labels: this.#labelLimits(),
+        checkpoints: this.#checkpointLimits(),
       },
     };
+  }
+
+  #checkpointLimits(): messages.CheckpointLimits | undefined {
+    const { featureLevel, limits } = this.#parts;
+    return featureLevel() < secondFeatureLevel ? undefined : checkpointLimitsOf(limits);
   }
 
   #labelLimits(): messages.LabelLimits | undefined {

@@ -1,5 +1,6 @@
 /** The path of an append on this node: parse in place, check, verify, route, propose. */
 import { LogboomError, isLogboomError } from '../../base/errors.js';
+import { asSeq } from '../../base/ids.js';
 import { latencyBoundsSeconds } from '../../base/ports/metrics.js';
 import {
   appendCommand,
@@ -7,7 +8,10 @@ import {
   expectResult,
   parseRecordBatch,
   requireStream,
+  requireCheckpointsLevel,
+  updateProducerCommand,
   verifyBatch,
+  verifyCheckpointChange,
 } from '../../streams/index.js';
 import { decodeAppendRequest } from '../wire/requests.js';
 import { fromNewestState } from './newest-state.js';
@@ -15,10 +19,18 @@ import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter, Histogram } from '../../base/ports/metrics.js';
-import type { AppendCommand, AppendedResult, StreamsLimits } from '../../streams/index.js';
+import type {
+  AppendCommand,
+  AppendedResult,
+  StreamsLimits,
+  StreamsResult,
+  StreamView,
+  UpdateProducerCommand,
+} from '../../streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
 import type { Router } from '../common/routing.js';
+import type * as messages from '../../proto/generated/logboom/v1/streams.js';
 import { orAborted } from '../../base/abort.js';
 
 export interface AppenderParts {
@@ -29,6 +41,8 @@ export interface AppenderParts {
   /** The cluster's: what may be written to the log. */
   readonly featureLevel: () => number;
 }
+
+type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
 export class Appender {
   readonly #environment: Environment;
@@ -95,44 +109,78 @@ export class Appender {
     return encodeAppendResponse(await orAborted(this.append(bytes, signal), signal));
   }
 
+  async fenceProducer(
+    request: messages.FenceProducerRequest,
+    signal: AbortSignal,
+  ): Promise<messages.FenceProducerResponse> {
+    requireCheckpointsLevel(this.#featureLevel());
+    this.#admission.assertDiskHasRoom();
+    const { producerId: id, epoch, fencingToken, expectedEpoch } = request;
+    const conditions = { producer: { id, epoch, firstRecordNumber: 0 }, fencingToken, expectedEpoch };
+    const commandOf = (stream: StreamView): ProducerCommand => updateProducerCommand(stream, conditions, this.#limits);
+    const { streamEpoch } = expectResult(await this.#propose(request.stream, commandOf, signal), 'producer-updated');
+    return { streamEpoch };
+  }
+
   async #append(
     bytes: Uint8Array,
     signal: AbortSignal,
     turn: AppendTurn | undefined,
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
     const request = decodeAppendRequest(bytes);
-    if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
-    const { compressor, crc32, clock } = this.#environment;
-    const batch = await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits: this.#limits });
-    const replica = this.#router.replicaOfStream(request.stream);
+    const { compressor, crc32 } = this.#environment;
+    const limits = this.#limits;
+    if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
+    else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
+    const batch = request.batch && (await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits }));
+    const payloadBytes = batch?.payload.length ?? 0;
+    const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
+    const commandOf = (stream: StreamView): ProducerCommand =>
+      batch
+        ? appendCommand(stream, batch, request, limits, change)
+        : updateProducerCommand(stream, request, limits, change);
+    const result = await this.#propose(request.stream, commandOf, signal, turn);
+    return {
+      recordCount: batch?.recordCount ?? 0,
+      payloadBytes,
+      result: batch ? expectResult(result, 'appended') : withoutRecords(result),
+    };
+  }
+
+  async #propose(
+    name: string,
+    commandOf: (stream: StreamView) => ProducerCommand,
+    signal: AbortSignal,
+    turn?: AppendTurn,
+  ): Promise<StreamsResult> {
+    const replica = this.#router.replicaOfStream(name);
     // Asked for before its turn, so that all appends of a session to a stream that is gone share a round.
-    const confirmed = replica.machine.streamByName(request.stream) ? undefined : replica.awaitLinearizable(signal);
+    const confirmed = replica.machine.streamByName(name) ? undefined : replica.awaitLinearizable(signal);
     confirmed?.catch(() => {});
     // Verified side by side, proposed one after another: the order of a session is the order of its messages.
     if (turn) await turn.previous;
     if (signal.aborted) throw signal.reason;
-    const make = (): AppendCommand =>
-      appendCommand(requireStream(replica.machine, request.stream), batch, request, this.#limits);
+    const make = (): ProducerCommand => commandOf(requireStream(replica.machine, name));
     const made = confirmed ? confirmed.then(make) : fromNewestState(replica, make, signal);
     let command = made instanceof Promise ? await made : made;
     // Only a first record can be that of a new producer.
-    const stream = request.producer?.firstRecordNumber === 0 ? replica.machine.streamById(command.streamId) : undefined;
+    const stream = command.producer?.firstRecordNumber === 0 ? replica.machine.streamById(command.streamId) : undefined;
     if (stream !== undefined && this.#producerLimit.isNear(stream.producerCount)) {
       command = {
         ...command,
         producersMax: await orAborted(this.#producerLimit.producersMax(replica, stream), signal),
       };
     }
-    const stamp = { timeMs: clock.wallMs(), featureLevel: this.#featureLevel() };
+    const stamp = { timeMs: this.#environment.clock.wallMs(), featureLevel: this.#featureLevel() };
     const proposed = replica.propose(encodeCommand(command, stamp));
     turn?.done();
-    const { result } = await proposed;
-    return {
-      recordCount: batch.recordCount,
-      payloadBytes: batch.payload.length,
-      result: expectResult(result, 'appended'),
-    };
+    return (await proposed).result;
   }
+}
+
+function withoutRecords(result: StreamsResult): AppendedResult {
+  const { streamEpoch, lsn, timeMs, repeated } = expectResult(result, 'producer-updated');
+  return { type: 'appended', streamEpoch, firstSeq: asSeq(0), lastSeq: asSeq(0), lsn, appendTimeMs: timeMs, repeated };
 }
 
 /** Appends of sessions, carried out on this node. */

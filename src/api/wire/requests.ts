@@ -18,6 +18,8 @@ export interface AppendRequest {
   readonly expectedNextSeq: number | undefined;
   readonly fencingToken: string | undefined;
   readonly expectedEpoch: number | undefined;
+  /** An encoded CheckpointChange, without copy. With it `batch` is the request's `checkpointed_batch`. */
+  readonly checkpoint: Uint8Array | undefined;
 }
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
@@ -85,13 +87,17 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
     let expectedNextSeq: number | undefined;
     let fencingToken: string | undefined;
     let expectedEpoch: number | undefined;
+    let checkpoint: Uint8Array | undefined;
+    let isCheckpointed = false;
     while (reader.next()) {
       switch (reader.field) {
         case 1:
           stream = reader.string();
           break;
         case 2:
+        case 8:
           once(batch, 'batch');
+          isCheckpointed = reader.field === 8;
           batch = reader.bytes();
           break;
         case 3:
@@ -107,11 +113,18 @@ export function decodeAppendRequest(bytes: Uint8Array): AppendRequest {
         case 6:
           expectedEpoch = reader.uint64();
           break;
+        case 7:
+          once(checkpoint, 'checkpoint');
+          checkpoint = reader.bytes();
+          break;
         default:
           reader.skip();
       }
     }
-    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch };
+    if (batch !== undefined && isCheckpointed !== (checkpoint !== undefined)) {
+      throw new ProtobufError('records go in checkpointed_batch with a checkpoint, and in batch without one');
+    }
+    return { stream, batch, producer, expectedNextSeq, fencingToken, expectedEpoch, checkpoint };
   });
 }
 

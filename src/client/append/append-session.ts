@@ -50,8 +50,8 @@ const standstillMs = 1000;
 /** A lost connection that is back, or a short back-pressure, before that is nobody's business. */
 const interruptionMs = 1000;
 
-/** Refusals that follow from the refusal of a batch before: its record numbers, or its positions, are missing. */
-const followsFromRefusal = new Set(['PRODUCER_GAP', 'SEQ_MISMATCH']);
+/** Refusals that follow from the refusal of a batch before: its record numbers, positions or version are missing. */
+const followsFromRefusal = new Set(['PRODUCER_GAP', 'SEQ_MISMATCH', 'CHECKPOINT_MISMATCH']);
 
 /**
  * Sends the batches of one stream through an AppendSession, in order, several at a time, and keeps each until its answer is here.

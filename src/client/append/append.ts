@@ -8,6 +8,9 @@ import type { Labelling, Labels } from './labels.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isClientError, decodeResponse } from '../common/errors.js';
 import { HeaderWriter } from '../wire/request-header.js';
+import { changeMessage } from '../wire/checkpoint-change.js';
+import type { CheckpointChange, CheckpointChangeMessage } from '../wire/checkpoint-change.js';
+import { appendRequest } from '../../proto/hot-messages.js';
 import { methods } from '../../proto/methods.js';
 
 export interface AppendBatchOptions extends CallOptions {
@@ -21,6 +24,8 @@ export interface AppendBatchOptions extends CallOptions {
   readonly codec?: 'zstd' | 'none' | undefined;
   /** Of every record; stored once. */
   readonly labels?: Labels | undefined;
+  /** Changes the checkpoint of `producer`, if and only if the records are stored. Needs feature level 2. */
+  readonly checkpoint?: CheckpointChange | undefined;
 }
 
 export interface AppendBatchResult {
@@ -39,6 +44,8 @@ interface AppendSetup {
   readonly codec: Codec;
   /** Whether the cluster takes the codec with labels; asked only for a batch that has some. */
   readonly takesLabels: (options: CallOptions) => Promise<boolean>;
+  /** Rejects when the cluster keeps no checkpoints. */
+  readonly takesCheckpoints: (options: CallOptions) => Promise<unknown>;
 }
 
 /** Smaller batches are not worth the codec's own bytes and time. */
@@ -52,6 +59,11 @@ export async function appendBatch(
   options: AppendBatchOptions,
 ): Promise<AppendBatchResult> {
   const shared = new SharedLabels(options.labels);
+  if (options.checkpoint !== undefined) {
+    const [kept, change] = [records.map(copyOf), changeMessage(options.checkpoint)];
+    await setup.takesCheckpoints(options);
+    return send(setup, stream, kept, options, { shared, hasCodec: true }, change);
+  }
   const plain = { shared, hasCodec: false };
   if (shared.set === undefined && !records.some(hasLabels)) return send(setup, stream, records, options, plain);
   // Sent later than this call returns, when the caller may have used its buffers again.
@@ -93,6 +105,7 @@ async function send(
   records: readonly RecordInput[],
   options: AppendBatchOptions,
   labelling: Labelling,
+  checkpoint?: CheckpointChangeMessage,
 ): Promise<AppendBatchResult> {
   const { producer, fencingToken, expectedEpoch, expectedNextSeq } = options;
   const identity = producer && { id: producer.id, epoch: producer.epoch ?? 0 };
@@ -119,7 +132,8 @@ async function send(
     uncompressedBytes: payloadBytes,
     payloadBytes: worth?.length ?? payloadBytes,
   });
-  const request = bytes.subarray(start, worth ? bytes.length : buffer.position);
+  const plain = bytes.subarray(start, worth ? bytes.length : buffer.position);
+  const request = checkpoint === undefined ? plain : withCheckpoint(plain, checkpoint);
   const { signal, deadlineMs } = options;
   const idempotent = producer !== undefined;
   try {
@@ -136,6 +150,11 @@ async function send(
     const message = `it is not known whether the batch was stored: ${(error as Error).message}`;
     throw new ClientError('OUTCOME_UNKNOWN', message, { cause: error });
   }
+}
+
+function withCheckpoint(request: Buffer, checkpoint: CheckpointChangeMessage): Buffer {
+  const { batch, ...rest } = appendRequest.decode(request);
+  return appendRequest.encode({ ...rest, checkpoint, checkpointedBatch: batch });
 }
 
 function leavesOutcomeOpen(error: unknown): boolean {

@@ -1,5 +1,6 @@
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
-import { epochMismatch, fencingMismatch, refused, streamGone } from './apply-context.js';
+import { producerLimitReached, refused, streamGone, unmetCondition } from './apply-context.js';
+import { changeCheckpoint, decodeCheckpointChange, encodeCheckpointChange } from './change-checkpoint.js';
 import type { ApplyContext } from './apply-context.js';
 import type { AppendCommand } from './commands.js';
 import { judgeProducer } from './judge-producer.js';
@@ -8,6 +9,7 @@ import { InvariantViolation } from '../../base/assert.js';
 import { asSeq } from '../../base/ids.js';
 import { isCodec, type Codec } from '../../base/ports/compressor.js';
 import { encodeBatchValue, encodeProducerBatchValue } from '../format/index-values.js';
+import type { CheckpointHead } from '../format/index-values.js';
 import { batchKey, producerBatchKey } from '../format/keys.js';
 import type { StreamState } from '../state/stream-table.js';
 import { encodeStoredHead } from '../format/stored-records.js';
@@ -31,6 +33,7 @@ export function encodeAppend(command: AppendCommand): readonly HeaderField[] {
     producer?.id ?? null,
     producer?.epoch ?? null,
     producer?.firstRecordNumber ?? null,
+    ...encodeCheckpointChange(command.checkpoint),
   ];
 }
 
@@ -47,6 +50,7 @@ export function decodeAppend(header: HeaderReader, payload: Uint8Array): AppendC
     fencingToken: header.optionalText(),
     expectedEpoch: header.optionalInteger(),
     producer: decodeProducer(header),
+    checkpoint: decodeCheckpointChange(header),
     payload,
   } as const;
   if (command.recordCount === 0 || payload.length === 0) {
@@ -69,17 +73,15 @@ function decodeProducer(header: HeaderReader): ProducerPosition | undefined {
 }
 
 /**
- * Checks in this order: stream, expected epoch, fencing token, producer, expected next seq, limit of producers. The
- * producer comes before the expected next seq, so that a conditional append that is sent again because its answer was
+ * Checks in this order: stream, expected epoch, fencing token, producer, expected next seq, limit of producers, checkpoint.
+ * The producer comes before the expected next seq, so that a conditional append that is sent again because its answer was
  * lost is answered as the repeat that it is.
  */
 export function applyAppend(command: AppendCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
-  if (command.expectedEpoch !== undefined && command.expectedEpoch !== stream.epoch) {
-    return epochMismatch(stream, command.expectedEpoch);
-  }
-  if (!isFencingTokenRight(stream, command)) return fencingMismatch(stream);
+  const unmet = unmetCondition(stream, command);
+  if (unmet !== undefined) return unmet;
   const verdict = judgeProducer(stream, command, context);
   if (verdict.type === 'answered') return verdict.result;
   if (command.expectedNextSeq !== undefined && command.expectedNextSeq !== stream.nextSeq) {
@@ -90,22 +92,19 @@ export function applyAppend(command: AppendCommand, context: ApplyContext): Stre
     );
   }
   if (verdict.type === 'new-producer' && stream.producerCount >= command.producersMax) {
-    return refused('PRODUCER_LIMIT_REACHED', `The stream has ${stream.producerCount} producers, which is the limit.`, {
-      producers_max: command.producersMax,
-    });
+    return producerLimitReached(stream, command.producersMax);
   }
-  return store(stream, command, verdict, context);
-}
-
-/** A token that is named must be the stream's; a token that the stream carries must be named. */
-function isFencingTokenRight(stream: StreamState, command: AppendCommand): boolean {
-  return (command.fencingToken ?? '') === stream.fencingToken;
+  const producer = verdict.type === 'next-batch' ? verdict.producer : undefined;
+  if (command.checkpoint === undefined) return store(stream, command, verdict, producer?.checkpoint, context);
+  const checkpoint = changeCheckpoint(stream.id, producer, command.checkpoint, context);
+  return 'type' in checkpoint ? checkpoint : store(stream, command, verdict, checkpoint, context);
 }
 
 function store(
   stream: StreamState,
   command: AppendCommand,
   verdict: ProducerVerdict,
+  checkpoint: CheckpointHead | undefined,
   context: ApplyContext,
 ): StreamsResult {
   const { lsn, timeMs, transaction, streams } = context;
@@ -115,7 +114,7 @@ function store(
   stream.bytesThrough += command.payload.length;
   stream.lastAppendMs = timeMs;
   streams.changed(stream);
-  const producerLsn = storeProducer(stream, command, verdict, firstSeq, context);
+  const producerLsn = storeProducer(stream, command, verdict, checkpoint, context);
   transaction.putIndex(
     batchKey(stream.id, firstSeq),
     encodeBatchValue({
@@ -143,7 +142,7 @@ function storeProducer(
   stream: StreamState,
   command: AppendCommand,
   verdict: ProducerVerdict,
-  firstSeq: number,
+  checkpoint: CheckpointHead | undefined,
   { lsn, timeMs, transaction, streams, producers }: ApplyContext,
 ): number {
   const { producer } = command;
@@ -153,7 +152,7 @@ function storeProducer(
   transaction.putIndex(
     producerBatchKey(stream.id, producerLsn, firstRecordNumber),
     encodeProducerBatchValue({
-      firstSeq,
+      firstSeq: stream.nextSeq - command.recordCount,
       recordCount: command.recordCount,
       contentCrc: command.contentCrc,
       uncompressedBytes: command.uncompressedBytes,
@@ -162,7 +161,7 @@ function storeProducer(
     }),
   );
   const nextNumber = firstRecordNumber + command.recordCount;
-  const value = { lsn: producerLsn, epoch, nextNumber, lastSeq: stream.nextSeq - 1, lastAppendMs: timeMs };
+  const value = { lsn: producerLsn, epoch, nextNumber, lastSeq: stream.nextSeq - 1, lastAppendMs: timeMs, checkpoint };
   producers.put(stream.id, producer.id, value, transaction);
   if (verdict.type === 'new-producer') {
     stream.producerCount += 1;

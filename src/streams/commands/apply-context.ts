@@ -7,6 +7,7 @@ import type { ClearingWork } from '../state/clearing-work.js';
 import type { ProducerTable } from '../state/producer-table.js';
 import { otherEpoch, viewOf } from '../state/stream-table.js';
 import type { StreamState, StreamTable } from '../state/stream-table.js';
+import type { AppendCommand } from './commands.js';
 import type { RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
@@ -49,5 +50,20 @@ export function fencingMismatch(stream: StreamState): RefusedResult {
   const carried = isFenced ? 'another fencing token' : 'no fencing token';
   return refused('FENCING_TOKEN_MISMATCH', `Stream ${JSON.stringify(stream.name)} carries ${carried}.`, {
     has_fencing_token: String(isFenced),
+  });
+}
+
+/** The expected epoch, then the fencing token: one that is named must be the stream's, and one that it carries must be named. */
+export function unmetCondition(
+  stream: StreamState,
+  { expectedEpoch, fencingToken = '' }: Pick<AppendCommand, 'expectedEpoch' | 'fencingToken'>,
+): RefusedResult | undefined {
+  if (expectedEpoch !== undefined && expectedEpoch !== stream.epoch) return epochMismatch(stream, expectedEpoch);
+  return fencingToken === stream.fencingToken ? undefined : fencingMismatch(stream);
+}
+
+export function producerLimitReached(stream: StreamState, producersMax: number): RefusedResult {
+  return refused('PRODUCER_LIMIT_REACHED', `The stream has ${stream.producerCount} producers, which is the limit.`, {
+    producers_max: producersMax,
   });
 }

@@ -14,6 +14,12 @@ import { decodeResetTime, encodeResetTime, resetTimeType, resetTimeVersion } fro
 import { decodeSetFirstSeq, encodeSetFirstSeq, setFirstSeqType, setFirstSeqVersion } from './set-first-seq.js';
 import * as shard from './shard-commands.js';
 import { encodeIndexSwitch, withIndexSwitch } from './stream-config.js';
+import {
+  decodeUpdateProducer,
+  encodeUpdateProducer,
+  updateProducerType,
+  updateProducerVersion,
+} from './update-producer.js';
 import { decodeUpdateStream, encodeUpdateStream, updateStreamType, updateStreamVersion } from './update-stream.js';
 
 const packr = new Packr({ useRecords: false });
@@ -44,6 +50,9 @@ export function encodeCommand(
   if (command.type === 'append' && command.codec === Codec.zstdLabels) {
     requireFeatureLevel('a batch with labels', secondFeatureLevel, stamp.featureLevel ?? firstFeatureLevel);
   }
+  if (command.type === 'append' && command.checkpoint !== undefined) {
+    requireCheckpointsLevel(stamp.featureLevel ?? firstFeatureLevel);
+  }
   const indexSwitch = encodeIndexSwitch(command);
   if (indexSwitch.length > 0) requireIndexSwitchLevel(stamp.featureLevel ?? firstFeatureLevel);
   const { type, version, fields } = headerOf(command);
@@ -58,6 +67,11 @@ export function requireIndexSwitchLevel(level: number): void {
   requireFeatureLevel('switching the search index off', secondFeatureLevel, level);
 }
 
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireCheckpointsLevel(level: number): void {
+  requireFeatureLevel("a producer's checkpoint", secondFeatureLevel, level);
+}
+
 /** Since when builds know a command. A new one gets the next level, and `supportedFeatureLevel` is raised to it. */
 const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'create-stream': 1,
@@ -66,6 +80,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   append: 1,
   'set-first-seq': 1,
   'drop-producers': 1,
+  'update-producer': secondFeatureLevel,
   'reset-time': secondFeatureLevel,
   'create-shard': secondFeatureLevel,
   'update-shard': secondFeatureLevel,
@@ -100,6 +115,8 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
       };
     case 'append':
       return { type: appendType, version: appendVersion, fields: encodeAppend(command) };
+    case 'update-producer':
+      return { type: updateProducerType, version: updateProducerVersion, fields: encodeUpdateProducer(command) };
     case 'reset-time':
       return { type: resetTimeType, version: resetTimeVersion, fields: encodeResetTime(command) };
     case 'set-first-seq':
@@ -153,6 +170,7 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [shard.updateShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeUpdateShard }],
   [shard.deleteShardType, { version: shard.shardCommandVersion, hasPayload: false, decode: shard.decodeDeleteShard }],
   [appendType, { version: appendVersion, hasPayload: true, decode: decodeAppend }],
+  [updateProducerType, { version: updateProducerVersion, hasPayload: false, decode: decodeUpdateProducer }],
   [resetTimeType, { version: resetTimeVersion, hasPayload: false, decode: decodeResetTime }],
   [setFirstSeqType, { version: setFirstSeqVersion, hasPayload: false, decode: decodeSetFirstSeq }],
   [dropProducersType, { version: dropProducersVersion, hasPayload: false, decode: decodeDropProducers }],

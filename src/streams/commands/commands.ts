@@ -71,6 +71,31 @@ export interface AppendCommand {
   readonly expectedEpoch: number | undefined;
   /** The producer's bytes, untouched. */
   readonly payload: Uint8Array;
+  /** Only with a producer. */
+  readonly checkpoint?: CheckpointChange | undefined;
+}
+
+/** A change of a producer's checkpoint that admission has checked. */
+export interface CheckpointChange {
+  /** The checkpoint's, after it. */
+  readonly version: number;
+  /** CRC-32 of `encoded`. */
+  readonly crc: number;
+  /** The leader's limits of one checkpoint. */
+  readonly entriesMax: number;
+  readonly bytesMax: number;
+  /** The producer's CheckpointChange message, untouched. */
+  readonly encoded: Uint8Array;
+}
+
+/** Without records: makes a producer or raises its epoch, and may change its checkpoint. */
+export interface UpdateProducerCommand extends Pick<
+  AppendCommand,
+  'streamId' | 'producersMax' | 'fencingToken' | 'expectedEpoch' | 'checkpoint'
+> {
+  readonly type: 'update-producer';
+  /** All records below its `firstRecordNumber` must be stored. */
+  readonly producer: ProducerPosition;
 }
 
 /** Retention: records below `firstSeq` are gone from here on. */
@@ -106,6 +131,7 @@ export type StreamsCommand =
   | UpdateShardCommand
   | DeleteShardCommand
   | AppendCommand
+  | UpdateProducerCommand
   | ResetTimeCommand
   | SetFirstSeqCommand
   | DropProducersCommand;

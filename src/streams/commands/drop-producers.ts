@@ -3,6 +3,8 @@ import { streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { DropProducersCommand } from './commands.js';
 import type { ProducerValue } from '../format/index-values.js';
+import { encodeNumberValue } from '../format/index-values.js';
+import { droppedCheckpointKey } from '../format/keys.js';
 import { appendTimeOf, type StreamWithResets } from '../common/time-reset.js';
 import type { StreamsResult } from '../common/types.js';
 
@@ -29,6 +31,11 @@ export function applyDropProducers(command: DropProducersCommand, context: Apply
     const producer = producers.get(stream.id, producerId, transaction);
     if (producer === undefined || !isExpired(producer, stream, timeMs, command.idleMs)) continue;
     producers.delete(stream.id, producerId, transaction);
+    if ((producer.checkpoint?.entryCount ?? 0) > 0) {
+      // Constant work, however large the checkpoint: its entries are left to physical deletion.
+      transaction.putIndex(droppedCheckpointKey(stream.id, producer.lsn), encodeNumberValue(context.lsn));
+      context.clearing.checkpointDropped(context.lsn, stream.id, producer.lsn);
+    }
     count += 1;
   }
   if (count > 0) {
@@ -45,10 +52,12 @@ export function isExpired(
   timeMs: number,
   idleMs: number,
 ): boolean {
-  return producer.lastSeq < stream.firstSeq && isIdle(producer, stream, timeMs - idleMs);
+  const hasRecords = producer.nextNumber > 0 && producer.lastSeq >= stream.firstSeq;
+  return !hasRecords && isIdle(producer, stream, timeMs - idleMs);
 }
 
-/** It has appended nothing after `sinceMs`. */
+/** After `sinceMs` it has appended nothing, has not changed its checkpoint, and was not fenced. */
 export function isIdle(producer: ProducerValue, stream: StreamWithResets, sinceMs: number): boolean {
-  return appendTimeOf(stream, producer.lastSeq, producer.lastAppendMs) <= sinceMs;
+  const appendedMs = appendTimeOf(stream, producer.lastSeq, producer.lastAppendMs);
+  return Math.max(appendedMs, producer.checkpoint?.activeMs ?? 0) <= sinceMs;
 }

@@ -9,6 +9,7 @@ import type { ProducerPosition, RefusedResult, StreamsResult } from '../common/t
 import { refused } from './apply-context.js';
 import { appendTimeOf } from '../common/time-reset.js';
 import type { ApplyContext } from './apply-context.js';
+import { checkpointMismatch, isRepeatedChange } from './change-checkpoint.js';
 import type { AppendCommand } from './commands.js';
 
 export type ProducerVerdict =
@@ -36,12 +37,18 @@ export function judgeProducer(stream: StreamState, command: AppendCommand, conte
   const position = command.producer;
   if (position === undefined) return { type: 'no-producer' };
   const producer = context.producers.get(stream.id, position.id, context.transaction);
-  const nextNumber = producer?.nextNumber ?? 0;
-  if (producer !== undefined && position.epoch < producer.epoch) return answered(fenced(position, producer));
-  if (position.firstRecordNumber > nextNumber) return answered(gap(position, nextNumber));
+  const refusal = outOfTurn(position, producer);
+  if (refusal !== undefined) return answered(refusal);
   if (producer === undefined) return { type: 'new-producer' };
-  if (position.firstRecordNumber === nextNumber) return { type: 'next-batch', producer };
+  if (position.firstRecordNumber === producer.nextNumber) return { type: 'next-batch', producer };
   return answered(judgeStored(stream, command, position, producer, context));
+}
+
+/** PRODUCER_FENCED or PRODUCER_GAP. */
+export function outOfTurn(position: ProducerPosition, producer: ProducerValue | undefined): RefusedResult | undefined {
+  const nextNumber = producer?.nextNumber ?? 0;
+  if (producer !== undefined && position.epoch < producer.epoch) return fenced(position, producer);
+  return position.firstRecordNumber > nextNumber ? gap(position, nextNumber) : undefined;
 }
 
 function judgeStored(
@@ -59,6 +66,10 @@ function judgeStored(
       `Producer ${JSON.stringify(position.id)} has stored ${numbers(command, position)} with other content.`,
       { ...facts(producer), first_seq: stored.firstSeq },
     );
+  }
+  // The records were stored without this change: to answer a repeat would say that it was made.
+  if (command.checkpoint !== undefined && !isRepeatedChange(command.checkpoint, producer)) {
+    return checkpointMismatch(command.checkpoint, producer);
   }
   if (position.epoch > producer.epoch) {
     context.producers.put(stream.id, position.id, { ...producer, epoch: position.epoch }, context.transaction);

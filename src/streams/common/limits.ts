@@ -1,6 +1,6 @@
 /**
- * What a node accepts. Checked by the leader before it proposes. The two limits that apply has to judge (`streamsMax`,
- * `producersPerStreamMax`) travel in the command, so that nodes with different settings still agree.
+ * What a node accepts. Checked by the leader before it proposes. The limits that apply has to judge (`streamsMax`,
+ * `producersPerStreamMax`, those of a checkpoint) travel in the command, so that nodes with different settings still agree.
  */
 export interface StreamsLimits {
   /** Encoded bytes of one Record message. */
@@ -28,6 +28,9 @@ export interface StreamsLimits {
   readonly producersPerStreamMax: number;
   /** Entry time that must pass after a producer's last record before its state may be dropped. */
   readonly producerIdleMs: number;
+  /** Of one producer's checkpoint; bytes are those of keys and values. */
+  readonly checkpointEntriesMax: number;
+  readonly checkpointBytesMax: number;
 }
 
 export const defaultStreamsLimits: StreamsLimits = {
@@ -45,7 +48,25 @@ export const defaultStreamsLimits: StreamsLimits = {
   streamsMax: 20_000,
   producersPerStreamMax: 100_000,
   producerIdleMs: 7 * 24 * 60 * 60 * 1000,
+  checkpointEntriesMax: 200_000,
+  checkpointBytesMax: 128 * 1024 * 1024,
 };
+
+type CheckpointLimits = Readonly<Record<'keyBytes' | 'valueBytes' | 'changeEntries' | 'entries' | 'bytes', number>>;
+
+/** As CheckpointLimits of proto/logboom/v1/cluster.proto. */
+export function checkpointLimitsOf(limits: StreamsLimits): CheckpointLimits {
+  return {
+    // A path of 4 KiB fits, and the key in the store stays below the 8 KiB that it may have.
+    keyBytes: 6 * 1024,
+    // A record that its producer holds back fits, with what is known about it.
+    valueBytes: Math.min(limits.recordBytesMax + 64 * 1024, limits.batchBytesMax),
+    // Apply looks up each of them, on the thread that runs consensus.
+    changeEntries: 4096,
+    entries: limits.checkpointEntriesMax,
+    bytes: limits.checkpointBytesMax,
+  };
+}
 
 /** Bounds of read requests; part of the API (proto/logboom/v1/streams.proto). */
 export const readLimits = {

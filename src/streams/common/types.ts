@@ -60,10 +60,20 @@ export interface StreamView extends StreamWithResets {
 export interface ProducerView {
   readonly epoch: number;
   readonly nextRecordNumber: number;
-  /** Position of its last record. */
+  /** Position of its last record; 0 while it has none. */
   readonly lastSeq: Seq;
   /** Append time of its last record. */
   readonly lastAppendMs: number;
+}
+
+/** Entries of a producer's checkpoint, and where the producer stood when they were read. */
+export interface CheckpointPage {
+  readonly entries: readonly { readonly key: string; readonly value: Buffer }[];
+  /** The key with which the next page begins; undefined after the last. */
+  readonly next: Uint8Array | undefined;
+  readonly version: number;
+  readonly epoch: number;
+  readonly nextRecordNumber: number;
 }
 
 export interface ProducerPosition {
@@ -81,7 +91,17 @@ export type StreamsResult =
   | { readonly type: 'stream-deleted'; readonly firstSeq: Seq; readonly nextSeq: Seq }
   | { readonly type: 'first-seq-set'; readonly firstSeq: Seq }
   | { readonly type: 'producers-dropped'; readonly count: number }
+  | ProducerUpdatedResult
   | RefusedResult;
+
+interface ProducerUpdatedResult {
+  readonly type: 'producer-updated';
+  readonly streamEpoch: number;
+  readonly lsn: Lsn;
+  readonly timeMs: number;
+  /** The checkpoint has had this change before; nothing was changed. */
+  readonly repeated: boolean;
+}
 
 export interface AppendedResult {
   readonly type: 'appended';

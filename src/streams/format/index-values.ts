@@ -12,6 +12,8 @@ const forkedVersion = 2;
 const shardedVersion = 3;
 /** Of a stream without a search index; since feature level 2. It says whether a sharding follows. */
 const unindexedVersion = 4;
+/** Of a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
+const checkpointedVersion = 2;
 const withProducer = 1;
 
 /** What the batch index says of a stored batch. */
@@ -55,37 +57,85 @@ export function decodeBatchValue(bytes: Uint8Array): BatchValue {
   return value;
 }
 
+/** What a producer's value says of its checkpoint. */
+export interface CheckpointHead {
+  /** Counts the changes. */
+  readonly version: number;
+  /** CRC-32 of the latest change, which tells its repeat from another change of that version. */
+  readonly changeCrc: number;
+  readonly entryCount: number;
+  /** Of keys and values. */
+  readonly bytes: number;
+  /** Entry time of the latest change or fence. */
+  readonly activeMs: number;
+}
+
 /** A producer of a stream. */
 export interface ProducerValue {
-  /** LSN of the append that made this state: the key of the producer's batches. */
+  /** LSN of the entry that made this state: the key of the producer's batches and of its checkpoint. */
   readonly lsn: number;
   readonly epoch: number;
+  /** While it is 0 there is no last record, and the next two are 0. */
   readonly nextNumber: number;
   readonly lastSeq: number;
   readonly lastAppendMs: number;
+  readonly checkpoint?: CheckpointHead | undefined;
 }
 
 export function encodeProducerValue(value: ProducerValue): Uint8Array {
-  return new LayoutWriter(version, 41)
+  const { checkpoint } = value;
+  const writer = (checkpoint === undefined ? new LayoutWriter(version, 41) : new LayoutWriter(checkpointedVersion, 73))
     .uint64(value.lsn)
     .uint64(value.epoch)
     .uint64(value.nextNumber)
     .uint64(value.lastSeq)
-    .uint64(value.lastAppendMs)
-    .finish();
+    .uint64(value.lastAppendMs);
+  if (checkpoint !== undefined) {
+    const { changeCrc, entryCount, bytes, activeMs } = checkpoint;
+    writer.uint64(checkpoint.version).uint32(changeCrc).uint32(entryCount).uint64(bytes).uint64(activeMs);
+  }
+  return writer.finish();
 }
 
 export function decodeProducerValue(bytes: Uint8Array): ProducerValue {
-  const reader = new LayoutReader('producer', bytes, version);
+  const layout = bytes[0] === checkpointedVersion ? checkpointedVersion : version;
+  const reader = new LayoutReader('producer', bytes, layout);
   const value = {
     lsn: reader.uint64(),
     epoch: reader.uint64(),
     nextNumber: reader.uint64(),
     lastSeq: reader.uint64(),
     lastAppendMs: reader.uint64(),
+    checkpoint: layout === checkpointedVersion ? decodeCheckpointHead(reader) : undefined,
   };
   reader.end();
   return value;
+}
+
+function decodeCheckpointHead(reader: LayoutReader): CheckpointHead {
+  return {
+    version: reader.uint64(),
+    changeCrc: reader.uint32(),
+    entryCount: reader.uint32(),
+    bytes: reader.uint64(),
+    activeMs: reader.uint64(),
+  };
+}
+
+/** A piece of the value of a checkpoint's entry. */
+export interface PieceValue {
+  /** Of all pieces together. */
+  readonly valueBytes: number;
+  readonly piece: Uint8Array;
+}
+
+export function encodePieceValue({ valueBytes, piece }: PieceValue): Uint8Array {
+  return new LayoutWriter(version, 5 + piece.length).uint32(valueBytes).raw(piece).finish();
+}
+
+export function decodePieceValue(bytes: Uint8Array): PieceValue {
+  const reader = new LayoutReader("piece of a checkpoint's entry", bytes, version);
+  return { valueBytes: reader.uint32(), piece: reader.rest() };
 }
 
 /** A stored batch seen from its producer. */

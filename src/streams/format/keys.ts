@@ -10,6 +10,8 @@
  *     0x15 | stream id u64                                             deleted stream, to be cleared
  *     0x16 | stream id u64                                             local: batches below this seq are cleared
  *     0x17 | stream id u64                                             time resets of a stream
+ *     0x18 | stream id u64 | producer LSN u64 | key length u16 | key | piece u16      piece of a checkpoint's entry
+ *     0x19 | stream id u64 | producer LSN u64                          checkpoint of a dropped producer, to be cleared
  *
  * Stream ids, and producer LSNs (the LSN that made the producer's state), are never used twice. So a physical deletion,
  * which runs beside apply, never meets a key that apply may write again.
@@ -25,6 +27,8 @@ export const Keyspace = {
   deletedStream: 0x15,
   cleared: 0x16,
   timeResets: 0x17,
+  checkpointPiece: 0x18,
+  droppedCheckpoint: 0x19,
 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];
 
@@ -54,6 +58,34 @@ export function producerKey(streamId: number, producerId: string): Uint8Array {
   return key;
 }
 
+export const droppedCheckpointKey = (streamId: number, producerLsn: number): Uint8Array =>
+  integerKey(Keyspace.droppedCheckpoint, streamId, producerLsn);
+
+/** The length keeps the pieces of an entry together, also where its key is the beginning of another. */
+export function checkpointPieceKey(
+  streamId: number,
+  producerLsn: number,
+  entry: Uint8Array,
+  piece: number,
+): Uint8Array {
+  const key = new Uint8Array(21 + entry.length);
+  key[0] = Keyspace.checkpointPiece;
+  writeUint64(key, 1, streamId);
+  writeUint64(key, 9, producerLsn);
+  key[17] = entry.length >>> 8;
+  key[18] = entry.length;
+  key.set(entry, 19);
+  key[19 + entry.length] = piece >>> 8;
+  key[20 + entry.length] = piece;
+  return key;
+}
+
+/** All pieces of one producer's checkpoint. */
+export function checkpointRange(streamId: number, producerLsn: number): KeyRange {
+  const from = integerKey(Keyspace.checkpointPiece, streamId, producerLsn);
+  return { from, to: integerKey(Keyspace.checkpointPiece, streamId, producerLsn + 1) };
+}
+
 /** All keys of a keyspace. */
 export function keyspaceRange(keyspace: Keyspace): KeyRange {
   return { from: new Uint8Array([keyspace]), to: new Uint8Array([keyspace + 1]) };
@@ -80,6 +112,10 @@ export const keyStreamId = (key: Uint8Array): number => readUint64(key, 1);
 export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);
 /** First record number of a producer's batch key. */
 export const keyFirstNumber = (key: Uint8Array): number => readUint64(key, 17);
+/** Producer LSN of a checkpoint's piece, or of a dropped checkpoint. */
+export const keyProducerLsn = (key: Uint8Array): number => readUint64(key, 9);
+/** The entry's own key, of a checkpoint's piece. */
+export const keyCheckpointEntry = (key: Uint8Array): Uint8Array => key.subarray(19, -2);
 /** Producer id of a producer key. */
 export const keyProducerId = (key: Uint8Array): string => decodeUtf8(key.subarray(9));
 

@@ -1,6 +1,6 @@
 /**
- * Gives back the space of what no reader can see any more: batches below the first seq of a stream, and everything of
- * deleted streams. Local to a replica, outside of the replicated state and its hash, in bounded steps:
+ * Gives back the space of what no reader can see any more: batches below the first seq of a stream, everything of deleted
+ * streams, and the checkpoints of dropped producers. Local to a replica, outside of the replicated state and its hash, in bounded steps:
  *
  *     for (;;) {
  *       const step = await nextPhysicalDeletion(machine, store, { persistedLsn: store.persistedLsn });
@@ -19,7 +19,16 @@ import { scanBatches } from '../state/batch-index.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import type { ClearingTask, ClearingWork } from '../state/clearing-work.js';
 import { encodeNumberValue } from '../format/index-values.js';
-import { batchKey, clearedKey, deletedStreamKey, Keyspace, producerBatchKey, streamRange } from '../format/keys.js';
+import {
+  batchKey,
+  checkpointRange,
+  clearedKey,
+  deletedStreamKey,
+  droppedCheckpointKey,
+  Keyspace,
+  producerBatchKey,
+  streamRange,
+} from '../format/keys.js';
 
 export interface PhysicalDeletionStep {
   readonly deletion: PhysicalDeletion;
@@ -48,6 +57,7 @@ export async function nextPhysicalDeletion(
   if (task === undefined) return undefined;
   const batchesMax = budget.batchesMax ?? batchesMaxDefault;
   try {
+    if (task.type === 'dropped-checkpoint') return await droppedCheckpointStep(clearing, reader, task, batchesMax);
     return task.type === 'retention'
       ? await retentionStep(clearing, reader, task, batchesMax)
       : await deletedStreamStep(clearing, reader, task, batchesMax);
@@ -77,7 +87,7 @@ async function retentionStep(
   };
 }
 
-/** First the batches, then the producers, at last the note that there was such a stream. */
+/** First the batches, then the checkpoints and the producers, at last the note that there was such a stream. */
 async function deletedStreamStep(
   clearing: ClearingWork,
   reader: StateReader,
@@ -94,15 +104,40 @@ async function deletedStreamStep(
       done: () => clearing.deletedStreamCleared(task, last.endSeq),
     };
   }
-  const producers = await reader.scanIndex({ ...streamRange(Keyspace.producer, streamId), limit: batchesMax });
-  const isLast = producers.length < batchesMax;
-  const index = producers.map(({ key }) => remove(key));
+  const index: IndexWrite[] = [];
+  for (const keyspace of [Keyspace.checkpointPiece, Keyspace.producer]) {
+    if (index.length === batchesMax) break;
+    const found = await reader.scanIndex({ ...streamRange(keyspace, streamId), limit: batchesMax - index.length });
+    index.push(...found.map(({ key }) => remove(key)));
+  }
+  const isLast = index.length < batchesMax;
   if (isLast) index.push(remove(clearedKey(streamId)), remove(deletedStreamKey(streamId)));
   return {
     streamId,
     deletion: { recordLsns: [], index },
     done: () => {
       if (isLast) clearing.deletedStreamCleared(task, undefined);
+    },
+  };
+}
+
+/** First the pieces, at last the note that they are nobody's. */
+async function droppedCheckpointStep(
+  clearing: ClearingWork,
+  reader: StateReader,
+  task: TaskOf<'dropped-checkpoint'>,
+  piecesMax: number,
+): Promise<PhysicalDeletionStep> {
+  const { streamId, producerLsn } = task;
+  const pieces = await reader.scanIndex({ ...checkpointRange(streamId, producerLsn), limit: piecesMax });
+  const isLast = pieces.length < piecesMax;
+  const index = pieces.map(({ key }) => remove(key));
+  if (isLast) index.push(remove(droppedCheckpointKey(streamId, producerLsn)));
+  return {
+    streamId,
+    deletion: { recordLsns: [], index },
+    done: () => {
+      if (isLast) clearing.checkpointCleared(task);
     },
   };
 }

@@ -1,5 +1,6 @@
 /**
- * What physical deletion has still to do: batches below the first seq of a stream, and everything of deleted streams.
+ * What physical deletion has still to do: batches below the first seq of a stream, everything of deleted streams, and the
+ * checkpoints of dropped producers.
  *
  * Not part of the replicated state. Invariant: a stretch is offered only after the entry that made it garbage survives
  * power loss here (its LSN is at or below the persisted LSN). So after any crash the replayed state never points to
@@ -19,14 +20,19 @@ export type ClearingTask = {
   /** Of the load after which it was offered. */
   readonly generation: number;
   readonly streamId: number;
-  readonly fromSeq: number;
-} & ({ readonly type: 'retention'; readonly toSeq: number } | { readonly type: 'deleted-stream' });
+} & (
+  | { readonly type: 'retention'; readonly fromSeq: number; readonly toSeq: number }
+  | { readonly type: 'deleted-stream'; readonly fromSeq: number }
+  | { readonly type: 'dropped-checkpoint'; readonly producerLsn: number }
+);
 
 export class ClearingWork {
   readonly #retained = new Map<number, Retained>();
   /** Streams with targets. */
   readonly #pending = new Set<number>();
   readonly #deleted = new Map<number, { lsn: number; fromSeq: number }>();
+  /** By producer LSN. */
+  readonly #dropped = new Map<number, { lsn: number; streamId: number }>();
 
   /** Streams that could not be looked at, until there is nothing else to do. */
   readonly #postponed = new Set<number>();
@@ -39,6 +45,7 @@ export class ClearingWork {
     this.#retained.clear();
     this.#pending.clear();
     this.#deleted.clear();
+    this.#dropped.clear();
     this.#postponed.clear();
   }
 
@@ -59,6 +66,10 @@ export class ClearingWork {
     this.#retained.delete(streamId);
     this.#pending.delete(streamId);
     this.#deleted.set(streamId, { lsn, fromSeq: 0 });
+  }
+
+  checkpointDropped(lsn: number, streamId: number, producerLsn: number): void {
+    this.#dropped.set(producerLsn, { lsn, streamId });
   }
 
   /** A damaged stream must not keep the space of all others. */
@@ -86,7 +97,16 @@ export class ClearingWork {
       if (lsn > persistedLsn || this.#postponed.has(streamId)) continue;
       return { type: 'deleted-stream', generation: this.#generation, streamId, fromSeq };
     }
+    for (const [producerLsn, { lsn, streamId }] of this.#dropped) {
+      if (lsn > persistedLsn || this.#postponed.has(streamId)) continue;
+      return { type: 'dropped-checkpoint', generation: this.#generation, streamId, producerLsn };
+    }
     return undefined;
+  }
+
+  /** All of it is physically gone. */
+  checkpointCleared({ generation, producerLsn }: { readonly generation: number; readonly producerLsn: number }): void {
+    if (generation === this.#generation) this.#dropped.delete(producerLsn);
   }
 
   /** Batches below `seq` are physically gone. */

@@ -1,8 +1,8 @@
 /** Builds what is kept in memory from the stored state. */
-import type { IndexEntry, StateReader } from '../../base/state-machine.js';
+import type { IndexEntry, StateReader, StateScan } from '../../base/state-machine.js';
 import type { ClearingWork } from './clearing-work.js';
 import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
-import { keyFirstSeq, Keyspace, keyspaceRange, keyStreamId, streamRange } from '../format/keys.js';
+import { keyFirstSeq, keyProducerLsn, Keyspace, keyspaceRange, keyStreamId, streamRange } from '../format/keys.js';
 import { decodeTimeResetsValue } from '../format/time-values.js';
 import type { TimeReset } from '../common/time-reset.js';
 import type { StreamState, StreamTable } from './stream-table.js';
@@ -36,6 +36,9 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
   await forEachEntry(reader, Keyspace.deletedStream, async (entries) => {
     for (const { key } of entries) clearing.streamDeleted(0, keyStreamId(key));
   });
+  await forEachEntry(reader, Keyspace.droppedCheckpoint, async (entries) => {
+    for (const { key } of entries) clearing.checkpointDropped(0, keyStreamId(key), keyProducerLsn(key));
+  });
   return lastAppendMs;
 }
 
@@ -58,8 +61,8 @@ async function loadStream(
   return state;
 }
 
-async function forEachEntry(
-  reader: StateReader,
+export async function forEachEntry(
+  reader: StateScan,
   keyspace: (typeof Keyspace)[keyof typeof Keyspace],
   visit: (entries: IndexEntry[]) => Promise<void>,
 ): Promise<void> {

@@ -1,16 +1,23 @@
 /** Which stored entries are part of a partition's state, and which only wait to be cleared or are local to a replica. */
 import type { Lsn } from '../../base/ids.js';
 import { asLsn } from '../../base/ids.js';
-import type { IndexEntry, LogicalView, StateScan } from '../../base/state-machine.js';
+import type { LogicalView, StateScan } from '../../base/state-machine.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';
-import { batchKey, keyFirstSeq, Keyspace, keyspaceRange, keyStreamId } from '../format/keys.js';
+import { batchKey, keyFirstSeq, keyProducerLsn, Keyspace, keyStreamId } from '../format/keys.js';
 import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-records.js';
-
-const scanLimit = 1000;
+import { forEachEntry } from './load.js';
 
 /** Holds the first seq of every stream, about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
-  const firstSeqs = await readFirstSeqs(state);
+  const firstSeqs = new Map<number, number>();
+  await forEachEntry(state, Keyspace.stream, async (entries) => {
+    for (const { key, value } of entries) firstSeqs.set(keyStreamId(key), decodeStreamValue(value).firstSeq);
+  });
+  // Physical deletion removes the note of a dropped checkpoint after its last piece.
+  const dropped = new Set<number>();
+  await forEachEntry(state, Keyspace.droppedCheckpoint, async (entries) => {
+    for (const { key } of entries) dropped.add(keyProducerLsn(key));
+  });
   /** Undefined: there is no such stream, or none any more. */
   const firstSeqOf = (key: Uint8Array): number | undefined => firstSeqs.get(keyStreamId(key));
   return {
@@ -24,6 +31,8 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
           return keyFirstSeq(key) >= (firstSeqOf(key) ?? Infinity);
         case Keyspace.producer:
           return firstSeqOf(key) !== undefined;
+        case Keyspace.checkpointPiece:
+          return firstSeqOf(key) !== undefined && !dropped.has(keyProducerLsn(key));
         case Keyspace.producerBatch:
           return decodeProducerBatchValue(value).firstSeq >= (firstSeqOf(key) ?? Infinity);
         // What is left to clear is known where it is stored; a copy of the live entries has nothing to clear.
@@ -42,17 +51,4 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
       return batchKey(streamId, firstSeq);
     },
   };
-}
-
-async function readFirstSeqs(state: StateScan): Promise<Map<number, number>> {
-  const firstSeqs = new Map<number, number>();
-  const { from, to } = keyspaceRange(Keyspace.stream);
-  for (let start = from; ;) {
-    const entries: IndexEntry[] = await state.scanIndex({ from: start, to, limit: scanLimit });
-    for (const { key, value } of entries) firstSeqs.set(keyStreamId(key), decodeStreamValue(value).firstSeq);
-    const last = entries.at(-1);
-    if (last === undefined || entries.length < scanLimit) return firstSeqs;
-    start = new Uint8Array(last.key.length + 1);
-    start.set(last.key);
-  }
 }

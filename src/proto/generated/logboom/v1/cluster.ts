@@ -286,7 +286,22 @@ export interface Limits {
   readonly attributesPerRecord: number;
   readonly attributeBytesPerRecord: number;
   /** Set when the cluster takes CODEC_ZSTD_LABELS. */
-  readonly labels: LabelLimits | undefined;
+  readonly labels:
+    | LabelLimits
+    | undefined;
+  /** Set when the cluster keeps checkpoints of producers. */
+  readonly checkpoints: CheckpointLimits | undefined;
+}
+
+/** An encoded CheckpointChange and the records of its append may have batch_bytes together. */
+export interface CheckpointLimits {
+  readonly keyBytes: number;
+  readonly valueBytes: number;
+  /** Entries that one change sets or removes. */
+  readonly changeEntries: number;
+  /** Of one producer's checkpoint; bytes are those of keys and values. */
+  readonly entries: number;
+  readonly bytes: number;
 }
 
 /** Of batches with CODEC_ZSTD_LABELS. The bytes of a record's attributes are limited only by record_bytes there. */
@@ -3245,6 +3260,7 @@ function createBaseLimits(): Limits {
     attributesPerRecord: 0,
     attributeBytesPerRecord: 0,
     labels: undefined,
+    checkpoints: undefined,
   };
 }
 
@@ -3270,6 +3286,9 @@ export const Limits: MessageFns<Limits> = {
     }
     if (message.labels !== undefined) {
       LabelLimits.encode(message.labels, writer.uint32(58).fork()).join();
+    }
+    if (message.checkpoints !== undefined) {
+      CheckpointLimits.encode(message.checkpoints, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -3343,6 +3362,14 @@ export const Limits: MessageFns<Limits> = {
             message.labels = LabelLimits.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.checkpoints = CheckpointLimits.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3369,6 +3396,112 @@ export const Limits: MessageFns<Limits> = {
     message.labels = (object.labels !== undefined && object.labels !== null)
       ? LabelLimits.fromPartial(object.labels)
       : undefined;
+    message.checkpoints = (object.checkpoints !== undefined && object.checkpoints !== null)
+      ? CheckpointLimits.fromPartial(object.checkpoints)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseCheckpointLimits(): CheckpointLimits {
+  return { keyBytes: 0, valueBytes: 0, changeEntries: 0, entries: 0, bytes: 0 };
+}
+
+export const CheckpointLimits: MessageFns<CheckpointLimits> = {
+  encode(message: CheckpointLimits, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.keyBytes !== 0) {
+      writer.uint32(8).uint32(message.keyBytes);
+    }
+    if (message.valueBytes !== 0) {
+      writer.uint32(16).uint32(message.valueBytes);
+    }
+    if (message.changeEntries !== 0) {
+      writer.uint32(24).uint32(message.changeEntries);
+    }
+    if (message.entries !== 0) {
+      writer.uint32(32).uint32(message.entries);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(40).uint32(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckpointLimits {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckpointLimits() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.keyBytes = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.valueBytes = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.changeEntries = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.entries = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.bytes = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CheckpointLimits>): CheckpointLimits {
+    return CheckpointLimits.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CheckpointLimits>): CheckpointLimits {
+    const message = createBaseCheckpointLimits() as any;
+    message.keyBytes = object.keyBytes ?? 0;
+    message.valueBytes = object.valueBytes ?? 0;
+    message.changeEntries = object.changeEntries ?? 0;
+    message.entries = object.entries ?? 0;
+    message.bytes = object.bytes ?? 0;
     return message;
   },
 };

@@ -280,8 +280,64 @@ export interface GetProducerResponse {
   readonly nextRecordNumber: number;
   readonly streamEpoch: number;
   readonly known: boolean;
-  /** Position of its last record; only when known. */
+  /** Position of its last record; only when next_record_number is above 0. */
   readonly lastSeq: number;
+}
+
+export interface FenceProducerRequest {
+  readonly stream: string;
+  readonly producerId: string;
+  /** A lower one than the producer has is refused with PRODUCER_FENCED. */
+  readonly epoch: number;
+  /** As in AppendRequest. */
+  readonly fencingToken?: string | undefined;
+  readonly expectedEpoch?: number | undefined;
+}
+
+export interface FenceProducerResponse {
+  readonly streamEpoch: number;
+}
+
+/** A producer's checkpoint is a map of these. The server does not look into them. */
+export interface CheckpointEntry {
+  /** Not empty. */
+  readonly key: string;
+  readonly value: Buffer;
+}
+
+/** A key may be named once. Limits.checkpoints has the bounds. */
+export interface CheckpointChange {
+  /**
+   * The checkpoint's version after this change: one above the present one, which is 0 at first. Otherwise CHECKPOINT_MISMATCH,
+   * unless the append is a repeat.
+   */
+  readonly version: number;
+  readonly set: readonly CheckpointEntry[];
+  readonly remove: readonly string[];
+}
+
+export interface ReadCheckpointRequest {
+  readonly stream: string;
+  readonly producerId: string;
+  /** Where an earlier page ended. */
+  readonly pageToken: Buffer;
+  /** Only when this is the stream's epoch. */
+  readonly expectedEpoch?: number | undefined;
+}
+
+/** While the producer goes on changing its checkpoint, entries may be newer than the version: FenceProducer first. */
+export interface ReadCheckpointResponse {
+  /** In no particular order. */
+  readonly entries: readonly CheckpointEntry[];
+  /** Empty after the last page. */
+  readonly nextPageToken: Buffer;
+  /** 0 before the first change. */
+  readonly version: number;
+  /** As in GetProducerResponse. */
+  readonly known: boolean;
+  readonly epoch: number;
+  readonly nextRecordNumber: number;
+  readonly streamEpoch: number;
 }
 
 export interface AppendRequest {
@@ -302,9 +358,21 @@ export interface AppendRequest {
     | string
     | undefined;
   /** Only when this is the stream's epoch. */
-  readonly expectedEpoch?: number | undefined;
+  readonly expectedEpoch?:
+    | number
+    | undefined;
+  /** Changes the producer's checkpoint, if and only if the records are stored. Needs `producer` and feature level 2. */
+  readonly checkpoint:
+    | CheckpointChange
+    | undefined;
+  /**
+   * With `checkpoint` the records go here, in place of `batch`: a node that knows no checkpoints then finds no records and refuses
+   * the append. Without records only the checkpoint changes, once all records below producer.first_record_number are stored.
+   */
+  readonly checkpointedBatch: RecordBatch | undefined;
 }
 
+/** Of a change of a checkpoint without records, the positions are 0. */
 export interface AppendResponse {
   readonly firstSeq: number;
   readonly lastSeq: number;
@@ -2290,6 +2358,536 @@ export const GetProducerResponse: MessageFns<GetProducerResponse> = {
   },
 };
 
+function createBaseFenceProducerRequest(): FenceProducerRequest {
+  return { stream: "", producerId: "", epoch: 0, fencingToken: undefined, expectedEpoch: undefined };
+}
+
+export const FenceProducerRequest: MessageFns<FenceProducerRequest> = {
+  encode(message: FenceProducerRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stream !== "") {
+      writer.uint32(10).string(message.stream);
+    }
+    if (message.producerId !== "") {
+      writer.uint32(18).string(message.producerId);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(24).uint64(message.epoch);
+    }
+    if (message.fencingToken !== undefined) {
+      writer.uint32(34).string(message.fencingToken);
+    }
+    if (message.expectedEpoch !== undefined) {
+      writer.uint32(40).uint64(message.expectedEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FenceProducerRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFenceProducerRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.producerId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.fencingToken = reader.string();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.expectedEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FenceProducerRequest>): FenceProducerRequest {
+    return FenceProducerRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FenceProducerRequest>): FenceProducerRequest {
+    const message = createBaseFenceProducerRequest() as any;
+    message.stream = object.stream ?? "";
+    message.producerId = object.producerId ?? "";
+    message.epoch = object.epoch ?? 0;
+    message.fencingToken = object.fencingToken ?? undefined;
+    message.expectedEpoch = object.expectedEpoch ?? undefined;
+    return message;
+  },
+};
+
+function createBaseFenceProducerResponse(): FenceProducerResponse {
+  return { streamEpoch: 0 };
+}
+
+export const FenceProducerResponse: MessageFns<FenceProducerResponse> = {
+  encode(message: FenceProducerResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.streamEpoch !== 0) {
+      writer.uint32(8).uint64(message.streamEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FenceProducerResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFenceProducerResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FenceProducerResponse>): FenceProducerResponse {
+    return FenceProducerResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FenceProducerResponse>): FenceProducerResponse {
+    const message = createBaseFenceProducerResponse() as any;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    return message;
+  },
+};
+
+function createBaseCheckpointEntry(): CheckpointEntry {
+  return { key: "", value: Buffer.alloc(0) };
+}
+
+export const CheckpointEntry: MessageFns<CheckpointEntry> = {
+  encode(message: CheckpointEntry, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key !== "") {
+      writer.uint32(10).string(message.key);
+    }
+    if (message.value.length !== 0) {
+      writer.uint32(18).bytes(message.value);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckpointEntry {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckpointEntry() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.value = Buffer.from(reader.bytes());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CheckpointEntry>): CheckpointEntry {
+    return CheckpointEntry.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CheckpointEntry>): CheckpointEntry {
+    const message = createBaseCheckpointEntry() as any;
+    message.key = object.key ?? "";
+    message.value = object.value ?? Buffer.alloc(0);
+    return message;
+  },
+};
+
+function createBaseCheckpointChange(): CheckpointChange {
+  return { version: 0, set: [], remove: [] };
+}
+
+export const CheckpointChange: MessageFns<CheckpointChange> = {
+  encode(message: CheckpointChange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.version !== 0) {
+      writer.uint32(8).uint64(message.version);
+    }
+    for (const v of message.set) {
+      CheckpointEntry.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.remove) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckpointChange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckpointChange() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.set.push(CheckpointEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.remove.push(reader.string());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<CheckpointChange>): CheckpointChange {
+    return CheckpointChange.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<CheckpointChange>): CheckpointChange {
+    const message = createBaseCheckpointChange() as any;
+    message.version = object.version ?? 0;
+    message.set = object.set?.map((e) => CheckpointEntry.fromPartial(e)) || [];
+    message.remove = object.remove?.map((e) => e) || [];
+    return message;
+  },
+};
+
+function createBaseReadCheckpointRequest(): ReadCheckpointRequest {
+  return { stream: "", producerId: "", pageToken: Buffer.alloc(0), expectedEpoch: undefined };
+}
+
+export const ReadCheckpointRequest: MessageFns<ReadCheckpointRequest> = {
+  encode(message: ReadCheckpointRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stream !== "") {
+      writer.uint32(10).string(message.stream);
+    }
+    if (message.producerId !== "") {
+      writer.uint32(18).string(message.producerId);
+    }
+    if (message.pageToken.length !== 0) {
+      writer.uint32(26).bytes(message.pageToken);
+    }
+    if (message.expectedEpoch !== undefined) {
+      writer.uint32(32).uint64(message.expectedEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadCheckpointRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadCheckpointRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.producerId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.pageToken = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.expectedEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadCheckpointRequest>): ReadCheckpointRequest {
+    return ReadCheckpointRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadCheckpointRequest>): ReadCheckpointRequest {
+    const message = createBaseReadCheckpointRequest() as any;
+    message.stream = object.stream ?? "";
+    message.producerId = object.producerId ?? "";
+    message.pageToken = object.pageToken ?? Buffer.alloc(0);
+    message.expectedEpoch = object.expectedEpoch ?? undefined;
+    return message;
+  },
+};
+
+function createBaseReadCheckpointResponse(): ReadCheckpointResponse {
+  return {
+    entries: [],
+    nextPageToken: Buffer.alloc(0),
+    version: 0,
+    known: false,
+    epoch: 0,
+    nextRecordNumber: 0,
+    streamEpoch: 0,
+  };
+}
+
+export const ReadCheckpointResponse: MessageFns<ReadCheckpointResponse> = {
+  encode(message: ReadCheckpointResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      CheckpointEntry.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.nextPageToken.length !== 0) {
+      writer.uint32(18).bytes(message.nextPageToken);
+    }
+    if (message.version !== 0) {
+      writer.uint32(24).uint64(message.version);
+    }
+    if (message.known !== false) {
+      writer.uint32(32).bool(message.known);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(40).uint64(message.epoch);
+    }
+    if (message.nextRecordNumber !== 0) {
+      writer.uint32(48).uint64(message.nextRecordNumber);
+    }
+    if (message.streamEpoch !== 0) {
+      writer.uint32(56).uint64(message.streamEpoch);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadCheckpointResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadCheckpointResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(CheckpointEntry.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.nextPageToken = Buffer.from(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.known = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.nextRecordNumber = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadCheckpointResponse>): ReadCheckpointResponse {
+    return ReadCheckpointResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadCheckpointResponse>): ReadCheckpointResponse {
+    const message = createBaseReadCheckpointResponse() as any;
+    message.entries = object.entries?.map((e) => CheckpointEntry.fromPartial(e)) || [];
+    message.nextPageToken = object.nextPageToken ?? Buffer.alloc(0);
+    message.version = object.version ?? 0;
+    message.known = object.known ?? false;
+    message.epoch = object.epoch ?? 0;
+    message.nextRecordNumber = object.nextRecordNumber ?? 0;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    return message;
+  },
+};
+
 function createBaseAppendRequest(): AppendRequest {
   return {
     stream: "",
@@ -2298,6 +2896,8 @@ function createBaseAppendRequest(): AppendRequest {
     expectedNextSeq: undefined,
     fencingToken: undefined,
     expectedEpoch: undefined,
+    checkpoint: undefined,
+    checkpointedBatch: undefined,
   };
 }
 
@@ -2320,6 +2920,12 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     }
     if (message.expectedEpoch !== undefined) {
       writer.uint32(48).uint64(message.expectedEpoch);
+    }
+    if (message.checkpoint !== undefined) {
+      CheckpointChange.encode(message.checkpoint, writer.uint32(58).fork()).join();
+    }
+    if (message.checkpointedBatch !== undefined) {
+      RecordBatch.encode(message.checkpointedBatch, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -2385,6 +2991,22 @@ export const AppendRequest: MessageFns<AppendRequest> = {
             message.expectedEpoch = longToNumber(reader.uint64());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.checkpoint = CheckpointChange.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.checkpointedBatch = RecordBatch.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2412,6 +3034,12 @@ export const AppendRequest: MessageFns<AppendRequest> = {
     message.expectedNextSeq = object.expectedNextSeq ?? undefined;
     message.fencingToken = object.fencingToken ?? undefined;
     message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.checkpoint = (object.checkpoint !== undefined && object.checkpoint !== null)
+      ? CheckpointChange.fromPartial(object.checkpoint)
+      : undefined;
+    message.checkpointedBatch = (object.checkpointedBatch !== undefined && object.checkpointedBatch !== null)
+      ? RecordBatch.fromPartial(object.checkpointedBatch)
+      : undefined;
     return message;
   },
 };
@@ -4275,6 +4903,27 @@ export const StreamServiceDefinition = {
       requestType: GetProducerRequest as typeof GetProducerRequest,
       requestStream: false,
       responseType: GetProducerResponse as typeof GetProducerResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Raises a producer's epoch without appending: once it has answered, nothing of a lower epoch is stored any more. Makes the
+     * producer if the stream does not know it. Needs feature level 2.
+     */
+    fenceProducer: {
+      name: "FenceProducer",
+      requestType: FenceProducerRequest as typeof FenceProducerRequest,
+      requestStream: false,
+      responseType: FenceProducerResponse as typeof FenceProducerResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** One page of a producer's checkpoint, with everything that was acknowledged before the call. */
+    readCheckpoint: {
+      name: "ReadCheckpoint",
+      requestType: ReadCheckpointRequest as typeof ReadCheckpointRequest,
+      requestStream: false,
+      responseType: ReadCheckpointResponse as typeof ReadCheckpointResponse,
       responseStream: false,
       options: {},
     },

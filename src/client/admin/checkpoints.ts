@@ -1,0 +1,155 @@
+import { LogboomError } from '../../base/errors.js';
+import { methods } from '../../proto/methods.js';
+import { CheckpointWriter } from '../append/checkpoint-writer.js';
+import type { CheckpointWriterOptions } from '../append/checkpoint-writer.js';
+import type { SessionCalls } from '../append/session-calls.js';
+import { ClientError } from '../common/errors.js';
+import type { ClientCompressor } from '../common/ports.js';
+import { abortError, expectListeners } from '../common/retry.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { changeMessage } from '../wire/checkpoint-change.js';
+import type { CheckpointChange } from '../wire/checkpoint-change.js';
+import type { Limits } from './cluster.js';
+import { bounds } from './streams.js';
+
+/** Where a producer stands, and what it has stored about that. */
+export interface ProducerCheckpoint {
+  readonly entries: Map<string, Buffer>;
+  /** Counts the changes; 0 before the first. */
+  readonly version: number;
+  /** Whether the stream knows the producer. */
+  readonly known: boolean;
+  readonly epoch: number;
+  readonly nextRecordNumber: number;
+  readonly streamEpoch: number;
+}
+
+export interface CheckpointOptions extends CallOptions {
+  /** Needed when the stream carries a fencing token. */
+  readonly fencingToken?: string | undefined;
+  /** Only when this is the stream's epoch: a restore, or a stream created anew, is refused with STREAM_EPOCH_MISMATCH. */
+  readonly expectedEpoch?: number | undefined;
+}
+
+export interface UpdateCheckpointOptions extends CheckpointOptions {
+  /** `firstRecordNumber` is that of the producer's next record: all below it must be stored. */
+  readonly producer: { readonly id: string; readonly epoch?: number; readonly firstRecordNumber: number };
+  readonly checkpoint: CheckpointChange;
+}
+
+/** Of a cluster that keeps checkpoints. */
+export type CheckpointingLimits = Limits & { readonly [Name in 'labels' | 'checkpoints']-?: NonNullable<Limits[Name]> };
+
+interface CheckpointsSetup {
+  readonly calls: SessionCalls;
+  readonly compressor: ClientCompressor;
+  readonly limits: (options: CallOptions) => Promise<Limits>;
+  /** Those that are open; the client closes them. */
+  readonly writers: Set<CheckpointWriter>;
+}
+
+/** Producers that take over at the same time must not get the same epoch: neither would fence the other. */
+export const epochStep = (random: number): number => 1 + Math.floor(random * 1000);
+
+/**
+ * The checkpoints of producers; `client.checkpoints`. A checkpoint is a map that changes atomically with its producer's appends.
+ * Every call throws FEATURE_LEVEL_UNSUPPORTED below feature level 2.
+ */
+export class Checkpoints {
+  readonly #setup: CheckpointsSetup;
+  readonly #connection: Connection;
+
+  constructor(setup: CheckpointsSetup) {
+    this.#setup = setup;
+    this.#connection = setup.calls.connection;
+  }
+
+  /** While the producer goes on appending, entries may be newer than the rest of the answer. The deadline is that of each page. */
+  async read(
+    stream: string,
+    producerId: string,
+    options: Omit<CheckpointOptions, 'fencingToken'> = {},
+  ): Promise<ProducerCheckpoint> {
+    await this.#limits(options);
+    const how = { ...bounds(options), stream, idempotent: true };
+    const request = { stream, producerId, expectedEpoch: options.expectedEpoch };
+    let page = await this.#connection.unary(methods.ReadCheckpoint, request, how);
+    const { version, known, epoch, nextRecordNumber, streamEpoch } = page;
+    const entries = new Map<string, Buffer>();
+    for (;;) {
+      // Copies: one entry that is kept must not keep its whole page.
+      for (const { key, value } of page.entries) entries.set(key, Buffer.from(value));
+      if (page.nextPageToken.length === 0) return { entries, version, known, epoch, nextRecordNumber, streamEpoch };
+      const next = { ...request, expectedEpoch: streamEpoch, pageToken: page.nextPageToken };
+      page = await this.#connection.unary(methods.ReadCheckpoint, next, how);
+    }
+  }
+
+  /**
+   * Fences whoever used this id before, and then reads: the answer accounts for every record that earlier runs will ever store.
+   * Go on with its `epoch`, `nextRecordNumber` and `version`.
+   *
+   * @throws LogboomError PRODUCER_FENCED when another one takes over at the same time
+   */
+  async takeOver(stream: string, producerId: string, options: CheckpointOptions = {}): Promise<ProducerCheckpoint> {
+    await this.#limits(options);
+    const how = { ...bounds(options), stream, idempotent: true };
+    const before = await this.#connection.unary(methods.GetProducer, { stream, producerId }, how);
+    const epoch = before.epoch + epochStep(this.#connection.options.random());
+    const { fencingToken, expectedEpoch = before.streamEpoch } = options;
+    await this.#connection.unary(
+      methods.FenceProducer,
+      { stream, producerId, epoch, fencingToken, expectedEpoch },
+      how,
+    );
+    const saved = await this.read(stream, producerId, { ...bounds(options), expectedEpoch });
+    if (saved.epoch === epoch) return saved;
+    throw new LogboomError('PRODUCER_FENCED', `Another run has taken over producer ${JSON.stringify(producerId)}.`, {
+      facts: { next_record_number: saved.nextRecordNumber, producer_epoch: saved.epoch },
+    });
+  }
+
+  /**
+   * Changes a checkpoint without records. This counts as activity of the producer.
+   *
+   * @throws LogboomError CHECKPOINT_MISMATCH, CHECKPOINT_TOO_LARGE, PRODUCER_FENCED, PRODUCER_GAP
+   */
+  async update(stream: string, options: UpdateCheckpointOptions): Promise<void> {
+    const { producer, fencingToken, expectedEpoch } = options;
+    const request = { stream, producer, fencingToken, expectedEpoch, checkpoint: changeMessage(options.checkpoint) };
+    await this.#limits(options);
+    await this.#connection.unary(methods.Append, request, { ...bounds(options), stream, idempotent: true });
+  }
+
+  /** Takes over as {@link takeOver} does, for one who encodes batches by itself and sends several at a time. */
+  async writer(stream: string, producerId: string, options: CheckpointWriterOptions = {}): Promise<CheckpointWriter> {
+    const { calls, compressor, writers } = this.#setup;
+    const { signal, fencingToken } = options;
+    expectListeners(signal);
+    const limits = await this.#limits({ signal });
+    const [saved] = await Promise.all([this.takeOver(stream, producerId, { signal, fencingToken }), compressor.load()]);
+    // A session stays where it is opened until it is at rest.
+    await this.#connection.ready(stream);
+    if (signal?.aborted) throw abortError(signal);
+    if (this.#connection.closed) throw new ClientError('CLOSED', 'the client is closed');
+    const onEnd = (): void => void writers.delete(writer);
+    const writer = new CheckpointWriter({ ...options, calls, compressor, stream, producerId, saved, limits, onEnd });
+    writers.add(writer);
+    return writer;
+  }
+
+  async #limits(options: CallOptions): Promise<CheckpointingLimits> {
+    return requireCheckpoints(await this.#setup.limits(options));
+  }
+}
+
+/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
+export function requireCheckpoints(limits: Limits): CheckpointingLimits {
+  const { labels, checkpoints } = limits;
+  if (labels !== undefined && checkpoints !== undefined) return { ...limits, labels, checkpoints };
+  throw new LogboomError(
+    'FEATURE_LEVEL_UNSUPPORTED',
+    'checkpoints need feature level 2: upgrade every node; `logboom cluster status` shows which are behind',
+    { facts: { needed: 2 } },
+  );
+}

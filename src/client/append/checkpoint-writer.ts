@@ -1,0 +1,160 @@
+import { Codec } from '../../base/ports/compressor.js';
+import { storedZstdFrame } from '../../base/zstd-frame.js';
+import { sessionAppend } from '../../proto/hot-messages.js';
+import type { RecordBatchMessage } from '../../proto/hot-messages.js';
+import type { CheckpointingLimits, ProducerCheckpoint } from '../admin/checkpoints.js';
+import { ClientError } from '../common/errors.js';
+import type { ClientCompressor } from '../common/ports.js';
+import { abortError } from '../common/retry.js';
+import { changeMessage } from '../wire/checkpoint-change.js';
+import type { CheckpointEdit } from '../wire/checkpoint-change.js';
+import { AppendSession } from './append-session.js';
+import type { OutgoingBatch } from './append-session.js';
+import type { SessionCalls } from './session-calls.js';
+
+export interface CheckpointWriterOptions {
+  /** 4 by default. */
+  readonly inFlightBatchesMax?: number | undefined;
+  /** How long to go on while nothing is stored; 60,000 ms by default. */
+  readonly giveUpAfterMs?: number | undefined;
+  readonly fencingToken?: string | undefined;
+  /** Closes the writer: what is pending is rejected with the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** As of an appender. */
+  readonly onInterruption?: ((error: Error) => void) | undefined;
+  readonly onResumption?: (() => void) | undefined;
+  /** A batch that `hasRoom` had no room for may have it now. So it may whenever a `send` has settled. */
+  readonly onRoom?: (() => void) | undefined;
+}
+
+/** A batch that its sender has cut and encoded. */
+export interface EncodedRecords {
+  /** A `RecordSet`, with or without label sets. */
+  readonly payload: Uint8Array;
+  readonly recordCount: number;
+}
+
+export interface CheckpointWriterSetup extends CheckpointWriterOptions {
+  readonly calls: SessionCalls;
+  readonly compressor: ClientCompressor;
+  readonly stream: string;
+  readonly producerId: string;
+  readonly saved: ProducerCheckpoint;
+  readonly limits: CheckpointingLimits;
+  readonly onEnd: () => void;
+}
+
+interface PendingBatch extends OutgoingBatch {
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+/**
+ * Pipelines the batches of one producer, each with a change of its checkpoint. They are stored in the order they were given, none
+ * twice and none left out. The first failure is final: open another writer, and go on from what that has `saved`.
+ */
+export class CheckpointWriter {
+  /** What the server had when this writer took over. */
+  readonly saved: ProducerCheckpoint;
+  readonly limits: CheckpointingLimits;
+  readonly #setup: CheckpointWriterSetup;
+  readonly #session: AppendSession<PendingBatch>;
+  #nextRecordNumber: number;
+  #version: number;
+
+  constructor(setup: CheckpointWriterSetup) {
+    const { stream, saved, inFlightBatchesMax = 4, giveUpAfterMs = 60_000 } = setup;
+    this.#setup = setup;
+    this.saved = saved;
+    this.limits = setup.limits;
+    this.#nextRecordNumber = saved.nextRecordNumber;
+    this.#version = saved.version;
+    this.#session = new AppendSession<PendingBatch>(
+      setup.calls,
+      { stream, idempotent: true, inFlightBatchesMax, giveUpAfterMs, gatherBytes: 64 * 1024, idleMsMax: 30_000 },
+      {
+        stored: (batch) => batch.resolve(),
+        failed: (batch, error) => {
+          batch.reject(error);
+          this.close(error);
+        },
+        // Not amid the answers of a call that others share.
+        interrupted: (cause) => queueMicrotask(() => setup.onInterruption?.(cause)),
+        resumed: () => queueMicrotask(() => setup.onResumption?.()),
+        mayGo: () => queueMicrotask(() => setup.onRoom?.()),
+      },
+    );
+    setup.signal?.addEventListener('abort', this.#onAbort, { once: true });
+  }
+
+  /** Calls of {@link send} that have no answer yet. The caller keeps their number in bounds. */
+  get unsettledCount(): number {
+    return this.#session.unsettledCount;
+  }
+
+  /** Whether a batch of this size had better be sent now than gather more records. */
+  hasRoom(payloadBytes: number): boolean {
+    return this.#session.hasRoom(payloadBytes);
+  }
+
+  /**
+   * Resolves when the records and the change are stored. Leave the payload as it is until then.
+   *
+   * @param records undefined to change only the checkpoint
+   */
+  send(records: EncodedRecords | undefined, edit: CheckpointEdit = {}): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const { stream, producerId, fencingToken } = this.#setup;
+      const { payload, recordCount = 0 } = records ?? {};
+      const checkpoint = changeMessage({ ...edit, version: this.#version + 1 });
+      const producer = { id: producerId, epoch: this.saved.epoch, firstRecordNumber: this.#nextRecordNumber };
+      this.#version += 1;
+      this.#nextRecordNumber += recordCount;
+      const requestId = this.#version - this.saved.version;
+      const batch: PendingBatch = {
+        requestId,
+        payloadBytes: payload?.length ?? 0,
+        request: undefined,
+        resolve,
+        reject,
+      };
+      const encode = (checkpointedBatch: RecordBatchMessage | undefined): void => {
+        const conditions = { fencingToken, expectedEpoch: this.saved.streamEpoch, expectedNextSeq: undefined };
+        const append = { stream, producer, checkpoint, checkpointedBatch, batch: undefined, ...conditions };
+        batch.request = sessionAppend.encode({ requestId, append });
+      };
+      if (payload === undefined || recordCount === 0) encode(undefined);
+      else this.#compress(payload, (frame) => encode(compressedBatch(frame, recordCount, payload.length)));
+      this.#session.offer(batch);
+    });
+  }
+
+  /** Ends at once: what is pending is rejected, though some of it may still be stored. */
+  close(reason: Error = new ClientError('CLOSED', 'the checkpoint writer is closed')): void {
+    this.#setup.signal?.removeEventListener('abort', this.#onAbort);
+    this.#session.fail(reason);
+    this.#setup.onEnd();
+  }
+
+  readonly #onAbort = (): void => this.close(abortError(this.#setup.signal as AbortSignal));
+
+  #compress(payload: Uint8Array, done: (frame: Uint8Array) => void): void {
+    const { compressor } = this.#setup;
+    const frame = compressor.compressNow(payload);
+    if (frame) return done(frame);
+    compressor
+      .compress(Codec.zstdLabels, payload)
+      // The server takes it as it is; only bytes are lost.
+      .catch(() => storedZstdFrame(payload))
+      .then(done)
+      .then(
+        () => this.#session.pump(),
+        (error: unknown) => this.close(error as Error),
+      );
+  }
+}
+
+function compressedBatch(frame: Uint8Array, recordCount: number, uncompressedBytes: number): RecordBatchMessage {
+  const compressed = Buffer.from(frame.buffer, frame.byteOffset, frame.length);
+  return { codec: Codec.zstdLabels, recordCount, uncompressedBytes, compressed, records: undefined };
+}

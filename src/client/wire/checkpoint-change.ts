@@ -1,0 +1,21 @@
+import type { checkpointChange } from '../../proto/hot-messages.js';
+import type { MessageValue } from '../../proto/schema.js';
+
+/** What changes in a producer's checkpoint. A key may be named once. */
+export interface CheckpointEdit {
+  /** A `Map` will do. A string is stored as UTF-8; bytes are copied at once. */
+  readonly set?: Iterable<readonly [key: string, value: string | Uint8Array]> | undefined;
+  readonly remove?: Iterable<string> | undefined;
+}
+
+export interface CheckpointChange extends CheckpointEdit {
+  /** The checkpoint's version after this change: one above the present one, which is 0 at first. */
+  readonly version: number;
+}
+
+export type CheckpointChangeMessage = MessageValue<typeof checkpointChange>;
+
+/** Shares nothing with what it is given. */
+export function changeMessage({ version, set = [], remove = [] }: CheckpointChange): CheckpointChangeMessage {
+  return { version, set: Array.from(set, ([key, value]) => ({ key, value: Buffer.from(value) })), remove: [...remove] };
+}

@@ -1,0 +1,83 @@
+/** What a change does to a producer's checkpoint, whether it comes with records or without. Decision 0035 has the reasons. */
+import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
+import type { RefusedResult } from '../common/types.js';
+import { parseCheckpointChange } from '../format/checkpoint-change.js';
+import type { CheckpointHead, ProducerValue } from '../format/index-values.js';
+import { storedValueBytes, writeEntry } from '../state/checkpoint-entries.js';
+import { refused } from './apply-context.js';
+import type { ApplyContext } from './apply-context.js';
+import type { CheckpointChange } from './commands.js';
+
+export const emptyCheckpoint: CheckpointHead = { version: 0, changeCrc: 0, entryCount: 0, bytes: 0, activeMs: 0 };
+
+/** The last field of a header, since feature level 2; none without a change. */
+export function encodeCheckpointChange(change: CheckpointChange | undefined): readonly HeaderField[] {
+  return change === undefined ? [] : [[change.version, change.crc, change.entriesMax, change.bytesMax, change.encoded]];
+}
+
+export function decodeCheckpointChange(header: HeaderReader): CheckpointChange | undefined {
+  if (header.isAtEnd) return undefined;
+  return header.item((item) => ({
+    version: item.integer(),
+    crc: item.integer(),
+    entriesMax: item.integer(),
+    bytesMax: item.integer(),
+    encoded: item.bytes(),
+  }));
+}
+
+/** The checkpoint has had this change. Only the latest one can be compared by its content. */
+export function isRepeatedChange(change: CheckpointChange, { checkpoint = emptyCheckpoint }: ProducerValue): boolean {
+  return (
+    change.version < checkpoint.version ||
+    (change.version === checkpoint.version && change.crc === checkpoint.changeCrc)
+  );
+}
+
+export function checkpointMismatch(change: CheckpointChange, producer: ProducerValue | undefined): RefusedResult {
+  const version = producer?.checkpoint?.version ?? 0;
+  return refused(
+    'CHECKPOINT_MISMATCH',
+    `The producer's checkpoint is at version ${version}, and the change to version ${change.version} neither follows that nor ` +
+      'repeats an earlier append; read the checkpoint and go on from there.',
+    { checkpoint_version: version, next_record_number: producer?.nextNumber ?? 0 },
+  );
+}
+
+/**
+ * Writes the entries and answers the new head, for the caller to store with the producer. A refusal has written nothing; after
+ * anything else the caller must not refuse any more.
+ *
+ * @param producer undefined for one that this command makes
+ */
+export function changeCheckpoint(
+  streamId: number,
+  producer: ProducerValue | undefined,
+  change: CheckpointChange,
+  { lsn, timeMs, transaction }: ApplyContext,
+): CheckpointHead | RefusedResult {
+  const before = producer?.checkpoint ?? emptyCheckpoint;
+  if (change.version !== before.version + 1) return checkpointMismatch(change, producer);
+  const owner = { streamId, producerLsn: producer?.lsn ?? lsn };
+  const { entries } = parseCheckpointChange(change.encoded);
+  // Admission has seen to it that no key comes twice, so each can be counted by itself.
+  const sizesBefore = entries.map(({ key }) => storedValueBytes(owner, key, transaction));
+  let { entryCount, bytes } = before;
+  for (const [index, { key, value }] of entries.entries()) {
+    const valueBytes = sizesBefore[index];
+    entryCount += Number(value !== undefined) - Number(valueBytes !== undefined);
+    if (value !== undefined) bytes += key.length + value.length;
+    if (valueBytes !== undefined) bytes -= key.length + valueBytes;
+  }
+  // One that is above a limit which was lowered may stay there, or shrink.
+  if (entryCount > Math.max(before.entryCount, change.entriesMax))
+    return full('entries', entryCount, change.entriesMax);
+  if (bytes > Math.max(before.bytes, change.bytesMax)) return full('bytes', bytes, change.bytesMax);
+  for (const [index, entry] of entries.entries()) writeEntry(owner, entry, sizesBefore[index], transaction);
+  return { version: change.version, changeCrc: change.crc, entryCount, bytes, activeMs: timeMs };
+}
+
+function full(limit: 'entries' | 'bytes', used: number, max: number): RefusedResult {
+  const message = `The producer's checkpoint would have ${used} ${limit}, the limit is ${max}; remove entries that it no longer needs.`;
+  return refused('CHECKPOINT_TOO_LARGE', message, { limit, used, max });
+}

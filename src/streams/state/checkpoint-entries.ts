@@ -1,0 +1,100 @@
+/**
+ * The entries of producers' checkpoints, which only the store has. A value is stored in pieces, because whoever scans the index
+ * (snapshots, verification, physical deletion) bounds a step by its number of keys.
+ */
+import { assert } from '../../base/assert.js';
+import { decodeUtf8 } from '../../base/bytes.js';
+import { LogboomError } from '../../base/errors.js';
+import type { IndexEntry, StateReader, StateTransaction } from '../../base/state-machine.js';
+import type { CheckpointPage, StreamView } from '../common/types.js';
+import type { EntryChange } from '../format/checkpoint-change.js';
+import { decodePieceValue, decodeProducerValue, encodePieceValue } from '../format/index-values.js';
+import { checkpointPieceKey, checkpointRange, keyCheckpointEntry, producerKey } from '../format/keys.js';
+
+/** Part of the stored format. */
+const pieceBytes = 8 * 1024;
+const pagePieces = 1000;
+/** Well below the 4 MiB that gRPC clients take by default. A page holds at least one entry, however large. */
+const pageBytesMax = 1024 * 1024;
+
+const pieceCount = (valueBytes: number | undefined): number =>
+  valueBytes === undefined ? 0 : Math.max(1, Math.ceil(valueBytes / pieceBytes));
+
+/** Whose entries they are. */
+export interface CheckpointOwner {
+  readonly streamId: number;
+  readonly producerLsn: number;
+}
+
+/** Undefined when there is no such entry. */
+export function storedValueBytes(
+  { streamId, producerLsn }: CheckpointOwner,
+  key: Uint8Array,
+  transaction: StateTransaction,
+): number | undefined {
+  const first = transaction.getIndex(checkpointPieceKey(streamId, producerLsn, key, 0));
+  return first && decodePieceValue(first).valueBytes;
+}
+
+/** @param bytesBefore what {@link storedValueBytes} answered */
+export function writeEntry(
+  { streamId, producerLsn }: CheckpointOwner,
+  { key, value }: EntryChange,
+  bytesBefore: number | undefined,
+  transaction: StateTransaction,
+): void {
+  const count = pieceCount(value?.length);
+  for (let index = 0; index < Math.max(count, pieceCount(bytesBefore)); index++) {
+    const pieceKey = checkpointPieceKey(streamId, producerLsn, key, index);
+    if (value === undefined || index >= count) transaction.deleteIndex(pieceKey);
+    else {
+      const piece = value.subarray(index * pieceBytes, (index + 1) * pieceBytes);
+      transaction.putIndex(pieceKey, encodePieceValue({ valueBytes: value.length, piece }));
+    }
+  }
+}
+
+/**
+ * One page, and the producer, as of one moment; undefined when the stream does not know the producer.
+ *
+ * @param from `next` of the page before; empty to begin
+ * @throws LogboomError PAGE_TOKEN_INVALID
+ */
+export async function readCheckpointPage(
+  reader: StateReader,
+  stream: Pick<StreamView, 'id'>,
+  producerId: string,
+  from: Uint8Array,
+): Promise<CheckpointPage | undefined> {
+  if (from.length > 0xffff) throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token is not one of a checkpoint.');
+  // Again, with a longer scan, only when the first entry has more pieces than the scan.
+  for (let limit = pagePieces; ; limit *= 2) {
+    const stored = reader.getIndex(producerKey(stream.id, producerId));
+    if (stored === undefined) return undefined;
+    const { lsn, epoch, nextNumber, checkpoint } = decodeProducerValue(stored);
+    const range = { ...checkpointRange(stream.id, lsn), from: checkpointPieceKey(stream.id, lsn, from, 0) };
+    const page = pageOf(await reader.scanIndex({ ...range, limit }), limit);
+    if (page !== undefined) return { ...page, epoch, nextRecordNumber: nextNumber, version: checkpoint?.version ?? 0 };
+  }
+}
+
+/** Undefined when a full scan does not reach beyond its first entry. */
+function pageOf(pieces: readonly IndexEntry[], limit: number): Pick<CheckpointPage, 'entries' | 'next'> | undefined {
+  const entries: CheckpointPage['entries'][number][] = [];
+  let bytes = 0;
+  let at = 0;
+  for (let first = pieces[0]; first !== undefined; first = pieces[at]) {
+    const key = keyCheckpointEntry(first.key);
+    const { valueBytes } = decodePieceValue(first.value);
+    const end = at + pieceCount(valueBytes);
+    bytes += key.length + valueBytes;
+    // The last entry of a full scan may be cut off. It begins the next page.
+    if (end >= limit && entries.length === 0) return undefined;
+    if (end >= limit || (bytes > pageBytesMax && entries.length > 0)) return { entries, next: key };
+    const value = Buffer.concat(pieces.slice(at, end).map((each) => decodePieceValue(each.value).piece));
+    assert(value.length === valueBytes, () => `a checkpoint's entry has ${value.length} of its ${valueBytes} bytes`);
+    entries.push({ key: decodeUtf8(key), value });
+    at = end;
+  }
+  return { entries, next: undefined };
+}
