@@ -41,6 +41,11 @@ export class Field {
     return typeof this.value === 'object' && this.value !== null && !Array.isArray(this.value);
   }
 
+  /** Another value in the same place. */
+  with(value: unknown): Field {
+    return new Field(value, this.path);
+  }
+
   refuse(problem: string): never {
     throw new FieldError(this.path, problem);
   }
@@ -102,8 +107,12 @@ export class Field {
     return /\p{Cc}/u.test(text) ? this.refuseValue('has a control character') : text;
   }
 
-  word<const Word extends string>(words: readonly Word[]): Word {
-    const written = this.text().trim().toLowerCase();
+  word<const Word extends string>(
+    words: readonly Word[],
+    synonyms: Readonly<Record<string, NoInfer<Word>>> = {},
+  ): Word {
+    const text = this.text().trim().toLowerCase();
+    const written = new Map(Object.entries(synonyms)).get(text) ?? text;
     return words.find((word) => word === written) ?? this.refuseValue(`is unknown; ${choices(written, words)}`);
   }
 

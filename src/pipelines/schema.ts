@@ -1,5 +1,5 @@
-/** The written form of pipelines (docs/agent.md): from plain data to `Pipeline`, and back. */
-import { formatDurationMs } from '../base/units.js';
+/** The written form of pipelines (docs/agent.md): from plain data to `Pipeline`. */
+import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
 import type { EventTime, Multiline, Parser, Pipeline } from './pipeline.js';
 import { readContainersSource, readFilesSource, readListenerSource } from './sources.js';
@@ -67,6 +67,12 @@ function readPipeline(field: Field, place: LocalPlace | undefined): Pipeline {
   if ('listen' in pipeline.source)
     (multiline ?? parser ?? time)?.refuse(`is for files and containers; ${type} brings its own records and fields`);
   if (!parser) time?.refuse('needs a "parser", which finds the field');
+  try {
+    checkParsing(pipeline);
+  } catch (error) {
+    if (!(error instanceof FieldError)) field.refuse((error as Error).message);
+    throw new FieldError([...field.path, ...error.path], error.problem);
+  }
   return pipeline;
 }
 
@@ -133,34 +139,8 @@ function readTime(field: Field): EventTime {
   };
 }
 
-/** The written form, with defaults spelled out and keys in one order. `parsePipeline` reads it back. */
-export function pipelineData({ name, topic, labels, source, multiline, parser, time }: Pipeline): object {
-  const { type, ...options } = source;
-  const data = {
-    name,
-    topic,
-    labels,
-    [type]: options,
-    multiline: multiline && {
-      preset: multiline.preset,
-      start: multiline.start,
-      timeout: formatDurationMs(multiline.timeoutMs),
-    },
-    parser: parser && parserData(parser),
-    time,
-  };
-  // Drops what is undefined.
-  return JSON.parse(JSON.stringify(data)) as object;
-}
-
 /** The same text for pipelines that are the same, however they were written. */
 export function canonicalJson(pipeline: Pipeline): string {
-  return JSON.stringify(pipelineData(pipeline));
-}
-
-function parserData(parser: Parser): unknown {
-  if (parser.type === 'csv') return { csv: { columns: parser.columns, delimiter: parser.delimiter } };
-  if (parser.type === 'regex') return { regex: parser.pattern };
-  if (parser.type === 'module') return { module: parser.path };
-  return 'format' in parser ? { [parser.type]: parser.format } : parser.type;
+  // The readers above give every object its keys in one order.
+  return JSON.stringify(pipeline);
 }

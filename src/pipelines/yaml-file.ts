@@ -1,5 +1,4 @@
 /** Files of YAML or JSON, with errors that name the line. */
-import { createReadStream } from 'node:fs';
 import { isMap, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'yaml';
 import type { Document, YAMLError } from 'yaml';
 import { LogboomError } from '../base/errors.js';
@@ -8,19 +7,6 @@ import { Field, FieldError } from './field.js';
 import type { FieldPath } from './field.js';
 import type { Pipeline } from './pipeline.js';
 import { readPipelines } from './schema.js';
-
-const fileBytesMax = 1 << 20;
-
-/** @throws LogboomError CONFIGURATION_INVALID */
-export async function readSmallFile(file: string): Promise<Buffer> {
-  const chunks: Buffer[] = [];
-  try {
-    for await (const chunk of createReadStream(file, { end: fileBytesMax })) chunks.push(chunk as Buffer);
-  } catch (error) {
-    throw invalid(`${file} cannot be read: ${(error as Error).message}`);
-  }
-  return Buffer.concat(chunks);
-}
 
 /**
  * Central pipelines: a list under `pipelines`, a bare list, or one pipeline.
@@ -39,7 +25,6 @@ export function parsePipelineFile(file: string, bytes: Uint8Array): Pipeline[] {
 
 /** @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
 export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: Field) => Result): Result {
-  if (bytes.length > fileBytesMax) throw invalid(`${file} is larger than 1MiB; is it the right file?`);
   // Text copied from a web page has no-break spaces, which look like the spaces that YAML needs around a key.
   const text = decodeTextFile(bytes).replaceAll(/^[ \u00a0-]*(?:[\w.]+:[ \u00a0]*)?/gm, (start) =>
     start.replaceAll('\u00a0', ' '),
