@@ -43,7 +43,7 @@ const layers = {
   platform: ['base'],
   auth: ['base', 'transport', 'config'],
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
-  api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster'],
+  api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster', 'pipelines/central.ts'],
   ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
   query: [
     'base',
@@ -84,6 +84,7 @@ const layers = {
     'ingest',
     'query',
     'protocols',
+    'pipelines/central.ts',
     'restore',
   ],
   agent: [
@@ -136,7 +137,7 @@ const rooms = {
   tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
-  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'admin'],
+  api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack'],
   agent: [

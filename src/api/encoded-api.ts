@@ -60,7 +60,8 @@ export class EncodedApi {
 
 /** The request as its implementation takes it. @throws LogboomError PERMISSION_DENIED, INVALID_ARGUMENT */
 function admitted(method: Method, requirement: Requirement, caller: Caller, bytes: Buffer): unknown {
-  const onStream = requirement.on === 'stream' || requirement.on === 'each-message';
+  // A request names its group where others name their stream.
+  const onStream = requirement.on !== 'token' && requirement.on !== 'cluster';
   if (!onStream) caller.require(requirement, '');
   const request = method.isHot ? bytes : decodeColdRequest(method, bytes);
   if (onStream && !caller.isUnlimited) {

@@ -201,6 +201,42 @@ export const methodTable: MethodTable = {
     handle: ({ queries }, ...call) => queries().searchShard(...call),
   },
 
+  ApplyPipelines: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.apply(...call),
+  },
+  ListPipelines: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.list(...call),
+  },
+  GetPipeline: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.get(...call),
+  },
+  DeletePipeline: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: false }),
+    handle: ({ agents }, ...call) => agents.delete(...call),
+  },
+  RollbackPipeline: {
+    requires: onCluster('pipelines'),
+    route: routes.pipelinesLeader({ isIdempotent: false }),
+    handle: ({ agents }, ...call) => agents.rollback(...call),
+  },
+  Heartbeat: {
+    requires: { on: 'group' },
+    route: routes.heartbeatLeader,
+    handle: ({ agents }, ...call) => agents.heartbeat(...call),
+  },
+  ListAgents: {
+    requires: onCluster('pipelines', 'read', 'admin'),
+    route: routes.pipelinesLeader({ isIdempotent: true }),
+    handle: ({ agents }, ...call) => agents.listAgents(...call),
+  },
+
   DescribeCluster: {
     // Clients look for leaders and limits with it; the rest of the answer takes a right on the cluster.
     requires: anyToken,

@@ -1,5 +1,7 @@
 /** Which node carries out a unary method. */
+import { withAnySignal } from '../base/abort.js';
 import { asPartitionId } from '../base/ids.js';
+import { systemStreams } from '../base/shards.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../proto/methods.js';
 import type { CallContext, UnaryMethod } from './common/context.js';
@@ -71,3 +73,15 @@ export const metadataLeader =
   (how: Forwarded): Route<unknown> =>
   ({ forwarding }, name, local) =>
     forwarding.ofPartition({ name, ...how }, metadataPartition, local);
+
+/** The leader of the system stream that holds the pipelines. */
+export const pipelinesLeader =
+  (how: Forwarded): Route<unknown> =>
+  ({ forwarding, router }, name, local) =>
+    forwarding.ofPartition({ name, ...how }, router.partitionOf(systemStreams.pipelines), local);
+
+/** The same for a heartbeat, whose wait must not hold up a node that drains. */
+export const heartbeatLeader: Route<unknown> = (services, name, local, request) => (bytes, context) => {
+  const send = pipelinesLeader({ isIdempotent: true, isLasting: true })(services, name, local, request);
+  return withAnySignal([context.signal, services.drain], (signal) => send(bytes, { ...context, signal }));
+};

@@ -16,6 +16,7 @@ import { MembershipMethods } from './admin/membership-methods.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
 import { VerifyMethod } from './admin/verify-method.js';
+import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
 import { AppendAdmission } from './common/admission.js';
 import { Budget, waitingReads } from './common/budget.js';
 import { Calls } from './common/calls.js';
@@ -57,6 +58,7 @@ export interface ServicesParts {
   readonly authenticator: Authenticator;
   /** A function, because they are built on these services. */
   readonly queries: () => QueryMethods;
+  readonly checkPipelines: CheckPipelines;
 }
 
 export interface ClusterAccess {
@@ -67,7 +69,7 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'queries'> {
+interface SharedServices extends Pick<ServicesParts, 'queries' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -108,12 +110,17 @@ interface AdminServices {
   readonly membership: MembershipMethods;
 }
 
-export type Services = SharedServices & StreamServices & TopicServices & AdminServices;
+export type Services = SharedServices &
+  StreamServices &
+  TopicServices &
+  AdminServices & { readonly agents: AgentMethods };
 
 export function makeServices(parts: ServicesParts): Services {
   const shared = sharedServices(parts);
   const streams = streamServices(parts, shared);
-  return { ...shared, ...streams, ...topicServices(parts, shared, streams), ...adminServices(parts, shared) };
+  const limits = streamsLimitsOf(parts.configuration);
+  const agents = new AgentMethods({ ...parts, ...shared, limits, featureLevel: parts.cluster.featureLevel });
+  return { ...shared, ...streams, ...topicServices(parts, shared, streams), ...adminServices(parts, shared), agents };
 }
 
 function sharedServices(parts: ServicesParts): SharedServices {
@@ -134,6 +141,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
   return {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
     queries: parts.queries,
+    drain,
     router,
     admission,
     readBudget,

@@ -14,7 +14,9 @@ import type { TokenEntry } from './tokens-file.js';
 export interface Caller {
   /** Tokens are off: nothing needs to be looked at, for everything is allowed. */
   readonly isUnlimited: boolean;
-  /** Checks what the method requires. `stream`: where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
+  /** Of the token; undefined when tokens are off. */
+  readonly name?: string;
+  /** Checks what the method requires. `stream`: or group, where it requires a right on one. @throws LogboomError PERMISSION_DENIED */
   require(requirement: Requirement, stream: string): void;
   /** Whether the caller has one of the rights on the stream. Those on a shard are those on its topic. */
   mayOn(stream: string, anyOf: readonly StreamPermission[]): boolean;
@@ -174,6 +176,10 @@ class TokenCaller implements Caller {
     this.leave = leave;
   }
 
+  get name(): string {
+    return this.entry.name;
+  }
+
   require(requirement: Requirement, stream: string): void {
     if (requirement.on === 'each-message' && this.#allowed.has(stream)) return;
     const failure = this.#failureOf(requirement, stream);
@@ -212,6 +218,10 @@ class TokenCaller implements Caller {
         return undefined;
       case 'cluster':
         return this.mayOnCluster(requirement.anyOf) ? undefined : clusterDenied(name, requirement.anyOf);
+      case 'group':
+        return this.entry.agentGroups?.some((pattern) => matchesPattern(pattern, stream))
+          ? undefined
+          : groupDenied(name, stream);
       case 'stream':
       case 'each-message':
         return this.mayOn(stream, requirement.anyOf) ? undefined : streamDenied(name, requirement.anyOf, stream);
@@ -246,6 +256,13 @@ function streamDenied(token: string, anyOf: readonly StreamPermission[], stream:
   const shown = stream.slice(0, shownNameMax);
   return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the right ${right} on stream ${shown}`, {
     facts: { token, right, stream: shown },
+  });
+}
+
+function groupDenied(token: string, group: string): LogboomError {
+  const shown = group.slice(0, shownNameMax);
+  return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the group ${shown} in its agentGroups`, {
+    facts: { token, right: 'agentGroups', group: shown },
   });
 }
 

@@ -4,8 +4,11 @@
 export const streamPermissions = ['append', 'read', 'admin'] as const;
 export type StreamPermission = (typeof streamPermissions)[number];
 
-/** On nodes and partitions. `read`: to look at them; `admin`: to look, and everything else. */
-export const clusterPermissions = ['read', 'admin'] as const;
+/**
+ * `read`: to look at nodes and partitions; `admin`: to look, and to change them. `pipelines`: to see and change what agents
+ * collect, which reaches into other machines, so `admin` does not include it.
+ */
+export const clusterPermissions = ['read', 'admin', 'pipelines'] as const;
 export type ClusterPermission = (typeof clusterPermissions)[number];
 
 /** What a call must be allowed. */
@@ -13,6 +16,8 @@ export type Requirement =
   /** Any valid token; what is told to whom is the method's business. */
   | { readonly on: 'token' }
   | { readonly on: 'cluster'; readonly anyOf: readonly ClusterPermission[] }
+  /** To be an agent of the group that the request names in field 1. */
+  | { readonly on: 'group' }
   /** On the stream that the request names in field 1. */
   | { readonly on: 'stream'; readonly anyOf: readonly StreamPermission[] }
   /** On the stream that each message of the session names. */

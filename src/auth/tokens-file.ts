@@ -11,6 +11,7 @@
  *       - streams: web-*                 # or a list
  *         rights: [append, read]
  *     cluster: [read]                    # may be left out
+ *     agentGroups: [web]                 # may be left out
  * ```
  */
 import { parseDocument, stringify } from 'yaml';
@@ -37,6 +38,8 @@ export interface TokenEntry {
   readonly expiresUnixMs: number | undefined;
   readonly grants: readonly StreamGrant[];
   readonly cluster: readonly ClusterPermission[];
+  /** Patterns of the groups whose agent it may be: it sends heartbeats, and gets their pipelines. */
+  readonly agentGroups?: readonly string[] | undefined;
 }
 
 const formatVersion = '1';
@@ -53,11 +56,14 @@ const patternSchema = z.string().superRefine((pattern, context) => {
   if (fault !== undefined) context.addIssue({ code: 'custom', message: fault });
 });
 
-const grantSchema = z.strictObject({
-  streams: z
-    .union([z.string(), z.array(z.string())], 'must be a pattern of stream names, or a list of them')
+const patternsSchema = (what: string): z.ZodType<string[]> =>
+  z
+    .union([z.string(), z.array(z.string())], `must be a pattern of ${what} names, or a list of them`)
     .transform((given) => (typeof given === 'string' ? [given] : given))
-    .pipe(z.array(patternSchema).min(1, 'is empty').max(itemsMax)),
+    .pipe(z.array(patternSchema).min(1, 'is empty').max(itemsMax));
+
+const grantSchema = z.strictObject({
+  streams: patternsSchema('stream'),
   rights: z.array(z.enum(streamPermissions)).min(1, 'is empty').max(itemsMax),
 });
 
@@ -81,6 +87,7 @@ const entrySchema = z.strictObject({
   expires: expirySchema.optional(),
   grants: z.array(grantSchema).max(itemsMax).default([]),
   cluster: z.array(z.enum(clusterPermissions)).max(itemsMax).default([]),
+  agentGroups: patternsSchema('group').optional(),
 });
 
 const fileSchema = z.strictObject({
@@ -124,7 +131,18 @@ function refuse(path: string, problems: readonly string[]): never {
   });
 }
 
-const knownFields = ['version', 'tokens', 'name', 'sha256', 'expires', 'grants', 'cluster', 'streams', 'rights'];
+const knownFields = [
+  'version',
+  'tokens',
+  'name',
+  'sha256',
+  'expires',
+  'grants',
+  'cluster',
+  'agentGroups',
+  'streams',
+  'rights',
+];
 
 function problemsOf(issue: z.core.$ZodIssue): string[] {
   const at = issue.path.reduce<string>(
@@ -184,12 +202,13 @@ function addedTo(path: string, text: string, entry: TokenEntry): string {
   return document.toString({ lineWidth: 0 });
 }
 
-function plainEntry({ name, sha256, expiresUnixMs, grants, cluster }: TokenEntry): object {
+function plainEntry({ name, sha256, expiresUnixMs, grants, cluster, agentGroups }: TokenEntry): object {
   return {
     name,
     sha256,
     ...(expiresUnixMs === undefined ? {} : { expires: new Date(expiresUnixMs).toISOString() }),
     ...(grants.length === 0 ? {} : { grants: grants.map(({ streams, rights }) => ({ streams, rights })) }),
     ...(cluster.length === 0 ? {} : { cluster }),
+    ...(agentGroups === undefined ? {} : { agentGroups }),
   };
 }

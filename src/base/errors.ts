@@ -124,6 +124,16 @@ export const errorRegistry = {
     explanation:
       'A restore has left a topic without one of its shards. Any update of the topic creates it again, empty.',
   },
+  PIPELINE_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no central pipeline of this name, or the version of it is not kept.',
+  },
+  PIPELINE_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'The cluster has as many central pipelines as it can have.',
+  },
   STREAM_EPOCH_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

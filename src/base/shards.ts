@@ -9,6 +9,12 @@ export const topicShardsMax = 256;
 /** Where agents record what they could not save. An ordinary topic, but for the retention that it is created with. */
 export const ledgerTopic = 'logboom.losses';
 
+/** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
+export const systemStreams = { pipelines: '@pipelines' } as const;
+export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
+
+export const isSystemStream = (name: string): boolean => name.startsWith('@');
+
 /** One spelling for each shard: no sign, no leading zero, and no `#0`. */
 const shardSuffix = /#([1-9][0-9]{0,2})$/;
 

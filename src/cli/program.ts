@@ -6,6 +6,7 @@ import { addCompletionCommands } from './commands/completion.js';
 import { addContextCommand } from './commands/context.js';
 import { addNodeCommands } from './commands/node.js';
 import { addPartitionCommands } from './commands/partition.js';
+import { addPipelineCommands } from './commands/pipeline.js';
 import { addReadCommand } from './commands/read.js';
 import { addSearchCommands } from './commands/search.js';
 import { addSnapshotCommands } from './commands/snapshot.js';
@@ -64,6 +65,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   addTailCommand(program, io);
   addContextCommand(program, io);
   addSearchCommands(program, io);
+  addPipelineCommands(program, io);
   addStatusCommand(program, io);
   addPartitionCommands(program, io);
   addSnapshotCommands(program, io);
@@ -130,6 +132,7 @@ function checkOutputVariable(command: Command, io: CommandIo): void {
 
 /** Also when the command line could not be understood: whoever reads the errors of a script can parse them. */
 function wantsJson(args: readonly string[], io: CommandIo): boolean {
+  if (args.includes('--json') && ['pipeline', 'agent'].includes(args[0] ?? '')) return true;
   const given = args.flatMap((arg, index) =>
     arg === '--output' || arg === '-o' ? [args[index + 1]] : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
   );

@@ -30,6 +30,7 @@ import type { RetryOptions } from './common/retry.js';
 import { Search } from './search/search.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
+import { Agents, Pipelines } from './admin/agents.js';
 import { Topics } from './admin/topics.js';
 import { tailPages } from './read/tail.js';
 import type { TailOptions, TailPage } from './read/tail.js';
@@ -121,6 +122,9 @@ const defaultAddress = '127.0.0.1:7400';
 export class LogboomClient {
   readonly streams: Streams;
   readonly topics: Topics;
+  /** The central configuration of agents. */
+  readonly pipelines: Pipelines;
+  readonly agents: Agents;
   readonly cluster: Cluster;
   readonly search: Search;
   readonly checkpoints: Checkpoints;
@@ -162,6 +166,8 @@ export class LogboomClient {
     };
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
+    this.pipelines = new Pipelines(this.#connection);
+    this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);
     this.search = new Search(this.#connection);
     this.checkpoints = new Checkpoints({

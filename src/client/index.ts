@@ -50,6 +50,16 @@ export { BatchRecords, LogRecord } from './wire/records.js';
 export type { RecordAttribute, RecordProducer } from './wire/records.js';
 export type { RetryOptions } from './common/retry.js';
 export type { CreateStreamOptions, StreamInfo, Streams, UpdateStreamOptions } from './admin/streams.js';
+export type {
+  AgentInfo,
+  Agents,
+  Heartbeat,
+  HeartbeatAnswer,
+  PipelineChange,
+  PipelineDefinition,
+  PipelineInfo,
+  Pipelines,
+} from './admin/agents.js';
 export type { CreateTopicOptions, TopicInfo, Topics, UpdateTopicOptions } from './admin/topics.js';
 export type { TailOptions, TailPage } from './read/tail.js';
 export type {

@@ -245,6 +245,7 @@ class NodeProcess implements RunningNode {
       version,
       memoryRssBytes: () => process.memoryUsage.rss(),
       onDirectory: () => this.#startHttp(),
+      checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }),
       onApi: () => this.#startListeners(security),
       onReplay: (progress) => this.#replay.report(progress),

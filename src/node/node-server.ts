@@ -13,7 +13,7 @@ import { formatAddress, reachableAddress } from '../platform/listen.js';
 import { NodeStorage } from './node-storage.js';
 import { EncodedApi } from '../api/encoded-api.js';
 import { LocalApi } from '../api/local-api.js';
-import { makeServices, type Services } from '../api/services.js';
+import { makeServices, type Services, type ServicesParts } from '../api/services.js';
 import { grpcHandlers, type GrpcHandler } from '../protocols/grpc/handlers.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
@@ -40,8 +40,9 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
-  /** The simulator has no worker threads, and does without. */
+  /** The simulator has no worker threads, and does without these two. */
   readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
+  readonly checkPipelines?: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
@@ -155,6 +156,7 @@ export class NodeServer {
       cluster: cluster.access,
       authenticator: security.authenticator,
       queries: () => opened(this.#search).methods,
+      checkPipelines: (...call) => opened(this.#parts.checkPipelines)(...call),
     });
     this.#services = services;
     const encodedApi = new EncodedApi(services);

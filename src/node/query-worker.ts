@@ -15,4 +15,9 @@ serveTasks([
   ...scanTasks,
   renderSearchTask,
   ...lokiTasks,
+  {
+    name: 'check-pipelines',
+    // Loaded late: most threads only search.
+    run: async (given) => (await import('../pipelines/central.js')).checkPipelines(given),
+  },
 ]);

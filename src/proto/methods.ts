@@ -1,5 +1,6 @@
 /** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
 import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
+import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
@@ -10,6 +11,7 @@ const services = [
   StreamServiceDefinition,
   TopicServiceDefinition,
   QueryServiceDefinition,
+  AgentServiceDefinition,
   ClusterServiceDefinition,
 ] as const;
 

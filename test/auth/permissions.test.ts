@@ -56,6 +56,14 @@ const expected: Readonly<
   ListSources: 'any token',
   GetSourceContext: { stream: ['read'] },
   SearchShard: { stream: ['read'] },
+  ApplyPipelines: { cluster: ['pipelines'] },
+  ListPipelines: { cluster: ['pipelines'] },
+  GetPipeline: { cluster: ['pipelines'] },
+  DeletePipeline: { cluster: ['pipelines'] },
+  RollbackPipeline: { cluster: ['pipelines'] },
+  // The token cluster-agent has agentGroups, and nothing else.
+  Heartbeat: { cluster: ['agent'] },
+  ListAgents: { cluster: ['pipelines', 'read', 'admin'] },
   // With own_view any token will do; the request below is for all of it.
   DescribeCluster: { cluster: ['read', 'admin'] },
   ListPartitions: { cluster: ['read', 'admin'] },
@@ -103,6 +111,15 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListSources: () => ({}),
   GetSourceContext: (topic) => ({ topic, seqs: [0] }),
   SearchShard: (stream) => ({ stream, query: '{}', hits: {} }),
+  ApplyPipelines: () => ({
+    pipelines: [{ groups: ['web-1'], definition: '{"name":"web","topic":"web-1","files":"/logs/*.log"}' }],
+  }),
+  ListPipelines: () => ({}),
+  GetPipeline: () => ({ name: 'web' }),
+  DeletePipeline: () => ({ name: 'none' }),
+  RollbackPipeline: () => ({ name: 'web', version: 1 }),
+  Heartbeat: (group) => ({ group, id: 'a' }),
+  ListAgents: () => ({}),
   DescribeCluster: () => ({}),
   ListPartitions: () => ({}),
   VerifyPartition: () => ({ partition: 1 }),
@@ -129,14 +146,21 @@ test('every method of the proto files has a requirement, and no other one has', 
 
 const on = (rights: readonly Right[], streams = 'web-*'): NonNullable<TestToken['grants']> => [{ streams, rights }];
 const tokens: TestTokens = {
-  owner: { token: 'owner', grants: on(['append', 'read', 'admin'], '*'), cluster: ['read', 'admin'] },
+  owner: {
+    token: 'owner',
+    grants: on(['append', 'read', 'admin'], '*'),
+    cluster: ['read', 'admin', 'pipelines'],
+    agentGroups: ['*'],
+  },
   append: { token: 'append', grants: on(['append']) },
   read: { token: 'read', grants: on(['read']) },
   admin: { token: 'admin', grants: on(['admin']) },
   // Everything, but elsewhere.
-  elsewhere: { token: 'elsewhere', grants: on(['append', 'read', 'admin'], 'app-*') },
+  elsewhere: { token: 'elsewhere', grants: on(['append', 'read', 'admin'], 'app-*'), agentGroups: ['app-*'] },
   'cluster-read': { token: 'cluster-read', cluster: ['read'] },
   'cluster-admin': { token: 'cluster-admin', cluster: ['admin'] },
+  'cluster-pipelines': { token: 'cluster-pipelines', cluster: ['pipelines'] },
+  'cluster-agent': { token: 'cluster-agent', agentGroups: ['web-*'] },
   nothing: { token: 'nothing' },
   expired: { token: 'expired', grants: on(['append', 'read', 'admin'], '*'), expires: '2020-01-01' },
 };
@@ -167,7 +191,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
       // A deletion of another epoch gets as far as the stream, a snapshot as far as the repository, which is none here, and
       // what needs other nodes as far as the metadata, which knows this one alone.
       const alone = ['NODE_NOT_FOUND', 'REPLICATION_FACTOR_TOO_HIGH', 'QUORUM_WOULD_BE_LOST', 'PLACEMENT_INVALID'];
-      const beyond = ['STREAM_EPOCH_MISMATCH', 'REPOSITORY_NOT_CONFIGURED', ...alone];
+      const beyond = ['STREAM_EPOCH_MISMATCH', 'REPOSITORY_NOT_CONFIGURED', 'PIPELINE_NOT_FOUND', ...alone];
       const outcome = beyond.includes(reason) ? 'OK' : reason;
       expect(outcome, `${name} with ${token}`).toBe(isAllowed ? 'OK' : 'PERMISSION_DENIED');
     };
@@ -180,7 +204,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
   const metrics = await node.metrics();
   for (const reason of ['TOKEN_MISSING', 'TOKEN_INVALID', 'TOKEN_EXPIRED', 'PERMISSION_DENIED'])
     expect(metrics).toMatch(new RegExp(`logboom_security_refused_total{[^}]*reason="${reason}"[^}]*} [1-9]`));
-  expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 9/);
+  expect(metrics).toMatch(/logboom_security_tokens(\{[^}]*\})? 11/);
 });
 
 test('a refusal names token, right and stream', async () => {

@@ -27,7 +27,13 @@ function codecs(service: ServiceDefinition, method: string): MethodCodecs {
 }
 
 export const packageDefinition = loadSync(
-  ['logboom/v1/streams.proto', 'logboom/v1/topics.proto', 'logboom/v1/query.proto', 'logboom/v1/cluster.proto'],
+  [
+    'logboom/v1/streams.proto',
+    'logboom/v1/topics.proto',
+    'logboom/v1/query.proto',
+    'logboom/v1/agents.proto',
+    'logboom/v1/cluster.proto',
+  ],
   {
     ...options,
     includeDirs: [path.join(root, 'proto')],

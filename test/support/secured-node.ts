@@ -17,7 +17,7 @@ type Method = MethodDefinition<object, object>;
 
 /** Of all services, by name. */
 export const protoMethods: ReadonlyMap<string, Method> = new Map(
-  ['StreamService', 'TopicService', 'QueryService', 'ClusterService'].flatMap((service) =>
+  ['StreamService', 'TopicService', 'QueryService', 'AgentService', 'ClusterService'].flatMap((service) =>
     Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition),
   ),
 );
@@ -29,6 +29,7 @@ export interface TestToken {
     readonly rights: readonly StreamPermission[];
   }[];
   readonly cluster?: readonly string[];
+  readonly agentGroups?: readonly string[];
   readonly expires?: string;
 }
 

@@ -1,4 +1,6 @@
 /** ClusterService: the node and its partitions, as operators and clients see them. */
+import { isSystemStream } from '../../base/shards.js';
+import { userStreamCount } from '../streams/list-streams.js';
 import { isLogboomError } from '../../base/errors.js';
 import { asPartitionId, type PartitionId } from '../../base/ids.js';
 import { clockToleranceMs, checkpointLimitsOf, readLimits } from '../../streams/index.js';
@@ -304,10 +306,15 @@ function unreachableNode(node: NodeView, failure: string): NodeMessage {
 const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;
 const byReplicaId = (left: ReplicaAnswer, right: ReplicaAnswer): number => left.replicaId - right.replicaId;
 
-const streamCountOf = (replica: StreamsReplica): number => countOrZero(() => replica.machine.streamCount);
+const streamCountOf = (replica: StreamsReplica): number => countOrZero(() => userStreamCount(replica.machine));
 
 const streamsAheadOf = (replica: StreamsReplica, nowMs: number): number =>
-  countOrZero(() => [...replica.machine.streams()].filter((one) => one.lastAppendMs > nowMs + clockToleranceMs).length);
+  countOrZero(
+    () =>
+      [...replica.machine.streams()].filter(
+        (one) => one.lastAppendMs > nowMs + clockToleranceMs && !isSystemStream(one.name),
+      ).length,
+  );
 
 /** Operators look at partitions above all when one of them does not serve. */
 function countOrZero(count: () => number): number {

@@ -1,5 +1,6 @@
 /** From a stream's name to the replica that serves it. */
 import { LogboomError } from '../../base/errors.js';
+import { isSystemStream } from '../../base/shards.js';
 import { slotOf } from '../../streams/index.js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
@@ -22,11 +23,16 @@ export class Router {
   }
 
   /**
-   * The replica that holds a stream, whether the stream exists or not.
+   * The replica that holds a stream, whether the stream exists or not. Every call on a stream comes through here, whatever its
+   * protocol and token, so this is where system streams are hidden.
    *
-   * @throws LogboomError PARTITION_STOPPED, PARTITION_NOT_FOUND
+   * @throws LogboomError PARTITION_STOPPED, PARTITION_NOT_FOUND; STREAM_NOT_FOUND for the name of a system stream
    */
   replicaOfStream(stream: string): StreamsReplica {
+    if (isSystemStream(stream)) {
+      const message = `There is no stream ${JSON.stringify(stream.slice(0, 255))}; names that begin with @ are reserved.`;
+      throw new LogboomError('STREAM_NOT_FOUND', message, { facts: { stream: stream.slice(0, 255) } });
+    }
     return this.replica(this.partitionOf(stream));
   }
 

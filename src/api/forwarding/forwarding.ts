@@ -38,6 +38,8 @@ export interface ForwardedMethod {
   readonly takesBound?: boolean;
   /** It is about the leadership itself: that another node has come to lead is no sign that no answer will come. */
   readonly outlivesLeadership?: boolean;
+  /** It waits at the leader for long, as a tail does. */
+  readonly isLasting?: boolean;
   /** It answers pages: what it reserved is given back when the answer has left this node, and not as soon as it is here. */
   readonly answersPages?: boolean;
   /** Takes a share of what the node may hold in memory. */
@@ -198,7 +200,7 @@ export class Forwarding {
 }
 
 function forwardedCall(
-  { name, isIdempotent, outlivesLeadership = false }: ForwardedMethod,
+  { name, isIdempotent, outlivesLeadership = false, isLasting = false }: ForwardedMethod,
   partitionId: PartitionId,
   context: CallContext,
   signal: AbortSignal,
@@ -209,6 +211,7 @@ function forwardedCall(
     partitionId,
     isIdempotent,
     outlivesLeadership,
+    isLasting,
     signal,
     deadlineUnixMs,
     authorization,

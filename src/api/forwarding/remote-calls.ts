@@ -10,7 +10,7 @@ import { neverSent } from '../../client/common/never-sent.js';
 import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateAnswerMs } from '../../cluster/leadership/leaders.js';
-import type { CallOptions, Client, ClientReadableStream, ServiceError } from '@grpc/grpc-js';
+import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
@@ -29,6 +29,8 @@ export interface ForwardedCall {
   readonly isIdempotent: boolean;
   /** Whether its answer is waited for also when another node has come to lead. */
   readonly outlivesLeadership: boolean;
+  /** Of a unary call: it waits for long, so many of its kind must not fill the connection that all calls share. */
+  readonly isLasting?: boolean;
   readonly signal: AbortSignal;
   /** Milliseconds since the Unix epoch; Infinity when there is none. */
   readonly deadlineUnixMs: number;
@@ -74,7 +76,8 @@ export class RemoteCalls {
   async unary(node: RemoteNode, call: ForwardedCall, request: Buffer): Promise<Buffer> {
     const ending = this.#ending(node, call);
     try {
-      return await unaryCall(this.#client(node), call.path, request, this.headers(call.authorization), {
+      const client: Client | WithClient = call.isLasting ? (make) => this.lasting(node, make) : this.#client(node);
+      return await unaryCall(client, call.path, request, this.headers(call.authorization), {
         deadline: grpcDeadline(call.deadlineUnixMs, this.#parts.clock.wallMs()),
         signal: ending.signal,
       });
@@ -184,9 +187,11 @@ export class RemoteCalls {
   }
 }
 
+type WithClient = (make: (client: Client) => ClientUnaryCall) => ClientUnaryCall;
+
 /** @throws ServiceError */
 export function unaryCall(
-  client: Client,
+  client: Client | WithClient,
   path: string,
   request: Buffer,
   headers: Metadata,
@@ -194,19 +199,13 @@ export function unaryCall(
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
     const cancel = (): void => call.cancel();
-    const call = client.makeUnaryRequest(
-      path,
-      passThrough,
-      passThrough,
-      request,
-      headers,
-      options,
-      (error, response) => {
+    const make = (chosen: Client): ClientUnaryCall =>
+      chosen.makeUnaryRequest(path, passThrough, passThrough, request, headers, options, (error, response) => {
         signal?.removeEventListener('abort', cancel);
         if (error) reject(error);
         else resolve(response as Buffer);
-      },
-    );
+      });
+    const call = typeof client === 'function' ? client(make) : make(client);
     signal?.addEventListener('abort', cancel, { once: true });
     if (signal?.aborted) cancel();
   });

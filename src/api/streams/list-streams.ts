@@ -1,5 +1,6 @@
 /** ListStreams over all partitions of the node: the pages of each, merged by name. */
 import { LogboomError } from '../../base/errors.js';
+import { systemStreams } from '../../base/shards.js';
 import { listStreams, readLimits } from '../../streams/index.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import type { StreamView } from '../../streams/index.js';
@@ -15,12 +16,16 @@ export interface ListedStreams {
 export const isListed = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
   partition === partitionId;
 
+/** Without system streams. */
+export const userStreamCount = (machine: StreamsReplica['machine']): number =>
+  machine.streamCount - Object.values(systemStreams).filter((name) => machine.streamByName(name)).length;
+
 /** @throws LogboomError INVALID_ARGUMENT, PAGE_TOKEN_INVALID */
 export function listAllStreams(
   replicas: readonly StreamsReplica[],
   { prefix, limit = readLimits.listDefault, pageToken }: ListStreamsRequest,
   crc32: Crc32,
-  isVisible: ((stream: string) => boolean) | undefined,
+  isVisible: (stream: string) => boolean,
 ): ListedStreams {
   requireListLimit(limit);
   const after = pageToken === '' ? '' : nameOfToken(pageToken, crc32);
@@ -52,9 +57,8 @@ export function requireListLimit(limit: number): void {
 function listVisible(
   machine: StreamsReplica['machine'],
   request: { readonly prefix: string; readonly after: string; readonly limit: number },
-  isVisible: ((stream: string) => boolean) | undefined,
+  isVisible: (stream: string) => boolean,
 ): { readonly streams: readonly StreamView[]; readonly more: boolean } {
-  if (isVisible === undefined) return listStreams(machine, request);
   const streams: StreamView[] = [];
   let { after } = request;
   for (;;) {

@@ -1,7 +1,7 @@
 /** The cold methods of StreamService: streams and producers. */
 import { LogboomError } from '../../base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../base/feature-level.js';
-import { topicOfStream } from '../../base/shards.js';
+import { isSystemStream, topicOfStream } from '../../base/shards.js';
 import { nextIdentity } from '../../base/ports/random.js';
 import {
   beingDeleted,
@@ -26,7 +26,7 @@ import type {
   StreamsResult,
 } from '../../streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
-import { isListed, listAllStreams } from './list-streams.js';
+import { isListed, listAllStreams, userStreamCount } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
@@ -94,7 +94,7 @@ export class StreamMethods {
   ): Promise<messages.ListStreamsResponse> {
     const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) => isListed(partitionId, request));
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
-    const isVisible = caller.isUnlimited ? undefined : (name: string): boolean => caller.mayOn(name, streamPermissions);
+    const isVisible = (name: string): boolean => !isSystemStream(name) && caller.mayOn(name, streamPermissions);
     const { streams, nextPageToken } = listAllStreams(replicas, request, this.#parts.environment.crc32, isVisible);
     return { streams: streams.map(({ replica, stream }) => streamMessage(stream, replica)), nextPageToken };
   }
@@ -228,7 +228,7 @@ export class StreamMethods {
   #requireRoomForStream(): void {
     const { router, streamsMax } = this.#parts;
     let streams = 0;
-    for (const { machine } of router.replicas()) streams += machine.streamCount;
+    for (const { machine } of router.replicas()) streams += userStreamCount(machine);
     if (streams < streamsMax) return;
     throw new LogboomError(
       'STREAM_LIMIT_REACHED',

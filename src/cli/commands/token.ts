@@ -6,6 +6,7 @@ import type * as tokenTable from '../../auth/token-table.js';
 import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { StreamPermission } from '../../auth/permissions.js';
+import { ledgerTopic } from '../../base/shards.js';
 import { decodeTextFile } from '../../base/text-file.js';
 import { futureTimeArgument, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
@@ -31,11 +32,15 @@ a second or two.
 
 A grant is RIGHTS:STREAMS. The rights are append, read and admin (create, change
 and delete streams). In stream names, * matches any characters. The rights for
---cluster are read (view nodes and partitions) and admin.
+--cluster are read (view nodes and partitions), admin, and pipelines (manage what
+agents collect). --agent and --agent-group make a token for agents; both add the
+right to append to the loss ledger.
 
 Examples:
   logboom token create --name shipper --grant 'append:web-*'
   logboom token create --name ops --grant 'read,append,admin:*' --cluster admin
+  logboom token create --name web-agents --agent 'web-*' --agent-group web
+  logboom token create --name deploy --cluster pipelines
   logboom token create --name guest --grant 'read:web-*,app-*' --expires 30d \\
     --add-to tokens.yaml > guest.token
 `;
@@ -44,6 +49,8 @@ interface CreateOptions {
   readonly name: string;
   readonly grant: readonly Grant[];
   readonly cluster?: string;
+  readonly agent?: readonly string[];
+  readonly agentGroup?: readonly string[];
   readonly expires?: number;
   readonly addTo?: string;
   readonly output: OutputFormat;
@@ -71,7 +78,9 @@ export function addTokenCommands(program: Command, io: CommandIo): void {
           .argParser(grantArgument)
           .default([], 'none'),
       )
-      .option('--cluster <rights>', 'rights on the cluster: read, admin')
+      .option('--cluster <rights>', 'rights on the cluster: read, admin, pipelines')
+      .option('--agent <topics>', 'for an agent that appends to these topics', listArgument)
+      .option('--agent-group <groups>', 'for an agent that gets the pipelines of these groups', listArgument)
       .addOption(new Option('--expires <when>', 'duration from now (90d), or a time').argParser(futureTimeArgument))
       .option('--add-to <file>', 'tokens file to add the entry to; created if missing')
       .addHelpText('after', createHelp)
@@ -117,10 +126,14 @@ function grantArgument(text: string, before: readonly Grant[]): readonly Grant[]
 
 const wordsOf = (text: string): string[] => text.split(',').map((word) => word.trim());
 
+const listArgument = (text: string, before: readonly string[] = []): string[] => [...before, ...wordsOf(text)];
+
 async function createToken(io: CommandIo, options: CreateOptions): Promise<void> {
   const { file, table } = await loadServer();
   const token = table.newToken();
-  const { name, grant: grants, cluster, expires: expiresUnixMs, addTo } = options;
+  const { name, cluster, agent, agentGroup: agentGroups, expires: expiresUnixMs, addTo } = options;
+  const ofAgent = (agent ?? agentGroups) ? [{ streams: [...(agent ?? []), ledgerTopic], rights: ['append'] }] : [];
+  const grants = [...options.grant, ...ofAgent];
   if (grants.length === 0 && cluster === undefined)
     throw new UsageError('a token without --grant and --cluster could do nothing');
   const entry = {
@@ -129,6 +142,7 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
     expiresUnixMs,
     grants: grants as TokenEntry['grants'],
     cluster: (cluster === undefined ? [] : wordsOf(cluster)) as TokenEntry['cluster'],
+    agentGroups,
   };
   // What the node would refuse is refused here.
   const problems = file.entryProblems(entry);
@@ -204,11 +218,12 @@ function describe({ palette }: CommandContext, entry: TokenEntry): string {
 const expiryOf = ({ expiresUnixMs }: TokenEntry): string =>
   expiresUnixMs === undefined ? 'never' : formatTime(expiresUnixMs);
 
-function rightsOf({ grants, cluster }: TokenEntry): string[] {
+function rightsOf({ grants, cluster, agentGroups }: TokenEntry): string[] {
   const words = (rights: readonly StreamPermission[]): string => rights.join(', ');
   return [
     ...grants.map(({ streams, rights }) => `${words(rights)} on ${streams.join(', ')}`),
     ...(cluster.length === 0 ? [] : [`${cluster.join(', ')} on the cluster`]),
+    ...(agentGroups === undefined ? [] : [`be an agent of ${agentGroups.join(', ')}`]),
   ];
 }
 

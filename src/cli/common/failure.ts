@@ -76,6 +76,7 @@ const hints: Readonly<Record<string, string>> = {
     'Free space on the server’s disk; appends then go on by themselves. See `logboom status` first: if the log is not trimmed, follow `logboom trim explain`, because deleting streams frees no log.',
   DATA_CORRUPT: 'Run `logboom partition verify` to see what is damaged, and see the server’s log.',
   PARTITION_STOPPED: 'See `logboom status` and the server’s log for the fault.',
+  PIPELINE_NOT_FOUND: 'See `logboom pipeline list`, and `logboom pipeline show NAME --history`.',
   NODE_NOT_FOUND: 'See `logboom cluster status` for the nodes, and for those that wait.',
   NODE_HAS_REPLICAS: 'Empty it first: `logboom cluster drain NODE --wait`.',
   REPLICATION_FACTOR_TOO_HIGH: 'Let another node join first, or lower it: `logboom cluster set replication-factor N`.',

@@ -6,7 +6,7 @@ import { requireTopicName, topicNotFound } from '../../api/topics/topic-catalog.
 import { linkAbort, orAborted } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
-import { shardName, topicOfStream } from '../../base/shards.js';
+import { isSystemStream, shardName, topicOfStream } from '../../base/shards.js';
 import { leaderWaitMs } from '../../cluster/leadership/leaders.js';
 import type { Gap } from '../../proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../proto/generated/logboom/v1/streams.js';
@@ -135,7 +135,7 @@ class Lister {
 
   /** GetStream and ListStreams also show streams that the caller may only append to or administer. */
   #mayRead(stream: string): boolean {
-    return this.#context.caller.mayOn(stream, readRight.anyOf);
+    return !isSystemStream(stream) && this.#context.caller.mayOn(stream, readRight.anyOf);
   }
 
   #add(stream: Stream): void {

@@ -1,0 +1,137 @@
+/** Central configuration of agents: `client.pipelines` and `client.agents`. */
+import { LogboomError } from '../../base/errors.js';
+import { systemStreams } from '../../base/shards.js';
+import type { Init } from '../../proto/codec.js';
+import type * as messages from '../../proto/generated/logboom/v1/agents.js';
+import { methods, type Method } from '../../proto/methods.js';
+import { ClientError, isUnknownMethod } from '../common/errors.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { bounds } from './streams.js';
+
+/** A pipeline as it is written in a file (docs/agent.md), with the groups whose agents are to run it. */
+export interface PipelineDefinition {
+  readonly name: string;
+  readonly groups: readonly string[];
+  readonly [field: string]: unknown;
+}
+
+export interface PipelineInfo {
+  readonly name: string;
+  readonly version: number;
+  readonly groups: readonly string[];
+  /** What `apply` takes. Undefined if this version is a deletion. */
+  readonly definition: PipelineDefinition | undefined;
+  readonly deleted: boolean;
+  readonly timeMs: number;
+  /** The name of the token that made this version; empty without tokens. */
+  readonly author: string;
+  /** Of a rollback: the version that it repeats. */
+  readonly copyOf: number | undefined;
+}
+
+/** The newest version after a call, and whether the call made it. */
+export type PipelineChange = PipelineInfo & { readonly changed: boolean };
+
+export type AgentInfo = messages.Agent;
+export type Heartbeat = Init<messages.HeartbeatRequest>;
+export type HeartbeatAnswer = messages.HeartbeatResponse;
+
+export class Pipelines {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /**
+   * Stores all of them or none. One that is as its newest version gets no new version.
+   *
+   * @throws LogboomError CONFIGURATION_INVALID, which names the field; PIPELINE_LIMIT_REACHED
+   */
+  async apply(
+    definitions: readonly PipelineDefinition[],
+    options: CallOptions & { readonly dryRun?: boolean | undefined } = {},
+  ): Promise<PipelineChange[]> {
+    const pipelines = definitions.map(({ groups, ...rest }) => ({ groups, definition: JSON.stringify(rest) }));
+    const request = { pipelines, dryRun: options.dryRun };
+    return (await call(this.#connection, methods.ApplyPipelines, request, options)).changes.map(changeOf);
+  }
+
+  /** The newest version of each that is not deleted, ascending by name. */
+  async list(options: CallOptions & { readonly group?: string | undefined } = {}): Promise<PipelineInfo[]> {
+    const { pipelines } = await call(this.#connection, methods.ListPipelines, { group: options.group }, options);
+    return pipelines.map(infoOf);
+  }
+
+  /** The versions that are kept, the newest first; also of a deleted pipeline. @throws LogboomError PIPELINE_NOT_FOUND */
+  async history(name: string, options: CallOptions = {}): Promise<PipelineInfo[]> {
+    return (await call(this.#connection, methods.GetPipeline, { name }, options)).versions.map(infoOf);
+  }
+
+  /** Answers the deletion, which is a version and can be rolled back. @throws LogboomError PIPELINE_NOT_FOUND */
+  async delete(name: string, options: CallOptions = {}): Promise<PipelineInfo> {
+    return infoOf((await call(this.#connection, methods.DeletePipeline, { name }, options, false)).deletion);
+  }
+
+  /** Stores an earlier version again; by default the one before the newest. @throws LogboomError PIPELINE_NOT_FOUND */
+  async rollback(
+    name: string,
+    options: CallOptions & { readonly version?: number | undefined } = {},
+  ): Promise<PipelineChange> {
+    const { version } = options;
+    const isIdempotent = version !== undefined;
+    const { change } = await call(this.#connection, methods.RollbackPipeline, { name, version }, options, isIdempotent);
+    return changeOf(change);
+  }
+}
+
+export class Agents {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** Ascending by group and id, over all pages. Their text is as they sent it: escape it before it is shown. */
+  async *list(options: CallOptions & { readonly group?: string | undefined } = {}): AsyncIterableIterator<AgentInfo> {
+    let pageToken = '';
+    do {
+      const page = await call(this.#connection, methods.ListAgents, { group: options.group, pageToken }, options);
+      yield* page.agents;
+      pageToken = page.nextPageToken;
+    } while (pageToken !== '');
+  }
+
+  /** For agents. Waits up to `waitMs` for a change of the group's pipelines; the deadline begins after that. */
+  heartbeat(heartbeat: Heartbeat, options: CallOptions = {}): Promise<HeartbeatAnswer> {
+    const deadlineMs = (heartbeat.waitMs ?? 0) + (options.deadlineMs ?? this.#connection.options.deadlineMs);
+    // Not as idempotent: the connection would take the wait for a fault, and question the cluster every few seconds.
+    return call(this.#connection, methods.Heartbeat, heartbeat, { ...options, deadlineMs }, false);
+  }
+}
+
+async function call<Request, Response>(
+  connection: Connection,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+  options: CallOptions,
+  idempotent = true,
+): Promise<Response> {
+  try {
+    return await connection.unary(method, request, { ...bounds(options), stream: systemStreams.pipelines, idempotent });
+  } catch (cause) {
+    if (!isUnknownMethod(cause)) throw cause;
+    throw new LogboomError('UNIMPLEMENTED', 'the server has no central configuration: upgrade every node', { cause });
+  }
+}
+
+function infoOf(pipeline: messages.PipelineVersion | undefined): PipelineInfo {
+  if (!pipeline) throw new ClientError('PROTOCOL', 'an answer without the pipeline');
+  const { name, version, groups, deleted, timeUnixMs: timeMs, author, copyOf } = pipeline;
+  const definition = deleted ? undefined : { name, groups, ...(JSON.parse(pipeline.definition) as object) };
+  return { name, version, groups, definition, deleted, timeMs, author, copyOf: copyOf || undefined };
+}
+
+function changeOf(change: messages.PipelineChange | undefined): PipelineChange {
+  return { ...infoOf(change?.pipeline), changed: change?.changed ?? false };
+}

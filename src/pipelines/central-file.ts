@@ -1,0 +1,34 @@
+/** The file of `logboom pipeline apply`. */
+import { readGroups } from './central.js';
+import { Field } from './field.js';
+import { readPipelines } from './schema.js';
+import { readYaml } from './yaml-file.js';
+
+/**
+ * A list under `pipelines`, a bare list, or one pipeline. They are checked, and answered as they were written.
+ *
+ * @param file for messages
+ * @param groups in place of those that the file names
+ * @throws LogboomError CONFIGURATION_INVALID, which names the line
+ */
+export function parseCentralFile(file: string, bytes: Uint8Array, groups?: readonly string[]): object[] {
+  const given = groups && readGroups(new Field(groups, ['--group']));
+  return readYaml(file, bytes, (root) => {
+    const isWrapped = root.isMap && Object.hasOwn(root.value as object, 'pipelines');
+    const list = isWrapped ? root.fields(['pipelines']).pipelines : root;
+    const items = list?.value === null ? [] : (list?.items() ?? []);
+    if (items.length === 0) root.refuse('there is no pipeline in this file');
+    const split = items.map((item) => {
+      const { groups: named, group, ...others } = Object.fromEntries(item.entries());
+      group?.refuse('is unknown here; did you mean groups?');
+      const definition = Object.fromEntries(Object.entries(others).map(([key, { value }]) => [key, value]));
+      return { item, named, definition };
+    });
+    readPipelines(split.map(({ item, definition }) => new Field(definition, item.path)));
+    return split.map(({ item, named, definition }) => ({
+      ...definition,
+      groups:
+        given ?? readGroups(named ?? item.refuse('a pipeline needs "groups", as in groups: [web]; or give --group')),
+    }));
+  });
+}
