@@ -5,23 +5,6 @@ import { LogboomError } from '../base/errors.js';
 import { decodeTextFile } from '../base/text-file.js';
 import { Field, FieldError } from './field.js';
 import type { FieldPath } from './field.js';
-import type { Pipeline } from './pipeline.js';
-import { readPipelines } from './schema.js';
-
-/**
- * Central pipelines: a list under `pipelines`, a bare list, or one pipeline.
- *
- * @param file for messages
- * @throws LogboomError CONFIGURATION_INVALID
- */
-export function parsePipelineFile(file: string, bytes: Uint8Array): Pipeline[] {
-  return readYaml(file, bytes, (root) => {
-    const isWrapped = root.isMap && Object.hasOwn(root.value as object, 'pipelines');
-    const list = isWrapped ? root.fields(['pipelines']).pipelines : root;
-    const items = list?.value === null ? [] : (list?.items() ?? []);
-    return items.length > 0 ? readPipelines(items) : root.refuse('there is no pipeline in this file');
-  });
-}
 
 /** @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
 export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: Field) => Result): Result {

@@ -104,7 +104,7 @@ export function addPipelineCommands(program: Command, io: CommandIo): void {
 
 const apply: Action<string, { group?: string[] }> = async (client, context, file, { group, dryRun }) => {
   // Loaded late: a help text needs no YAML.
-  const { readSmallFile } = await import('../../pipelines/yaml-file.js');
+  const { readSmallFile } = await import('../../pipelines/small-file.js');
   const { parseCentralFile } = await import('../../pipelines/central-file.js');
   const { io, signal } = context;
   const bytes = await (file === '-' ? buffer(io.stdin) : readSmallFile(expandHome(file, io.env)));
