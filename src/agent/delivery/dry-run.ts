@@ -1,5 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Labels, Loss, RecordLimits, RecordOutput, Source, SourceRegistry } from '../common/source.js';
+import type { Labels, Loss, RecordOutput, Source, SourceRegistry } from '../common/source.js';
+import { defaultLimits, recordLimitsOf } from './limits.js';
 
 export interface PrintedRecord {
   readonly topic: string;
@@ -21,8 +22,6 @@ export interface PrintingRegistry extends SourceRegistry {
   drain(): Promise<ReadonlyMap<string, string>>;
 }
 
-/** Those of a server with its default settings. */
-const defaultLimits: RecordLimits = { recordBytes: 1024 * 1024 - 64, attributes: 1024, attributeBytes: 1024 * 1024 };
 const turnRecords = 1000;
 
 /** A registry for a dry run: it has no server and no state. */
@@ -65,7 +64,7 @@ async function print(source: Source, topic: string, printer: Printer): Promise<s
     attribute: (key, value, start, end) => void attributes.push({ key, value: value.toString('utf8', start, end) }),
     loss: (loss) => printer.loss(loss),
   };
-  await source.restore(new Map(), defaultLimits);
+  await source.restore(new Map(), recordLimitsOf(defaultLimits));
   source.finish?.();
   for (let outcome = 'more'; outcome === 'more'; records = 0) {
     outcome = await source.read(out);

@@ -36,3 +36,19 @@ export interface DeliveryStatus {
   readonly sources: readonly DeliveredSourceStatus[];
   readonly ledger: LedgerStatus;
 }
+
+export class StoredCount {
+  #records = 0;
+  #bytes = 0;
+  #lastMs: number | undefined;
+
+  add(records: number, bytes: number, nowMs: number): void {
+    this.#records += records;
+    this.#bytes += bytes;
+    this.#lastMs = nowMs;
+  }
+
+  status(): Stored {
+    return { storedRecords: this.#records, storedBytes: this.#bytes, lastAcknowledgedMs: this.#lastMs };
+  }
+}

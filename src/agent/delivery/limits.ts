@@ -1,0 +1,37 @@
+import type { RecordLimits } from '../common/source.js';
+
+/** What the server takes. */
+export interface ServerLimits {
+  /** Encoded. */
+  readonly recordBytes: number;
+  readonly attributes: number;
+  readonly labels: number;
+  readonly labelBytes: number;
+  /** Of the records and the change of the checkpoint together. */
+  readonly batchBytes: number;
+  readonly batchRecords: number;
+  readonly changeEntries: number;
+}
+
+/** Those of the default settings. They stand in until a server has answered. */
+export const defaultLimits: ServerLimits = {
+  recordBytes: 1024 * 1024,
+  attributes: 1024,
+  labels: 1024,
+  labelBytes: 64 * 1024,
+  batchBytes: 8 * 1024 * 1024,
+  batchRecords: 10_000,
+  changeEntries: 4096,
+};
+
+/** More than a record's encoding takes besides its value and attributes. */
+export const recordFramingBytes = 24;
+const attributeFramingBytes = 8;
+
+/** A turn is stored in one batch, so that must have room for several of the largest records, and for what a source holds back. */
+export function recordLimitsOf(limits: ServerLimits): RecordLimits {
+  const encodedBytes = Math.min(limits.recordBytes, Math.floor(limits.batchBytes / 4));
+  const attributes = Math.min(limits.attributes, Math.max(2, Math.floor(encodedBytes / 16 / attributeFramingBytes)));
+  const recordBytes = Math.max(1, encodedBytes - recordFramingBytes - attributes * attributeFramingBytes);
+  return { recordBytes, attributes, attributeBytes: recordBytes };
+}

@@ -1,0 +1,201 @@
+/**
+ * Which topic has the checkpoint of each source, and a copy of it: the file `checkpoints.json`.
+ *
+ * The copy is written lazily. That a source has come to a topic, or is forgotten, is written before the server hears of it, so the
+ * next run knows which topic to ask, whatever its configuration says.
+ */
+import type { Clock, Timer } from '../../base/ports/clock.js';
+import type { Logger } from '../../base/ports/logger.js';
+import { messageOf, Problem } from '../common/problem.js';
+import type { Checkpoint } from '../common/source.js';
+import { groupCommit } from '../common/state-files.js';
+import type { StateFiles } from '../common/state-files.js';
+import type { StoredSource } from './checkpoint-entries.js';
+import type { TopicLife } from './server.js';
+
+export interface Position {
+  readonly topic: string;
+  /** Rises whenever a source comes to a topic. What a topic has under a lower one is left from an earlier stay. */
+  readonly generation: number;
+  /** Where the source stood when it came. It holds until the topic has a checkpoint of this generation. */
+  origin: Checkpoint;
+  acknowledged: Checkpoint;
+  /** A source of this run relies on it. */
+  isClaimed?: boolean;
+}
+
+type EncodedCheckpoint = [name: string, base64: string][];
+
+interface FileContent {
+  readonly formatVersion: number;
+  readonly topics: readonly ({ readonly name: string } & TopicLife)[];
+  readonly sources: readonly {
+    readonly id: string;
+    readonly topic: string;
+    readonly generation: number;
+    readonly origin: EncodedCheckpoint;
+    readonly acknowledged: EncodedCheckpoint;
+  }[];
+}
+
+const fileName = 'checkpoints.json';
+const formatVersion = 1;
+const saveAfterMs = 5000;
+
+export const noCheckpoint: Checkpoint = new Map();
+
+export class Positions {
+  /** Resolves when what must be written first is written, or cannot be: a full disk does not stop collection. */
+  durable: Promise<void> = Promise.resolve();
+  readonly #files: StateFiles;
+  readonly #clock: Clock;
+  readonly #problem: Problem;
+  readonly #positions = new Map<string, Position>();
+  readonly #lives = new Map<string, TopicLife>();
+  /** Topics whose checkpoint this run has read. */
+  readonly #readTopics = new Set<string>();
+  #generation = 0;
+  #saveTimer: Timer | undefined;
+
+  constructor(files: StateFiles, clock: Clock, logger: Logger) {
+    this.#files = files;
+    this.#clock = clock;
+    this.#problem = new Problem(logger, {
+      begins: 'the local copy of the checkpoints cannot be used',
+      ends: 'the local copy of the checkpoints is written again',
+    });
+  }
+
+  async load(): Promise<void> {
+    try {
+      const text = await this.#files.read(fileName);
+      if (text === undefined) return;
+      const content = JSON.parse(text) as FileContent;
+      if (content.formatVersion !== formatVersion) throw new Error(`it is not of format ${formatVersion}`);
+      for (const { name, createdMs, epoch } of content.topics) this.#lives.set(name, { createdMs, epoch });
+      for (const { id, topic, generation, origin, acknowledged } of content.sources) {
+        if (!this.#lives.has(topic) || !Number.isSafeInteger(generation)) throw new Error('a source is malformed');
+        this.#set(id, { topic, generation, origin: decode(origin), acknowledged: decode(acknowledged) });
+      }
+    } catch (error) {
+      this.#positions.clear();
+      this.#lives.clear();
+      this.#problem.set(`${fileName} cannot be read: ${messageOf(error)}. It is rebuilt from the server`, 'read');
+    }
+  }
+
+  get(id: string): Position | undefined {
+    return this.#positions.get(id);
+  }
+
+  /** Whether any run has read the checkpoint of this topic. */
+  knows(topic: string): boolean {
+    return this.#lives.has(topic);
+  }
+
+  of(topic: string): Map<string, Checkpoint> {
+    const checkpoints = new Map<string, Checkpoint>();
+    for (const [id, position] of this.#positions) if (position.topic === topic) checkpoints.set(id, position.acknowledged);
+    return checkpoints;
+  }
+
+  /** The source goes to `topic` from now on. Nothing of it may be under way to the topic that it had. */
+  claim(id: string, topic: string): Position {
+    let position = this.#positions.get(id);
+    if (position?.topic !== topic) {
+      const origin = position?.acknowledged ?? noCheckpoint;
+      // By the clock, so that it also rises over a lost state directory.
+      const generation = Math.max(this.#generation + 1, Math.floor(this.#clock.wallMs()));
+      position = this.#set(id, { topic, generation, origin, acknowledged: origin });
+      this.#saveNow();
+    }
+    position.isClaimed = true;
+    return position;
+  }
+
+  acknowledge(position: Position, checkpoint: Checkpoint): void {
+    position.acknowledged = checkpoint;
+    this.#saveLater();
+  }
+
+  forget(id: string): void {
+    if (this.#positions.delete(id)) this.#saveNow();
+  }
+
+  /**
+   * Takes in what the server has for a topic. Afterwards, a stored source whose position is not at this topic is obsolete there.
+   *
+   * @param stored undefined when the server has no checkpoint of this agent
+   */
+  reconcile(topic: string, life: TopicLife, stored: ReadonlyMap<string, StoredSource> | undefined): void {
+    const before = this.#lives.get(topic);
+    const wasRestored = before?.createdMs === life.createdMs && before.epoch !== life.epoch;
+    this.#lives.set(topic, life);
+    for (const [id, position] of this.#positions) {
+      if (position.topic !== topic) continue;
+      // The records were deleted on purpose, with their topic or by retention, and are not sent again.
+      if (stored === undefined && !wasRestored) position.origin = position.acknowledged;
+      const source = stored?.get(id);
+      if (source?.generation !== position.generation) position.acknowledged = position.origin;
+      else if (source.hasEnded) this.#positions.delete(id);
+      else position.acknowledged = source.checkpoint;
+    }
+    // Later on, a source that only the server has is one that this run has forgotten.
+    if (stored !== undefined && !this.#readTopics.has(topic)) this.#adopt(topic, stored);
+    this.#readTopics.add(topic);
+    this.#saveNow();
+  }
+
+  close(): Promise<void> {
+    if (this.#saveTimer !== undefined) this.#saveNow();
+    return this.durable;
+  }
+
+  /** For when the file was lost, or could not be written. */
+  #adopt(topic: string, stored: ReadonlyMap<string, StoredSource>): void {
+    for (const [id, { generation, hasEnded, checkpoint }] of stored) {
+      const known = this.#positions.get(id);
+      if (known !== undefined && (known.isClaimed === true || known.generation >= generation)) continue;
+      if (hasEnded) this.#positions.delete(id);
+      else this.#set(id, { topic, generation, origin: noCheckpoint, acknowledged: checkpoint });
+    }
+  }
+
+  #set(id: string, position: Position): Position {
+    this.#generation = Math.max(this.#generation, position.generation);
+    this.#positions.set(id, position);
+    return position;
+  }
+
+  #saveLater(): void {
+    this.#saveTimer ??= this.#clock.setTimer(saveAfterMs, () => void this.#save());
+  }
+
+  #saveNow(): void {
+    this.durable = this.#save();
+  }
+
+  readonly #save = groupCommit(async () => {
+    this.#saveTimer?.cancel();
+    this.#saveTimer = undefined;
+    const content: FileContent = {
+      formatVersion,
+      topics: Array.from(this.#lives, ([name, life]) => ({ name, ...life })),
+      sources: Array.from(this.#positions, ([id, { topic, generation, origin, acknowledged }]) => {
+        return { id, topic, generation, origin: encode(origin), acknowledged: encode(acknowledged) };
+      }),
+    };
+    try {
+      await this.#files.replace(fileName, `${JSON.stringify(content)}\n`);
+      this.#problem.clear();
+    } catch (error) {
+      this.#problem.set(`${messageOf(error)}. Collection goes on: check the space and the rights of the state directory`);
+    }
+  });
+}
+
+const encode = (checkpoint: Checkpoint): EncodedCheckpoint =>
+  Array.from(checkpoint, ([name, value]) => [name, value.toString('base64')]);
+
+const decode = (entries: EncodedCheckpoint): Checkpoint =>
+  new Map(entries.map(([name, base64]) => [name, Buffer.from(base64, 'base64')]));
