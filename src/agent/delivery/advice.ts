@@ -1,5 +1,5 @@
 /** What to tell the operator when a lane stores nothing. */
-import { isLogboomError } from '../../base/errors.js';
+import { GrpcStatus, isLogboomError } from '../../base/errors.js';
 import type { Reason } from '../../base/errors.js';
 import { isRetryable } from '../../client/common/errors.js';
 import { messageOf } from '../common/problem.js';
@@ -7,12 +7,12 @@ import { messageOf } from '../common/problem.js';
 const rereads = 'The agent reads its checkpoint again, and goes on from there';
 
 const adviceByReason: Partial<Record<Reason, string>> = {
-  UNAUTHENTICATED: 'Give the agent a valid token',
   PERMISSION_DENIED: "Give the agent's token the right append on this topic",
   STREAM_NOT_FOUND: 'The agent creates the topic if it may; otherwise run `logboom topic create`',
   FEATURE_LEVEL_UNSUPPORTED: 'The agent needs feature level 2, and starts to send when the cluster has it',
   UNIMPLEMENTED: 'The agent needs feature level 2, and starts to send when the cluster has it',
-  FENCING_TOKEN_MISMATCH: 'The agent cannot write to a stream with a fencing token: remove that, or choose another topic',
+  FENCING_TOKEN_MISMATCH:
+    'The agent cannot write to a stream with a fencing token: remove that, or choose another topic',
   STREAM_EPOCH_MISMATCH: rereads,
   PRODUCER_GAP: rereads,
   PRODUCER_FENCED: rereads,
@@ -24,6 +24,8 @@ export function adviceOn(error: unknown): { readonly kind: string; readonly text
   const cause = messageOf(error).replace(/\.$/, '');
   if (isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED'))
     return { kind: 'away', text: `${cause}. Lines wait in their files: check the server and its address` };
+  if (isLogboomError(error) && error.status === GrpcStatus.unauthenticated)
+    return { kind: 'token', text: `${cause}. Give the agent a valid token` };
   const advice = isLogboomError(error) ? adviceByReason[error.reason] : undefined;
   const kind = isLogboomError(error) ? error.reason : 'other';
   return { kind, text: `${cause}. ${advice ?? 'Lines wait in their files, and the agent tries again'}` };

@@ -9,8 +9,8 @@ import type { Writer } from './server.js';
 export interface Piece {
   readonly records?: RecordBuffer | undefined;
   readonly edits: Edits;
-  /** It is not sent before these have resolved. */
-  readonly after: readonly Promise<void>[];
+  /** It is not sent before this has resolved. */
+  readonly after?: Promise<void> | undefined;
   /** Somebody waits for the acknowledgement. */
   readonly isUrgent?: boolean;
   readonly onStored?: () => void;
@@ -20,6 +20,8 @@ export interface BatcherOptions {
   readonly writer: Writer;
   readonly pool: BufferPool;
   readonly clock: ClientClock;
+  /** Called when a batch is complete. It is not sent before this has resolved. */
+  readonly prepare: () => Promise<void>;
   /** After the `onStored` of a batch's pieces. */
   readonly onStored: () => void;
   readonly onFailure: (error: unknown) => void;
@@ -28,7 +30,7 @@ export interface BatcherOptions {
 class Batch {
   records: RecordBuffer | undefined;
   readonly edits: Edits = new Map();
-  readonly after = new Set<Promise<void>>();
+  readonly after: Promise<void>[] = [];
   readonly callbacks: (() => void)[] = [];
   /** Of its pieces. Where they share labels or keys, the batch is smaller. */
   bytes = 0;
@@ -87,7 +89,7 @@ export class Batcher {
       pool.give(records);
     }
     for (const [key, value] of edits) batch.edits.set(key, value);
-    for (const promise of after) batch.after.add(promise);
+    if (after !== undefined) batch.after.push(after);
     if (onStored !== undefined) batch.callbacks.push(onStored);
     batch.bytes += bytes;
     this.pendingBytes += bytes;
@@ -132,7 +134,9 @@ export class Batcher {
     this.#dueMs = Infinity;
     this.#sealedAtMs = this.#options.clock.monotonicMs();
     this.#sealedCount += 1;
-    this.#sending = Promise.all([this.#sending, ...batch.after]).then(() => void this.#send(batch));
+    this.#sending = Promise.all([this.#sending, this.#options.prepare(), ...batch.after]).then(
+      () => void this.#send(batch),
+    );
   }
 
   async #send(batch: Batch): Promise<void> {

@@ -105,7 +105,7 @@ function joinParts(hash: string, group: ReadonlyMap<string, Buffer>): Checkpoint
     if (!key.startsWith(prefix)) continue;
     const name = key.slice(prefix.length);
     const parts = [first];
-    for (let part; (part = group.get(`${hash}/${parts.length}/${name}`)) !== undefined; ) parts.push(part);
+    for (let part; (part = group.get(`${hash}/${parts.length}/${name}`)) !== undefined;) parts.push(part);
     checkpoint.set(name, parts.length === 1 ? first : Buffer.concat(parts));
   }
   return checkpoint;

@@ -70,7 +70,12 @@ export class Delivery implements SourceRegistry {
     return delivery;
   }
 
-  private constructor(options: DeliveryOptions, { clock, random }: DeliveryPorts, positions: Positions, ledger: Ledger) {
+  private constructor(
+    options: DeliveryOptions,
+    { clock, random }: DeliveryPorts,
+    positions: Positions,
+    ledger: Ledger,
+  ) {
     const { server, identity, logger } = options;
     const pool = new BufferPool();
     const laneCount = (): number => Math.max(1, [...this.#lanes.values()].filter(isInUse).length);
@@ -153,7 +158,8 @@ export class Delivery implements SourceRegistry {
       for (const lane of working()) lane.hurry();
       return !scheduler.isRunning && working().every(({ pendingBytes }) => pendingBytes === 0);
     };
-    const isAllRead = (): boolean => this.#waitingFeeds.size === 0 && !working().some((lane) => scheduler.isWanted(lane));
+    const isAllRead = (): boolean =>
+      this.#waitingFeeds.size === 0 && !working().some((lane) => scheduler.isWanted(lane));
     await this.#until(() => isAllStored() && (isAllRead() || working().length === 0), graceMs / 2);
     scheduler.stop();
     await this.#until(isAllStored, graceMs / 2);

@@ -152,7 +152,7 @@ export class Lane {
       this.#stored.add(recordCount, valueBytes, clock.wallMs());
       turn.onStored(recordCount);
     };
-    batcher.add({ records, edits, after: [positions.durable, recorded ?? positions.durable], isUrgent, onStored });
+    batcher.add({ records, edits, after: recorded, isUrgent, onStored });
     apply();
     entries.set(id, held);
     underWay.turns += 1;
@@ -167,7 +167,7 @@ export class Lane {
     const held = this.#session?.entries.get(id);
     if (held === undefined || positions.get(id)?.topic === this.topic) return;
     this.#session?.entries.delete(id);
-    this.#session?.batcher.add({ edits: held.change(undefined).edits, after: [positions.durable] });
+    this.#session?.batcher.add({ edits: held.change(undefined).edits });
   }
 
   status(): LaneStatus {
@@ -203,15 +203,21 @@ export class Lane {
     const { positions, pool, clock } = this.#parts;
     const sources = writer.saved && decodeEntries(writer.saved);
     positions.reconcile(this.topic, writer.life, sources);
-    const onFailure = (error: unknown): void => this.#fail(error);
-    const batcher = new Batcher({ writer, pool, clock, onStored: () => this.#batchStored(), onFailure });
+    const batcher = new Batcher({
+      writer,
+      pool,
+      clock,
+      prepare: () => positions.durable(),
+      onStored: () => this.#batchStored(),
+      onFailure: (error) => this.#fail(error),
+    });
     const entries = new Map(Array.from(sources ?? [], ([id, source]) => [id, source.entries]));
     this.#session = { writer, batcher, entries, pending: new Map() };
     this.#stream = writer.stream;
     this.isRefused = false;
     for (const id of entries.keys()) this.dropObsolete(id);
     // A problem is over only when something is stored: a topic may let a lane open and refuse its batches.
-    if (this.problem !== undefined) batcher.add({ edits: new Map(), after: [], isUrgent: true });
+    if (this.problem !== undefined) batcher.add({ edits: new Map(), isUrgent: true });
     this.#checkLater(this.#session);
   }
 
@@ -234,8 +240,7 @@ export class Lane {
       if (this.#session !== session) return;
       if (answer === false) return this.#fail(new Error('the topic or the producer has changed on the server'));
       if (answer !== true) this.#tell(answer);
-      else if (this.problem !== undefined || this.#idleChecks > idleChecksMax)
-        batcher.add({ edits: new Map(), after: [] });
+      else if (this.problem !== undefined || this.#idleChecks > idleChecksMax) batcher.add({ edits: new Map() });
     }
     this.#checkLater(session);
   }
@@ -256,7 +261,8 @@ export class Lane {
       return onRival(error);
     }
     // Only of an attempt to open: after a batch has failed, the checkpoint may still be readable.
-    this.isRefused = !wasOpen && (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'PERMISSION_DENIED'));
+    this.isRefused =
+      !wasOpen && (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'PERMISSION_DENIED'));
     if (this.users > 0 || !isLogboomError(error, 'STREAM_NOT_FOUND')) this.#tell(error);
     this.#failures += 1;
     this.#retryTimer = clock.setAwaitedTimer(withJitter(backoffMs(retryLimits, this.#failures), random()), () => {

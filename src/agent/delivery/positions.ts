@@ -45,8 +45,6 @@ const saveAfterMs = 5000;
 export const noCheckpoint: Checkpoint = new Map();
 
 export class Positions {
-  /** Resolves when what must be written first is written, or cannot be: a full disk does not stop collection. */
-  durable: Promise<void> = Promise.resolve();
   readonly #files: StateFiles;
   readonly #clock: Clock;
   readonly #problem: Problem;
@@ -55,6 +53,8 @@ export class Positions {
   /** Topics whose checkpoint this run has read. */
   readonly #readTopics = new Set<string>();
   #generation = 0;
+  #mustSave = false;
+  #saving: Promise<void> = Promise.resolve();
   #saveTimer: Timer | undefined;
 
   constructor(files: StateFiles, clock: Clock, logger: Logger) {
@@ -95,7 +95,8 @@ export class Positions {
 
   of(topic: string): Map<string, Checkpoint> {
     const checkpoints = new Map<string, Checkpoint>();
-    for (const [id, position] of this.#positions) if (position.topic === topic) checkpoints.set(id, position.acknowledged);
+    for (const [id, position] of this.#positions)
+      if (position.topic === topic) checkpoints.set(id, position.acknowledged);
     return checkpoints;
   }
 
@@ -107,7 +108,7 @@ export class Positions {
       // By the clock, so that it also rises over a lost state directory.
       const generation = Math.max(this.#generation + 1, Math.floor(this.#clock.wallMs()));
       position = this.#set(id, { topic, generation, origin, acknowledged: origin });
-      this.#saveNow();
+      this.#saveBeforeSending();
     }
     position.isClaimed = true;
     return position;
@@ -119,7 +120,7 @@ export class Positions {
   }
 
   forget(id: string): void {
-    if (this.#positions.delete(id)) this.#saveNow();
+    if (this.#positions.delete(id)) this.#saveBeforeSending();
   }
 
   /**
@@ -143,12 +144,19 @@ export class Positions {
     // Later on, a source that only the server has is one that this run has forgotten.
     if (stored !== undefined && !this.#readTopics.has(topic)) this.#adopt(topic, stored);
     this.#readTopics.add(topic);
-    this.#saveNow();
+    this.#saveBeforeSending();
+  }
+
+  /** Resolves when what must be written first is written, or cannot be: a full disk does not stop collection. */
+  durable(): Promise<void> {
+    if (this.#mustSave) this.#saving = this.#save();
+    this.#mustSave = false;
+    return this.#saving;
   }
 
   close(): Promise<void> {
-    if (this.#saveTimer !== undefined) this.#saveNow();
-    return this.durable;
+    this.#mustSave ||= this.#saveTimer !== undefined;
+    return this.durable();
   }
 
   /** For when the file was lost, or could not be written. */
@@ -168,11 +176,15 @@ export class Positions {
   }
 
   #saveLater(): void {
-    this.#saveTimer ??= this.#clock.setTimer(saveAfterMs, () => void this.#save());
+    this.#saveTimer ??= this.#clock.setTimer(saveAfterMs, () => {
+      this.#mustSave = true;
+      void this.durable();
+    });
   }
 
-  #saveNow(): void {
-    this.durable = this.#save();
+  #saveBeforeSending(): void {
+    this.#mustSave = true;
+    this.#saveLater();
   }
 
   readonly #save = groupCommit(async () => {
@@ -189,7 +201,9 @@ export class Positions {
       await this.#files.replace(fileName, `${JSON.stringify(content)}\n`);
       this.#problem.clear();
     } catch (error) {
-      this.#problem.set(`${messageOf(error)}. Collection goes on: check the space and the rights of the state directory`);
+      this.#problem.set(
+        `${messageOf(error)}. Collection goes on: check the space and the rights of the state directory`,
+      );
     }
   });
 }

@@ -90,7 +90,7 @@ export class RecordBuffer {
   addAll(other: RecordBuffer): void {
     const numbers = [0, ...other.#sets.map((set) => this.numberOf(set))];
     const from = other.#buffer;
-    for (let at = 0; at < other.bytes; ) {
+    for (let at = 0; at < other.bytes;) {
       const isRecord = from[at] === recordTag;
       const start = skipVarint(from, at + 1, other.bytes);
       at = start + readVarint32(from, at + 1, other.bytes);

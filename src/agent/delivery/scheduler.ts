@@ -98,7 +98,7 @@ export class Scheduler {
       return;
     }
     const quotaBytes = Math.min(quotaBytesMax, this.#shareBytes() / 4, this.#caps.turnBytesMax);
-    for (let taker; this.#runningCount < turnsMax && (taker = this.#next()) !== undefined; ) {
+    for (let taker; this.#runningCount < turnsMax && (taker = this.#next()) !== undefined;) {
       const turn = taker.takeTurn(quotaBytes);
       if (turn !== undefined) void this.#watch(taker, turn);
     }

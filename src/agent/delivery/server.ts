@@ -92,7 +92,12 @@ export function serverOf(client: LogboomClient): Server {
   };
 }
 
-async function lifeOf(client: LogboomClient, topic: string, mayCreate: boolean, signal: AbortSignal): Promise<TopicLife> {
+async function lifeOf(
+  client: LogboomClient,
+  topic: string,
+  mayCreate: boolean,
+  signal: AbortSignal,
+): Promise<TopicLife> {
   const { createdMs, epoch } = await client.streams.get(topic, { signal }).catch(async (error: unknown) => {
     if (!mayCreate || !isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     await client.topics.ensure(topic, { signal });

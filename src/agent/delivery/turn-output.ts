@@ -115,7 +115,12 @@ export class TurnOutput implements RecordOutput {
   #cutDown(labels: Labels, valueBytes: number): number {
     const keptBytes = Math.max(0, Math.min(valueBytes, this.#limits.recordBytes - recordFramingBytes));
     const bytes = valueBytes - keptBytes + this.#stagedBytes;
-    this.loss({ labels, cause: 'cut', bytes, detail: "the record was beyond the server's limits, and has no attributes" });
+    this.loss({
+      labels,
+      cause: 'cut',
+      bytes,
+      detail: "the record was beyond the server's limits, and has no attributes",
+    });
     this.#stagedBytes = 0;
     return keptBytes;
   }

@@ -147,7 +147,11 @@ export class Ledger implements Source {
   #append(fields: { readonly cause: string; readonly [name: string]: unknown }): void {
     this.#number += 1;
     const id = `${this.#run}-${this.#number}`;
-    this.#spool.add({ id, cause: fields.cause, line: JSON.stringify({ ...fields, agent: this.#options.identity, id }) });
+    this.#spool.add({
+      id,
+      cause: fields.cause,
+      line: JSON.stringify({ ...fields, agent: this.#options.identity, id }),
+    });
   }
 
   #endOverflow(): void {

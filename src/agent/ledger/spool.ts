@@ -115,7 +115,9 @@ export class Spool {
 
   #failed(error: unknown): undefined {
     this.#mustReplace = true;
-    this.problem.set(`${messageOf(error)}. Entries wait in memory: check the space and the rights of the state directory`);
+    this.problem.set(
+      `${messageOf(error)}. Entries wait in memory: check the space and the rights of the state directory`,
+    );
   }
 }
 
