@@ -9,6 +9,8 @@ export const invariants = {
     'A replica campaigns only when it has applied every configuration change that it knows to be committed: otherwise it counts votes of the wrong voters.',
   'campaigns-with-consent':
     'Only a voter campaigns, and only after a quorum has granted its pre-vote, or its leader has told it to.',
+  'checkpoints-match-records':
+    'Whoever takes over a producer reads the checkpoint of exactly its stored records, with every acknowledged change; nothing of an earlier run is stored after that.',
   'clients-are-answered-as-documented':
     'A client gets no error that the documentation does not name for its situation.',
   'histories-are-decided':

@@ -47,6 +47,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   'peer-state-of-another-lsn': 'bootstrap',
   'rebuilt-replica-keeps-its-id': 'bootstrap',
   'removed-leader-counts-itself': 'churn',
+  'repeat-changes-the-checkpoint': 'cluster',
   'replicas-move-at-once': 'cluster',
   'rotten-value-archived': 'bootstrap',
   'shards-counted-before-they-exist': 'cluster',
@@ -83,6 +84,7 @@ const provenBy: Readonly<Record<string, string>> = {
   'retention-switches-the-index-on': 'index-stays-as-switched',
   'labels-left-out-for-old-readers': 'labels-are-kept',
   'labels-of-the-first-record': 'labels-are-kept',
+  'repeat-changes-the-checkpoint': 'checkpoints-match-records',
   'fenced-producer-appends': 'fences-hold',
   'fencing-token-is-optional': 'fences-hold',
 };

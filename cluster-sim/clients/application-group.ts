@@ -12,6 +12,7 @@ import {
   streamsOf,
   WritingApplication,
 } from './applications.js';
+import { CheckpointBook, checkpointedStream, CheckpointKeeper } from './checkpoint-keepers.js';
 import { ClosingTopicKeeper, sharedTopic, TopicKeeper } from './topic-applications.js';
 
 export class ApplicationGroup {
@@ -45,8 +46,10 @@ export class ApplicationGroup {
     const book = new TopicBook(cluster.verdict);
     const ofTopic = (): ApplicationParts => ({ cluster, books, id: (id += 1), stream: sharedTopic, isRunning });
     const keepers = [new TopicKeeper(ofTopic(), book), new TopicKeeper(ofTopic(), book)];
-    this.#working = [...writers, ...others, ...readers, ...keepers];
     this.#closing = [...closing, new ClosingTopicKeeper(ofTopic(), book)];
+    const checkpoints = new CheckpointBook();
+    const rivals = [1, 2].map(() => new CheckpointKeeper({ ...ofTopic(), stream: checkpointedStream }, checkpoints));
+    this.#working = [...writers, ...others, ...readers, ...keepers, ...rivals];
     this.#applications = id;
   }
 

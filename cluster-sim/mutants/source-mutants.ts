@@ -173,7 +173,9 @@ export const sourceMutants = {
   },
   'fencing-token-is-optional': {
     description: 'an append that names no fencing token passes the fence',
-    patches: [replace(append, "(command.fencingToken ?? '')", '(command.fencingToken ?? stream.fencingToken)')],
+    patches: [
+      replace('src/streams/commands/apply-context.ts', "fencingToken = ''", 'fencingToken = stream.fencingToken'),
+    ],
   },
   'fencing-token-replaced-blindly': {
     description: 'a fencing token is replaced although it is not the expected one',
@@ -244,6 +246,16 @@ export const sourceMutants = {
   'retention-switches-the-index-on': {
     description: 'an update that says nothing of the search index switches it on',
     patches: [after('src/streams/commands/stream-config.ts', 'change.indexDisabled ?? ', 'false ?? ')],
+  },
+  'repeat-changes-the-checkpoint': {
+    description: 'a change without records that is sent again puts its entries over newer ones',
+    patches: [
+      before(
+        'src/streams/commands/update-producer.ts',
+        'return { ...done, repeated: true };',
+        'changeCheckpoint(stream.id, producer, { ...change, version: producer.checkpoint.version + 1 }, context);',
+      ),
+    ],
   },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 

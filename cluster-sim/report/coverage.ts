@@ -126,6 +126,7 @@ const everySnapshots = [
 /** What a range of the whole server must have met. */
 const everyMembership = [
   'batches deleted physically',
+  'checkpoints taken over',
   'clusters whose feature level rose',
   'drains taken back',
   'leaders cut off after their election',

@@ -13,7 +13,7 @@ import { chooseShard } from './append/shard-choice.js';
 import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
 import { TopicAppender } from './append/topic-appender.js';
 import { shardName } from '../base/shards.js';
-import { Checkpoints, epochStep, requireCheckpoints } from './admin/checkpoints.js';
+import { Checkpoints, requireCheckpoints } from './admin/checkpoints.js';
 import type { CheckpointWriter } from './append/checkpoint-writer.js';
 import { Cluster } from './admin/cluster.js';
 import type { Limits } from './admin/cluster.js';
@@ -114,6 +114,9 @@ const defaultAppenderLimits: AppenderLimits = {
 const limitsAgeMsMax = 60_000;
 
 const defaultAddress = '127.0.0.1:7400';
+
+/** Producers that take over at the same time must not get the same epoch: neither would fence the other. */
+const epochStepMax = 1000;
 
 /**
  * A client of a Logboom cluster. Connects when it is first used. All calls take an `AbortSignal` and a deadline, and retry
@@ -225,8 +228,8 @@ export class LogboomClient {
     if (signal?.aborted) throw abortError(signal);
     if (this.#isClosing) throw new ClientError('CLOSED', 'the client is closed');
     const limits = appenderLimits(options, serverLimits);
-    const step = wanted?.takeOver ? epochStep(this.#connection.options.random()) : 0;
-    const epoch = wanted?.epoch ?? state.epoch + step;
+    const epochStep = wanted?.takeOver ? 1 + Math.floor(this.#connection.options.random() * epochStepMax) : 0;
+    const epoch = wanted?.epoch ?? state.epoch + epochStep;
     const appender: Appender = new Appender({
       calls: this.#sessionCalls,
       compressor: this.#compressor,

@@ -48,8 +48,8 @@ interface CheckpointsSetup {
   readonly writers: Set<CheckpointWriter>;
 }
 
-/** Producers that take over at the same time must not get the same epoch: neither would fence the other. */
-export const epochStep = (random: number): number => 1 + Math.floor(random * 1000);
+/** Two that take over at the same time must not draw the same epoch. Epochs last for billions of such steps. */
+const epochStepMax = 2 ** 20;
 
 /**
  * The checkpoints of producers; `client.checkpoints`. A checkpoint is a map that changes atomically with its producer's appends.
@@ -95,7 +95,7 @@ export class Checkpoints {
     await this.#limits(options);
     const how = { ...bounds(options), stream, idempotent: true };
     const before = await this.#connection.unary(methods.GetProducer, { stream, producerId }, how);
-    const epoch = before.epoch + epochStep(this.#connection.options.random());
+    const epoch = before.epoch + 1 + Math.floor(this.#connection.options.random() * epochStepMax);
     const { fencingToken, expectedEpoch = before.streamEpoch } = options;
     await this.#connection.unary(
       methods.FenceProducer,
