@@ -32,11 +32,13 @@ export interface GenerationRecord {
   mayHaveHole?: boolean | undefined;
   /** A copy of the beginning of that generation; its lines are read there. */
   copyOf?: number | undefined;
+  /** Another tracker had the file first, under another name, and reads it. */
+  owner?: { readonly source: string; readonly id: number } | undefined;
 }
 
 /** Where reading begins in a file that is new to the tracker. */
 export type NewRecord = Pick<GenerationRecord, 'position'> &
-  Partial<Pick<GenerationRecord, 'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'finishedStamp'>>;
+  Partial<Pick<GenerationRecord, 'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'owner' | 'finishedStamp'>>;
 
 /** One content of a log, from its first byte until rotation ends it, through renames, copies and compression. */
 export interface Generation {

@@ -1,13 +1,27 @@
-import { open } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import { compressionOf, decompressed, headBytes, isSupported } from './content/compression.js';
 import { ContentError } from './content/content-error.js';
+import { isUtf16le } from './content/encoding.js';
 import { edgeBytes, extended, fingerprintOf, fits, hashOf, noEdges } from './fingerprint.js';
 import type { Edges, Fingerprint } from './fingerprint.js';
+import { contentEnd, lengthWithoutNuls } from './padding.js';
 import { factsOf } from './paths.js';
 import type { FileFacts } from './paths.js';
 
 const chunkBytes = 512 * 1024;
+
+export interface LogFileOptions {
+  readonly mayDecompress: boolean;
+  /** NULs at the end of the file are no content. In UTF-16 one may be, so the encoding matters. */
+  readonly padding?: { readonly encoding: string | undefined };
+}
+
+/** The beginning and the end of a file, as `grow` has read them. */
+interface Growth {
+  readonly head: Buffer;
+  readonly offset: number;
+  readonly bytes: Buffer;
+}
 
 /** An open file, seen as its content: offsets count decompressed bytes. It stays readable when it is renamed or deleted. */
 export class LogFile {
@@ -19,14 +33,18 @@ export class LogFile {
   /** The end of the content at the last `refresh`. Of an archive only its beginning, which is cheap to get. */
   seen: Fingerprint = fingerprintOf(noEdges);
   readonly #handle: FileHandle;
-  readonly #mayDecompress: boolean;
+  readonly #options: LogFileOptions;
+  /** With its padding. */
+  #fileBytes = 0;
+  #growth: Growth | undefined;
   /** By the offset that was asked for, because each costs a pass over the archive. */
   readonly #archiveEdges = new Map<number, Edges>();
   #rememberedOffset = -1;
   #changeSeenAtMs = 0;
 
-  static async open(path: string, mayDecompress: boolean): Promise<LogFile> {
-    const file = new LogFile(await open(path, 'r'), mayDecompress);
+  /** Takes the handle over, also when it fails. */
+  static async of(handle: FileHandle, options: LogFileOptions): Promise<LogFile> {
+    const file = new LogFile(handle, options);
     try {
       await file.refresh();
       return file;
@@ -36,24 +54,67 @@ export class LogFile {
     }
   }
 
-  private constructor(handle: FileHandle, mayDecompress: boolean) {
+  private constructor(handle: FileHandle, options: LogFileOptions) {
     this.#handle = handle;
-    this.#mayDecompress = mayDecompress;
+    this.#options = options;
   }
 
   async refresh(): Promise<void> {
     const before = this.facts as FileFacts | undefined;
-    this.facts = factsOf(await this.#handle.stat({ bigint: true }));
-    if (before?.changedNs !== this.facts.changedNs) this.#changeSeenAtMs = performance.now();
+    const formerEnd = this.isPadded ? before?.bytes : undefined;
+    this.#growth = undefined;
+    this.#setFacts(factsOf(await this.#handle.stat({ bigint: true })));
     if (before?.stamp === this.facts.stamp && this.isCompressed) return;
     this.#archiveEdges.clear();
-    const compression = this.#mayDecompress ? compressionOf(await this.#read(0, headBytes)) : undefined;
+    const head = await this.#read(0, headBytes);
+    const compression = this.#options.mayDecompress ? compressionOf(head) : undefined;
     this.isCompressed = compression !== undefined;
     this.isOpaque = compression !== undefined && !isSupported(compression);
+    if (this.#options.padding && !this.isCompressed) {
+      const end = await contentEnd((offset, length) => this.#read(offset, length), this.#fileBytes, formerEnd);
+      this.facts = { ...this.facts, bytes: Math.min(this.#fileBytes, this.#atCharacter(end, head)) };
+    }
     const edges = await (this.isCompressed ? this.#edgesOfArchive(edgeBytes) : this.edgesAt(this.facts.bytes));
     // It was truncated just now, or claims a size that it does not have, as files of /sys do.
     if (!edges) this.facts = { ...this.facts, bytes: 0 };
     this.seen = fingerprintOf(edges ?? noEdges);
+  }
+
+  /**
+   * A cheap `refresh` for a file to which a little was appended. False, and nothing is changed, when anything else has happened.
+   * Until `dropGrowth` the new bytes are read from memory.
+   */
+  async grow(): Promise<boolean> {
+    const { seen } = this;
+    if (this.isCompressed || this.isPadded || seen.offset < headBytes) return false;
+    this.#growth = undefined;
+    const facts = factsOf(await this.#handle.stat({ bigint: true }));
+    if (facts.isDeleted || facts.bytes < seen.offset || facts.bytes > seen.offset + chunkBytes) return false;
+    const offset = Math.max(0, seen.offset - edgeBytes);
+    const bytes = await this.#read(offset, facts.bytes - offset);
+    const head = offset === 0 ? bytes.subarray(0, edgeBytes) : await this.#read(0, edgeBytes);
+    if (this.#atCharacter(offset + lengthWithoutNuls(bytes), head) !== facts.bytes) return false;
+    const tail = bytes.subarray(0, seen.offset - offset);
+    if (!fits({ offset: seen.offset, head: head.subarray(0, seen.offset), tail }, seen)) return false;
+    this.#setFacts(facts);
+    const headHash = seen.offset >= edgeBytes ? seen.head : hashOf(head);
+    this.seen = { offset: facts.bytes, head: headHash, tail: hashOf(bytes.subarray(-edgeBytes)) };
+    this.#growth = { head, offset, bytes };
+    return true;
+  }
+
+  dropGrowth(): void {
+    this.#growth = undefined;
+  }
+
+  get isPadded(): boolean {
+    return this.#options.padding !== undefined && this.#fileBytes > 0 && this.facts.bytes < this.#fileBytes;
+  }
+
+  /** Whether it was written since the last `refresh`. Writes into padding may leave no other sign than the bytes. */
+  async hasChanged(): Promise<boolean> {
+    if (factsOf(await this.#handle.stat({ bigint: true })).stamp !== this.facts.stamp) return true;
+    return this.isPadded && lengthWithoutNuls(await this.#read(this.facts.bytes, 2)) > 0;
   }
 
   /** For how long it has been neither written nor renamed. Our own clock counts too, as a file server's may be ahead. */
@@ -63,10 +124,17 @@ export class LogFile {
 
   /** Whether this is the content that the fingerprint was taken of, or a continuation of it. */
   async has(fingerprint: Fingerprint): Promise<boolean> {
+    if (this.#growth && fingerprint === this.seen) return true;
     if (this.isCompressed && fingerprint.offset > edgeBytes) {
       if (hashOf(await this.head()) !== fingerprint.head) return false;
     }
     return fits(await this.edgesAt(fingerprint.offset), fingerprint);
+  }
+
+  /** The same as `has`, without hashing. */
+  async hasEdges({ offset, head, tail }: Edges): Promise<boolean> {
+    const edges = await this.edgesAt(offset);
+    return edges !== undefined && edges.head.equals(head) && edges.tail.equals(tail);
   }
 
   async head(): Promise<Buffer> {
@@ -106,6 +174,7 @@ export class LogFile {
 
   /** Whether nothing lies behind what was read, not even bytes that were written since `refresh`. */
   async endsAt(offset: number): Promise<boolean> {
+    if (this.isPadded) return this.facts.bytes === offset && !(await this.hasChanged());
     return this.isCompressed || (await this.#handle.stat()).size === offset;
   }
 
@@ -121,6 +190,17 @@ export class LogFile {
 
   close(): Promise<void> {
     return this.#handle.close();
+  }
+
+  #setFacts(facts: FileFacts): void {
+    if ((this.facts as FileFacts | undefined)?.changedNs !== facts.changedNs) this.#changeSeenAtMs = performance.now();
+    this.facts = facts;
+    this.#fileBytes = facts.bytes;
+  }
+
+  /** The end of the character whose last byte that is not NUL lies before `end`. */
+  #atCharacter(end: number, head: Buffer): number {
+    return end % 2 === 1 && isUtf16le(head, this.#options.padding?.encoding) ? end + 1 : end;
   }
 
   async *#rawChunks(from: number): AsyncGenerator<Buffer, void> {
@@ -151,6 +231,10 @@ export class LogFile {
   }
 
   async #read(offset: number, length: number): Promise<Buffer> {
+    const growth = this.#growth;
+    if (growth && offset >= growth.offset && offset + length <= growth.offset + growth.bytes.length)
+      return growth.bytes.subarray(offset - growth.offset, offset - growth.offset + length);
+    if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
     const { buffer, bytesRead } = await this.#handle.read(Buffer.allocUnsafe(length), 0, length, offset);
     return buffer.subarray(0, bytesRead);
   }

@@ -1,7 +1,8 @@
 /** Which files belong to the paths that were given: the files themselves, and what rotation has made of them. */
 import type { BigIntStats } from 'node:fs';
-import { readdir, readlink, realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { hostFiles } from './file-system.js';
+import type { FileSystem } from './file-system.js';
 
 /** What the file system says about a file. */
 export interface FileFacts {
@@ -27,6 +28,8 @@ export interface Entry extends FileFacts {
   readonly isLive: boolean;
   /** Its place among the given paths; undefined for a rotated file that was only found. */
   readonly givenIndex: number | undefined;
+  /** Its name belongs to another tracker. It may hold a known generation, but begins none. */
+  readonly isLent?: boolean;
 }
 
 /** A file or directory that is there and cannot be read. */
@@ -34,6 +37,8 @@ export interface Obstacle {
   readonly source: string;
   readonly path: string;
   readonly error: Error;
+  /** Of a file that was found and cannot be opened. */
+  readonly entry?: Entry;
 }
 
 export interface Listing {
@@ -50,11 +55,25 @@ const rotatedInfix = /^(\.\d{1,3}|[._-]\d{4}-?\d\d-?\d\d[\dTZ._:-]*)$/;
 
 function isRotatedName(name: string, liveName: string): boolean {
   if (name === liveName) return false;
-  const plain = name.replace(archiveSuffix, '');
+  const plain = withoutArchiveSuffix(name);
   if (plain.startsWith(liveName) && rotatedSuffix.test(plain.slice(liveName.length))) return true;
   const { name: stem, ext } = path.parse(liveName);
   if (ext === '' || !plain.startsWith(stem) || !plain.endsWith(ext)) return false;
   return rotatedInfix.test(plain.slice(stem.length, -ext.length));
+}
+
+/** The names of which this one may be a rotation, shortest first. */
+export function liveNamesOf(name: string): string[] {
+  const plain = withoutArchiveSuffix(name);
+  const ext = path.extname(plain);
+  const names = new Set([plain]);
+  for (const { index } of plain.matchAll(/[._-](?=\d|old$)/g))
+    names.add(plain.slice(0, index)).add(plain.slice(0, index) + ext);
+  return [...names].filter((live) => live !== '' && isRotatedName(name, live)).sort((a, b) => a.length - b.length);
+}
+
+export function withoutArchiveSuffix(name: string): string {
+  return name.replace(archiveSuffix, '');
 }
 
 /** Each path, absolute, with its source: of `app.log.1` given together with `app.log` that is `app.log`, otherwise the path itself. */
@@ -89,8 +108,28 @@ export function isAbsence(error: unknown): boolean {
   return code === 'ENOENT' || code === 'ENOTDIR';
 }
 
+/** The names in a directory that rotation may have made of `liveName`. */
+export type RotatedNames = (directory: string, liveName: string) => Promise<readonly string[]>;
+
+/** Reads each directory once. */
+function rotatedNamesIn(files: FileSystem): RotatedNames {
+  const directories = new Map<string, Promise<string[]>>();
+  return async (directory, liveName) => {
+    const names = directories.get(directory) ?? files.readdir(directory);
+    directories.set(
+      directory,
+      names.catch(() => []),
+    );
+    return (await names).filter((name) => isRotatedName(name, liveName));
+  };
+}
+
 /** @param sources the source of each given path, in order */
-export async function listFiles(sources: ReadonlyMap<string, string>): Promise<Listing> {
+export async function listFiles(
+  sources: ReadonlyMap<string, string>,
+  files = hostFiles,
+  rotatedNames = rotatedNamesIn(files),
+): Promise<Listing> {
   const obstacles: Obstacle[] = [];
   const attempt = <Result>(source: string, at: string, action: Promise<Result>): Promise<Result | undefined> =>
     action.catch((error: Error) => {
@@ -98,8 +137,8 @@ export async function listFiles(sources: ReadonlyMap<string, string>): Promise<L
       return undefined;
     });
   const entryAt = async (source: string, at: string, givenIndex?: number): Promise<Entry | undefined> => {
-    const real = await attempt(source, at, realpath(at));
-    const stats = real === undefined ? undefined : await attempt(source, at, stat(real, { bigint: true }));
+    const real = await attempt(source, at, files.realpath(at));
+    const stats = real === undefined ? undefined : await attempt(source, at, files.stat(real));
     if (real === undefined || stats === undefined) return undefined;
     if (stats.isFile()) return { ...factsOf(stats), path: real, source, isLive: at === source, givenIndex };
     if (givenIndex !== undefined) obstacles.push({ source, path: at, error: new Error('it is not a regular file') });
@@ -107,17 +146,14 @@ export async function listFiles(sources: ReadonlyMap<string, string>): Promise<L
   };
 
   const given = await Promise.all([...sources].map(([at, source], index) => entryAt(source, at, index)));
-  const directories = new Map<string, string[]>();
   const rotated: (Entry | undefined)[] = [];
   for (const source of new Set(sources.values()))
-    for (const live of await linkedPaths(source)) {
+    for (const live of await linkedPaths(source, files)) {
       const directory = path.dirname(live);
-      const names = directories.get(directory) ?? (await attempt(source, directory, readdir(directory))) ?? [];
-      directories.set(directory, names);
-      const found = new Set(names.filter((name) => isRotatedName(name, path.basename(live))));
+      const found = new Set(await attempt(source, directory, rotatedNames(directory, path.basename(live))));
       for (const name of found) {
         // An archive is incomplete until its original is removed.
-        const original = name.replace(archiveSuffix, '');
+        const original = withoutArchiveSuffix(name);
         if (original === name || !found.has(original)) rotated.push(await entryAt(source, path.join(directory, name)));
       }
     }
@@ -143,21 +179,21 @@ export async function historyOf(paths: readonly string[]): Promise<History> {
 
 /** A file that was renamed within its directory to a name that says nothing. */
 export async function findByInode(directory: string, inode: string): Promise<string | undefined> {
-  for (const name of await readdir(directory).catch(() => [])) {
+  for (const name of await hostFiles.readdir(directory).catch(() => [])) {
     const at = path.join(directory, name);
-    const stats = await stat(at, { bigint: true }).catch(() => undefined);
+    const stats = await hostFiles.stat(at).catch(() => undefined);
     if (stats?.isFile() && factsOf(stats).inode === inode) return at;
   }
   return undefined;
 }
 
 /** A path, and where its symbolic links lead: rotation may happen at either end, also while the last one dangles. */
-async function linkedPaths(source: string): Promise<string[]> {
+async function linkedPaths(source: string, files: FileSystem): Promise<string[]> {
   const paths = [source];
   for (let at = source; paths.length < 8; paths.push(at)) {
-    const target = await readlink(at).catch(() => undefined);
+    const target = await files.readlink(at).catch(() => undefined);
     if (target === undefined) break;
-    at = path.resolve(await realpath(path.dirname(at)).catch(() => path.dirname(at)), target);
+    at = path.resolve(await files.realpath(path.dirname(at)).catch(() => path.dirname(at)), target);
   }
   return paths;
 }

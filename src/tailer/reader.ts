@@ -1,7 +1,7 @@
 import { LineReader } from './content/line-reader.js';
 import type { LineReaderOptions } from './content/line-reader.js';
 import { trailAt } from './edits.js';
-import { extended, fingerprintOf, fits } from './fingerprint.js';
+import { extended, fingerprintOf, fits, noEdges } from './fingerprint.js';
 import type { Edges } from './fingerprint.js';
 import type { GenerationRecord } from './generation.js';
 import type { LogFile } from './log-file.js';
@@ -12,6 +12,11 @@ export interface LineConsumer {
   take(line: LineReader, record: GenerationRecord): void;
 }
 
+export interface ReaderOptions extends LineReaderOptions {
+  /** The caller renews the trail of a live file, which costs too much to do at every read of many files. */
+  readonly leavesTrail?: boolean;
+}
+
 /** `stale`: the file has changed under the reader, which is of no more use. */
 export type ReadOutcome = 'end' | 'full' | 'stale';
 
@@ -19,7 +24,7 @@ export type ReadOutcome = 'end' | 'full' | 'stale';
 export class GenerationReader {
   readonly file: LogFile;
   readonly #record: GenerationRecord;
-  readonly #options: LineReaderOptions;
+  readonly #options: ReaderOptions;
   #lines: LineReader | undefined;
   #chunks: AsyncGenerator<Buffer, void> | undefined;
   #chunk: Buffer = Buffer.alloc(0);
@@ -34,13 +39,13 @@ export class GenerationReader {
   static async open(
     file: LogFile,
     record: GenerationRecord,
-    options: LineReaderOptions,
+    options: ReaderOptions,
   ): Promise<GenerationReader | undefined> {
     const edges = await file.edgesAt(record.position.offset);
     return fits(edges, record.position) ? new GenerationReader(file, record, options, edges) : undefined;
   }
 
-  private constructor(file: LogFile, record: GenerationRecord, options: LineReaderOptions, edges: Edges) {
+  private constructor(file: LogFile, record: GenerationRecord, options: ReaderOptions, edges: Edges) {
     this.file = file;
     this.#record = record;
     this.#options = options;
@@ -76,6 +81,9 @@ export class GenerationReader {
         this.#push(chunk);
       }
       this.#chunks = undefined;
+      // A reader may wait long for the end of a line, and must not keep a whole chunk meanwhile.
+      [this.#before, this.#chunk] = [this.#behind, noEdges.tail];
+      this.#lines?.release();
       if (endsLine && this.incompleteBytes > 0 && (await this.file.endsAt(this.#behind.offset)))
         if (this.#lines?.finish()) {
           this.#take(consumer, this.#lines);
@@ -84,7 +92,7 @@ export class GenerationReader {
       return 'end';
     } finally {
       this.#savePosition();
-      if (record.position !== start && record.state === 'live')
+      if (record.position !== start && record.state === 'live' && !this.#options.leavesTrail)
         record.trail = await trailAt(this.file, record.position);
     }
   }
@@ -126,6 +134,6 @@ export class GenerationReader {
 
   async #isUnchanged(): Promise<boolean> {
     const { file } = this;
-    return file.isCompressed || ((await file.has(file.seen)) && file.has(fingerprintOf(this.#behind)));
+    return file.isCompressed || ((await file.has(file.seen)) && file.hasEdges(this.#behind));
   }
 }

@@ -3,21 +3,21 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Batch } from './batch.js';
 import type { Checkpoints } from './checkpoints.js';
-import { ContentError } from './content/content-error.js';
+import type { ContentError } from './content/content-error.js';
 import type { LineReader, LineReaderOptions } from './content/line-reader.js';
 import { batchBytes, Delivery, partsMax } from './delivery.js';
 import type { TailerEvent } from './events.js';
 import type { Generation, GenerationRecord } from './generation.js';
 import { sourcesOf } from './paths.js';
 import type { History } from './paths.js';
-import { GenerationReader } from './reader.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
+import { Reading } from './reading.js';
 import type { Sink } from './sink.js';
 import { StoredLines } from './stored-lines.js';
 import { Tracker } from './tracker.js';
 import type { TrackedFiles } from './tracker.js';
 
-export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax'> {
+export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax' | 'skipsHoles'> {
   readonly paths: readonly string[];
   /** Which rotated files are passed over when a path is new. Default: all that are there at the start. */
   readonly history?: History;
@@ -89,8 +89,7 @@ class Run implements LineConsumer {
   readonly #lastLiveIndex: number;
   readonly #delivery: Delivery;
   readonly #totals: TailerTotals;
-  readonly #readers = new WeakMap<Generation, GenerationReader>();
-  readonly #waitingSinceMs = new WeakMap<Generation, number>();
+  readonly #reading: Reading;
   #tracker: Tracker;
   #sending: Promise<void> = Promise.resolve();
   #batchBytes = 0;
@@ -105,6 +104,20 @@ class Run implements LineConsumer {
     this.#delivery = delivery;
     this.#totals = totals;
     this.#tracker = this.#newTracker(undefined);
+    const { sink, encoding, binary, halfLineMs = 5000, follow, onEvent, contentFailure } = options;
+    this.#reading = new Reading({
+      lineBytesMax: sink.lineBytesMax,
+      encoding,
+      binary,
+      halfLineMs,
+      isComplete: (generation) => this.#isGivenAsComplete(generation),
+      onPassed: (bytes) => (totals.readBytes += bytes),
+      onDamage: (loss, { entry, record }, error) => {
+        if (!follow && entry?.givenIndex !== undefined)
+          throw contentFailure?.(error, record.path, record.lines) ?? error;
+        onEvent(loss);
+      },
+    });
   }
 
   get isFull(): boolean {
@@ -145,7 +158,7 @@ class Run implements LineConsumer {
       let outcome: ReadOutcome | 'waiting';
       try {
         await this.#scan();
-        outcome = await this.#readAll();
+        outcome = await this.#reading.readAll(this.#tracker, this);
       } catch (error) {
         await this.#settle();
         throw error;
@@ -161,7 +174,7 @@ class Run implements LineConsumer {
     }
     await this.#settle();
     for (const generation of this.#tracker.readable())
-      if (generation.entry) this.#totals.leftBytes += this.#readers.get(generation)?.incompleteBytes ?? 0;
+      if (generation.entry) this.#totals.leftBytes += this.#reading.incompleteBytes(generation);
     // Rotated files that cannot be read may hold lines, which the exit code must not hide.
     const obstacle = this.#tracker.obstacles.find(
       ({ error }) => (error as NodeJS.ErrnoException).syscall !== 'scandir',
@@ -176,7 +189,7 @@ class Run implements LineConsumer {
 
   #newTracker(saved: TrackedFiles | undefined): Tracker {
     const { binary, history, lingerMs = 30_000, onEvent } = this.#options;
-    return new Tracker({ paths: this.#paths, history, decompress: !binary, lingerMs, onEvent }, saved);
+    return new Tracker({ paths: this.#paths, history, decompress: !binary, lingerMs, onEvent: (event) => onEvent(event) }, saved);
   }
 
   async #scan(): Promise<void> {
@@ -201,7 +214,7 @@ class Run implements LineConsumer {
     await this.#scan();
     for (const generation of this.#tracker.readable())
       // A last line without a line feed that is stored already is compared too.
-      if (!consumer.isFull && (await this.#read(generation, consumer, true)) === 'stale') break;
+      if (!consumer.isFull && (await this.#reading.read(generation, consumer, true)) === 'stale') break;
     // Positions that are not proved must not reach a checkpoint.
     this.#isProved = stored.isPassed;
     if (stored.isPassed) this.#totals.skipped = stored.count;
@@ -213,58 +226,11 @@ class Run implements LineConsumer {
     return this.#options.judgeLine(line, file, lines + 1);
   }
 
-  async #readAll(): Promise<ReadOutcome | 'waiting'> {
-    const { follow, isComplete = false, halfLineMs = 5000 } = this.#options;
-    // Their newer files wait too, which keeps the order of the lines.
-    const waitingSources = new Set<string>();
-    for (const generation of this.#tracker.readable()) {
-      const { record, entry, file } = generation;
-      if (!file || waitingSources.has(record.source)) continue;
-      const givenIndex = entry?.givenIndex;
-      const isLast = givenIndex === this.#paths.length - 1 || givenIndex === this.#lastLiveIndex;
-      const isGivenAsComplete = !follow && givenIndex !== undefined && (isComplete || !isLast);
-      const isSuperseded = this.#tracker.isSuperseded(generation);
-      // The writer of a file that was rotated a moment ago may still finish its line.
-      const endsLine = file.isCompressed || isGivenAsComplete || (isSuperseded && file.quietMs >= halfLineMs);
-      const outcome = await this.#read(generation, this, endsLine);
-      if (outcome !== 'end') return outcome;
-      if (!isSuperseded || !this.#readers.get(generation)?.incompleteBytes) continue;
-      // Not for longer, because a writer that goes on with the old file may never stop at the end of a line.
-      const sinceMs = this.#waitingSinceMs.get(generation) ?? performance.now();
-      this.#waitingSinceMs.set(generation, sinceMs);
-      if (performance.now() - sinceMs < 2 * halfLineMs) waitingSources.add(record.source);
-    }
-    return waitingSources.size > 0 ? 'waiting' : 'end';
-  }
-
-  async #read(generation: Generation, consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
-    const { record, file, entry } = generation;
-    const { sink, encoding, binary, follow, onEvent, contentFailure } = this.#options;
-    if (!file) return 'end';
-    const startOffset = record.position.offset;
-    let reader = this.#readers.get(generation);
-    this.#readers.delete(generation);
-    try {
-      if (reader?.file !== file)
-        reader = await GenerationReader.open(file, record, { lineBytesMax: sink.lineBytesMax, encoding, binary });
-      if (!reader) return 'stale';
-      const outcome = await reader.read(consumer, endsLine);
-      const isFinished = outcome === 'end' && reader.incompleteBytes === 0 && (file.isCompressed || !entry?.isLive);
-      record.finishedStamp = isFinished ? file.facts.stamp : undefined;
-      if (outcome !== 'stale' && !isFinished) this.#readers.set(generation, reader);
-      return outcome;
-    } catch (error) {
-      if (!(error instanceof ContentError)) throw error;
-      if (!follow && entry?.givenIndex !== undefined) throw contentFailure?.(error, record.path, record.lines) ?? error;
-      record.finishedStamp = file.facts.stamp;
-      const { offset } = record.position;
-      // How much a damaged archive held is unknown; its size is the best there is.
-      const bytes = Math.max(record.seen.offset - offset, file.facts.bytes);
-      onEvent({ type: 'loss', file: record.path, cause: 'damaged', bytes, offset, detail: error.message });
-      return 'end';
-    } finally {
-      this.#totals.readBytes += record.position.offset - startOffset;
-    }
+  #isGivenAsComplete({ entry }: Generation): boolean {
+    const { follow, isComplete = false } = this.#options;
+    const givenIndex = entry?.givenIndex;
+    const isLast = givenIndex === this.#paths.length - 1 || givenIndex === this.#lastLiveIndex;
+    return !follow && givenIndex !== undefined && (isComplete || !isLast);
   }
 
   /** Hands the batch over, and waits until the one before it is stored. The next one is read while this one is under way. */

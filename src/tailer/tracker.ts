@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { MismatchError } from './events.js';
 import type { TailerEvent } from './events.js';
+import { hostFiles } from './file-system.js';
 import { fingerprintOf, noEdges } from './fingerprint.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, placeGenerations } from './identity.js';
@@ -17,6 +18,19 @@ export interface TrackedFiles {
   readonly generations: readonly GenerationRecord[];
 }
 
+/** How a tracker gets at files. */
+export interface FileAccess {
+  list(sources: ReadonlyMap<string, string>): Promise<Listing>;
+  open(path: string, mayDecompress: boolean): Promise<LogFile>;
+  findByInode(directory: string, inode: string): Promise<string | undefined>;
+}
+
+const directAccess: FileAccess = {
+  list: listFiles,
+  open: async (at, mayDecompress) => LogFile.of(await hostFiles.open(at), { mayDecompress }),
+  findByInode,
+};
+
 export interface TrackerOptions {
   readonly paths: readonly string[];
   /** Which rotated files of a new source are passed over. Default: all that the first scan finds. */
@@ -25,31 +39,55 @@ export interface TrackerOptions {
   readonly decompress: boolean;
   /** How long a rotated or deleted file stays open after it last grew. */
   readonly lingerMs: number;
-  readonly onEvent: (event: TailerEvent) => void;
+  /** A loss comes with the record of its generation. */
+  readonly onEvent: (event: TailerEvent, record?: GenerationRecord) => void;
+  readonly access?: FileAccess;
+  /** How many generations are remembered in case their files come back. Default: 100. */
+  readonly missingMax?: number;
+  /** An edited file whose new lines cannot be told is read from its start, also at the first scan. */
+  readonly acceptsMismatch?: boolean;
+  /** A file stays open until what was read of it cannot be asked for again. Default: it never is. */
+  readonly isStored?: (record: GenerationRecord) => boolean;
+  /** Where to begin in an unknown file that another tracker knows. */
+  readonly knownElsewhere?: (file: LogFile) => Promise<NewRecord | undefined>;
 }
-
-/** Generations that are remembered in case their files come back. */
-const missingMax = 100;
 
 /** Keeps track of the generations of some logs, by looking at their files again and again. */
 export class Tracker {
-  generations: Generation[];
+  generations: Generation[] = [];
   /** Of the last scan. */
   obstacles: readonly Obstacle[] = [];
   readonly #options: TrackerOptions;
   readonly #sourceOfPath: ReadonlyMap<string, string>;
   readonly #sources: ReadonlySet<string>;
-  readonly #seenSources: Set<string>;
+  #seenSources = new Set<string>();
   /** By inode. */
   readonly #files = new Map<string, LogFile>();
+  readonly #access: FileAccess;
+  /** Open files that had lost their names before `restore`, with the last ones. */
+  readonly #held = new Map<LogFile, Entry>();
   #told = new Set<string>();
-  #nextId: number;
+  #nextId = 0;
   #isFirstScan = true;
 
   constructor(options: TrackerOptions, saved: TrackedFiles = { sources: [], generations: [] }) {
     this.#options = options;
     this.#sourceOfPath = sourcesOf(options.paths);
     this.#sources = new Set(this.#sourceOfPath.values());
+    this.#access = options.access ?? directAccess;
+    this.restore(saved);
+  }
+
+  get openFiles(): number {
+    return this.#files.size;
+  }
+
+  /** Goes to other positions. The files stay open, so the next scan also finds those that have been deleted. */
+  restore(saved: TrackedFiles): void {
+    for (const { file, record } of this.generations) {
+      if (!file || record.copyOf !== undefined) continue;
+      this.#held.set(file, { ...file.facts, path: record.path, source: record.source, isLive: false, givenIndex: undefined });
+    }
     this.#seenSources = new Set(saved.sources);
     this.generations = saved.generations.map((record) => ({
       record: { ...record },
@@ -69,7 +107,7 @@ export class Tracker {
     const sources = [...this.#sourceOfPath.values()];
     const rank = ({ entry, record }: Generation): number => entry?.givenIndex ?? sources.indexOf(record.source) - 0.5;
     return this.generations
-      .filter(({ file, record }) => file && record.copyOf === undefined && record.finishedStamp !== file.facts.stamp)
+      .filter(({ file, record }) => file && isOwn(record) && record.finishedStamp !== file.facts.stamp)
       .sort((a, b) => rank(a) - rank(b));
   }
 
@@ -97,13 +135,25 @@ export class Tracker {
     try {
       return await this.#scan();
     } finally {
-      const needed = new Set(this.generations.map(({ file }) => file));
-      for (const [inode, file] of this.#files)
-        if (!needed.has(file)) {
-          this.#files.delete(inode);
-          await file.close();
-        }
+      await this.#closeUnused();
     }
+  }
+
+  /** A cheap `scan`, for a caller who knows that only the live file was written. False when a scan is needed after all. */
+  async scanGrowth(): Promise<boolean> {
+    const live = this.generations.find(({ entry }) => entry?.isLive);
+    if (!live?.entry || !live.file || this.generations.some(({ file, entry }) => file && !entry)) return false;
+    if (!(await live.file.grow())) return false;
+    live.entry = { ...live.entry, ...live.file.facts };
+    live.activeAtMs = performance.now();
+    Object.assign(live.record, { seen: live.file.seen, finishedStamp: undefined }, timeOf(live.file));
+    return true;
+  }
+
+  /** Closes the files that the next scan can open again by their names. */
+  async release(): Promise<void> {
+    for (const generation of this.generations) if (generation.entry) generation.file = undefined;
+    await this.#closeUnused();
   }
 
   async close(): Promise<void> {
@@ -111,8 +161,17 @@ export class Tracker {
     this.#files.clear();
   }
 
+  async #closeUnused(): Promise<void> {
+    const needed = new Set(this.generations.map(({ file }) => file));
+    for (const [inode, file] of this.#files)
+      if (!needed.has(file) && !this.#held.has(file)) {
+        this.#files.delete(inode);
+        await file.close();
+      }
+  }
+
   async #scan(): Promise<boolean> {
-    const listing = await listFiles(this.#sourceOfPath);
+    const listing = await this.#access.list(this.#sourceOfPath);
     const resting = this.#restingGenerations(listing);
     const restingEntries = new Set(resting.values());
     const entries = listing.entries.filter((entry) => !restingEntries.has(entry));
@@ -123,7 +182,7 @@ export class Tracker {
         if (!(await this.#open(entry.path, entry.inode, entry.givenIndex !== undefined))) return false;
       } catch (error) {
         if (isAbsence(error)) return false;
-        obstacles.push({ source: entry.source, path: entry.path, error: error as Error });
+        obstacles.push({ source: entry.source, path: entry.path, error: error as Error, entry });
         unreadable.push(entry);
       }
     await this.#openRenamed(listing);
@@ -131,13 +190,13 @@ export class Tracker {
     const byInode = new Map(entries.map((entry) => [entry.inode, entry]));
     const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
     for (const file of [...this.#files.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
-    if (namesOf(await listFiles(this.#sourceOfPath)) !== namesOf(listing)) return false;
+    if (namesOf(await this.#access.list(this.#sourceOfPath)) !== namesOf(listing)) return false;
 
     const restingInodes = new Set([...restingEntries].map(({ inode }) => inode));
     const indexOf = ({ entry }: Place): number => (entry ? entries.indexOf(entry) : -1);
     const places = [...this.#files]
       .filter(([inode]) => !restingInodes.has(inode))
-      .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) }))
+      .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) ?? this.#held.get(file) }))
       .sort((a, b) => isLive(a.file) - isLive(b.file) || indexOf(a) - indexOf(b));
     const unrested = this.generations.filter((generation) => !resting.has(generation));
     const placed = await placeGenerations(unrested, places, this.#sources);
@@ -150,7 +209,7 @@ export class Tracker {
     for (const { file } of places) if (!file.isCompressed && !(await file.has(file.seen))) return false;
 
     const unclear = edits.find(({ keptLines }) => keptLines === undefined);
-    if (unclear && this.#isFirstScan)
+    if (unclear && this.#isFirstScan && !this.#options.acceptsMismatch)
       throw new MismatchError(`${unclear.file} has many of the lines that were appended, but was changed among them`);
     this.#isFirstScan = false;
     this.obstacles = obstacles;
@@ -166,6 +225,9 @@ export class Tracker {
         this.generations.push(
           this.#make(entry, undefined, { ...fromStart, isHistory: true, finishedStamp: entry.stamp }),
         );
+    for (const generation of this.generations)
+      if (generation.file && generation.entry === this.#held.get(generation.file)) generation.entry = undefined;
+    this.#held.clear();
     this.#tellAbout(listing);
     this.#forget();
     for (const source of this.#sources) this.#seenSources.add(source);
@@ -190,7 +252,7 @@ export class Tracker {
   /** False when another file is at that path by now. */
   async #open(at: string, inode: string, isGiven: boolean): Promise<boolean> {
     if (this.#files.has(inode)) return true;
-    const file = await LogFile.open(at, this.#options.decompress || !isGiven);
+    const file = await this.#access.open(at, this.#options.decompress || !isGiven);
     if (file.facts.inode === inode) this.#files.set(inode, file);
     else await file.close();
     return this.#files.has(inode);
@@ -201,8 +263,8 @@ export class Tracker {
     for (const { record, file } of this.generations) {
       const isFinished = record.state !== 'live' && record.finishedStamp !== undefined;
       if (file || isFinished || record.state === 'missing' || !this.#sources.has(record.source)) continue;
-      if (entries.some(({ inode }) => inode === record.inode)) continue;
-      const found = await findByInode(path.dirname(record.path), record.inode);
+      if (this.#files.has(record.inode) || entries.some(({ inode }) => inode === record.inode)) continue;
+      const found = await this.#access.findByInode(path.dirname(record.path), record.inode);
       // If it cannot be opened it is reported as lost.
       if (found !== undefined) await this.#open(found, record.inode, false).catch(() => false);
     }
@@ -214,18 +276,20 @@ export class Tracker {
     placed: ReadonlyMap<Generation, Place>,
     starts: ReadonlyMap<LogFile, NewRecord>,
   ): Promise<Generation[]> {
+    const { knownElsewhere } = this.#options;
     const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
     const live: Generation[] = [];
     const rotated: Generation[] = [];
     for (const { entry, file } of unknown)
       if (entry?.isLive) {
-        const generation = this.#make(entry, file, starts.get(file) ?? fromStart);
+        const generation = this.#make(entry, file, (await knownElsewhere?.(file)) ?? starts.get(file) ?? fromStart);
         live.push(generation);
         originals.push({ record: generation.record, file, entry });
       }
     for (const { entry, file } of unknown) {
+      const isHeld = entry === this.#held.get(file);
       // An empty one may be a copy that has just been begun.
-      if (!entry || entry.isLive || file.facts.bytes === 0) continue;
+      if (!entry || entry.isLive || entry.isLent || (file.facts.bytes === 0 && !isHeld)) continue;
       // So may an archive that shows no content yet, while a file of that source is open under a temporary name.
       const isBegun = file.isCompressed && !file.isOpaque && file.seen.offset === 0;
       if (isBegun && originals.some((other) => !other.entry && other.record.source === entry.source)) continue;
@@ -236,6 +300,7 @@ export class Tracker {
           const position = await copiedPart(file, original);
           if (position) start = { position, copyOf: original.record.id };
         }
+      start ??= await knownElsewhere?.(file);
       if (!start && this.#isHistory(entry)) {
         // An archive is known by its stamp: it is not worth decompressing.
         start = {
@@ -244,7 +309,9 @@ export class Tracker {
           finishedStamp: file.facts.stamp,
         };
       }
-      rotated.push(this.#make(entry, file, start ?? fromStart));
+      const generation = this.#make(entry, file, start ?? fromStart);
+      rotated.push(generation);
+      if (isHeld) originals.push({ record: generation.record, file, entry: undefined });
     }
     return [...rotated, ...live];
   }
@@ -289,7 +356,8 @@ export class Tracker {
       const isShortCopy = inode !== record.inode && !file.isCompressed && file.seen.offset < record.seen.offset;
       const { offset } = isShortCopy ? file.seen : record.position;
       const bytes = record.seen.offset - offset;
-      this.#options.onEvent({ type: 'loss', file: record.path, cause: 'truncated', bytes, offset });
+      if (!record.owner)
+        this.#options.onEvent({ type: 'loss', file: record.path, cause: 'truncated', bytes, offset }, record);
       record.seen = record.position;
     }
     if (record.state === 'live' || file.seen.offset > record.seen.offset) generation.activeAtMs = performance.now();
@@ -321,11 +389,11 @@ export class Tracker {
     // What is known to be gone cannot come back.
     if (isTruncated || offset === 0 || record.copyOf !== undefined)
       this.generations = this.generations.filter((other) => other !== generation);
-    if (!this.#sources.has(record.source) || record.copyOf !== undefined || record.isHistory) return;
+    if (!this.#sources.has(record.source) || !isOwn(record) || record.isHistory) return;
     const bytes = record.finishedStamp === undefined || wasLive ? Math.max(0, record.seen.offset - offset) : 0;
     if (bytes === 0 && !wasLive) return;
     const cause = isTruncated ? 'truncated' : 'deleted';
-    this.#options.onEvent({ type: 'loss', file: record.path, cause, bytes, offset });
+    this.#options.onEvent({ type: 'loss', file: record.path, cause, bytes, offset }, record);
   }
 
   #tellAbout({ entries }: Listing): void {
@@ -343,25 +411,31 @@ export class Tracker {
   #forget(): void {
     for (const generation of this.generations) {
       const { record, entry, file } = generation;
-      const isDone = file && !entry && (record.finishedStamp === file.facts.stamp || record.copyOf !== undefined);
+      const isDone = file && !entry && (record.finishedStamp === file.facts.stamp || !isOwn(record));
       if (!isDone || !this.isSuperseded(generation) || !this.#hasLingered(generation)) continue;
       record.state = 'missing';
       generation.file = undefined;
     }
     const missing = this.generations.filter(({ record }) => record.state === 'missing');
-    const forgotten = new Set(missing.slice(0, -missingMax));
+    const forgotten = new Set(missing.slice(0, -(this.#options.missingMax ?? 100)));
     this.generations = this.generations.filter((generation) => !forgotten.has(generation));
     const present = new Set(this.generations.map(({ record }) => record.state !== 'missing' && record.id));
     for (const { record } of this.generations)
       if (record.copyOf !== undefined && !present.has(record.copyOf)) record.copyOf = undefined;
   }
 
-  #hasLingered({ activeAtMs }: Generation): boolean {
-    return performance.now() - activeAtMs >= this.#options.lingerMs;
+  #hasLingered({ activeAtMs, record }: Generation): boolean {
+    const { lingerMs, isStored } = this.#options;
+    return performance.now() - activeAtMs >= lingerMs && (isStored?.(record) ?? true);
   }
 }
 
 const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
+
+/** Whether its lines are read here, and not in its original or by another tracker. */
+export function isOwn({ copyOf, owner }: GenerationRecord): boolean {
+  return copyOf === undefined && owner === undefined;
+}
 
 function timeOf({ facts: { modifiedNs } }: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet'> {
   return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000 };

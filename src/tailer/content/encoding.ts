@@ -33,11 +33,20 @@ export function mayBecomeMark(head: Buffer): boolean {
  * @throws ContentError FORMAT_UNSUPPORTED
  */
 export function encodingOf(head: Buffer, declared = 'utf-8'): { name: string; markBytes: number } {
-  const found = byteOrderMarks.find(([, mark]) => mark.equals(head.subarray(0, mark.length)));
+  const found = markOf(head);
   if (!found) return { name: declared, markBytes: 0 };
   const [name, mark] = found;
   if (name === 'utf-32') throw new ContentError('FORMAT_UNSUPPORTED', 'is in UTF-32, which is not read');
   return { name, markBytes: name === 'utf-8' ? 0 : mark.length };
+}
+
+/** Whether content that begins with `head` is in UTF-16LE, where a character may end in a NUL. */
+export function isUtf16le(head: Buffer, declared: string | undefined): boolean {
+  return (markOf(head)?.[0] ?? declared) === 'utf-16le';
+}
+
+function markOf(head: Buffer): readonly [string, Buffer] | undefined {
+  return byteOrderMarks.find(([, mark]) => mark.equals(head.subarray(0, mark.length)));
 }
 
 export function lineFeedOf(encoding: string): Buffer {

@@ -8,6 +8,8 @@ export interface LineReaderOptions {
   readonly encoding?: string | undefined;
   /** Ignore a byte order mark too. */
   readonly binary?: boolean | undefined;
+  /** A long run of NULs, as a power loss leaves it, ends a line and is passed over. */
+  readonly skipsHoles?: boolean | undefined;
 }
 
 /** Where reading resumes. */
@@ -74,6 +76,17 @@ export class LineReader {
     return this.#splitter?.incompleteBytes ?? this.#head.length;
   }
 
+  /** The NULs that were passed over before the current line. */
+  get holeBytes(): number {
+    return this.#splitter?.holeBytes ?? 0;
+  }
+
+  /** Lets go of the last chunk, once `next` has returned false. */
+  release(): void {
+    this.buffer = Buffer.alloc(0);
+    this.#splitter?.release();
+  }
+
   /** Gives the next bytes, which must stay unchanged until `next` has returned false. */
   push(chunk: Buffer): void {
     if (this.#splitter) return this.#splitter.push(chunk);
@@ -106,10 +119,11 @@ export class LineReader {
   }
 
   #open(head: Buffer): { splitter: LineSplitter; markBytes: number } {
-    const { lineBytesMax, encoding, binary } = this.#options;
+    const { lineBytesMax, encoding, binary, skipsHoles } = this.#options;
     const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
     if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
-    this.#splitter = new LineSplitter(lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1), lineFeedOf(name));
+    const encodedBytesMax = lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1);
+    this.#splitter = new LineSplitter(encodedBytesMax, lineFeedOf(name), skipsHoles);
     return { splitter: this.#splitter, markBytes };
   }
 

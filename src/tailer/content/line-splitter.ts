@@ -1,4 +1,6 @@
 const noBytes = Buffer.alloc(0);
+/** No text has so many NULs in a row. */
+const shortestHole = Buffer.alloc(16);
 
 /**
  * Splits chunks of bytes into lines at each LF, and at nothing else: a CR stays where it is, bytes that are no UTF-8 stay
@@ -20,6 +22,12 @@ export class LineSplitter {
   oversizeBytes = 0;
   /** Bytes of all lines found so far, with their line feeds. */
   consumedBytes = 0;
+  /** The NULs that were passed over before the line. */
+  holeBytes = 0;
+  readonly #skipsHoles: boolean;
+  /** Where the next hole of the chunk begins, or the chunk's length. */
+  #holeAt = 0;
+  #skippedBytes = 0;
   readonly #lineBytesMax: number;
   readonly #lineFeed: Buffer;
   #chunk: Buffer = noBytes;
@@ -30,8 +38,12 @@ export class LineSplitter {
   #parts: Buffer[] = [];
   #partBytes = 0;
 
-  /** @param lineFeed one byte, or the two of UTF-16 */
-  constructor(lineBytesMax: number, lineFeed: Buffer = Buffer.from('\n')) {
+  /**
+   * @param lineFeed one byte, or the two of UTF-16
+   * @param skipsHoles a long run of NULs ends a line too, and belongs to none
+   */
+  constructor(lineBytesMax: number, lineFeed: Buffer = Buffer.from('\n'), skipsHoles = false) {
+    this.#skipsHoles = skipsHoles;
     this.#lineBytesMax = lineBytesMax;
     this.#lineFeed = lineFeed;
   }
@@ -45,28 +57,41 @@ export class LineSplitter {
   push(chunk: Buffer): void {
     this.#chunk = chunk;
     this.#position = 0;
-    if (this.#lineFeed.length === 1) return;
-    const bytes = this.#halfUnit.length > 0 ? Buffer.concat([this.#halfUnit, chunk]) : chunk;
-    this.#chunk = bytes.subarray(0, bytes.length - (bytes.length % 2));
-    this.#halfUnit = Buffer.from(bytes.subarray(this.#chunk.length));
+    if (this.#lineFeed.length > 1) {
+      const bytes = this.#halfUnit.length > 0 ? Buffer.concat([this.#halfUnit, chunk]) : chunk;
+      this.#chunk = bytes.subarray(0, bytes.length - (bytes.length % 2));
+      this.#halfUnit = Buffer.from(bytes.subarray(this.#chunk.length));
+    }
+    const isInHole = this.#skippedBytes > 0 && this.#partBytes === 0;
+    this.#holeAt = isInHole ? 0 : this.#findHole(0);
+  }
+
+  /** Lets go of the chunk; all its lines must have been taken. */
+  release(): void {
+    this.buffer = this.#chunk = noBytes;
+    this.#position = this.#holeAt = 0;
   }
 
   /** Finds the next complete line; false when the chunk has none any more. */
   next(): boolean {
     const chunk = this.#chunk;
+    if (this.#position === this.#holeAt && this.#partBytes === 0) this.#skipHole();
     const from = this.#position;
     if (from >= chunk.length) return false;
     const found = this.#lineFeed.length === 1 ? chunk.indexOf(10, from) : this.#findWideLineFeed(from);
-    if (found < 0) {
+    const hasLineFeed = found >= 0 && found < this.#holeAt;
+    const end = hasLineFeed ? found : this.#holeAt;
+    if (end === chunk.length) {
       this.#keep(chunk.subarray(from));
       this.#position = chunk.length;
       return false;
     }
-    this.#position = found + this.#lineFeed.length;
-    this.consumedBytes += this.#lineFeed.length;
-    if (this.#partBytes === 0) this.#take(chunk, from, found - from);
+    const lineFeedBytes = hasLineFeed ? this.#lineFeed.length : 0;
+    this.#position = end + lineFeedBytes;
+    this.consumedBytes += lineFeedBytes;
+    if (this.#partBytes === 0) this.#take(chunk, from, end - from);
     else {
-      this.#keep(chunk.subarray(from, found));
+      this.#keep(chunk.subarray(from, end));
       this.#takeParts();
     }
     return true;
@@ -88,12 +113,32 @@ export class LineSplitter {
     return found;
   }
 
+  #findHole(from: number): number {
+    const chunk = this.#chunk;
+    const first = this.#skipsHoles ? chunk.indexOf(0, from) : -1;
+    const found = first < 0 ? -1 : chunk.indexOf(shortestHole, first);
+    return found < 0 ? chunk.length : found + (found % this.#lineFeed.length);
+  }
+
+  #skipHole(): void {
+    const chunk = this.#chunk;
+    let end = this.#position;
+    while (end < chunk.length && chunk[end] === 0) end += 1;
+    end -= end % this.#lineFeed.length;
+    this.#skippedBytes += end - this.#position;
+    this.consumedBytes += end - this.#position;
+    this.#position = end;
+    this.#holeAt = this.#findHole(end);
+  }
+
   #take(buffer: Buffer, start: number, lineBytes: number): void {
     this.buffer = buffer;
     this.start = start;
     this.end = start + Math.min(lineBytes, this.#lineBytesMax);
     this.oversizeBytes = lineBytes > this.#lineBytesMax ? lineBytes : 0;
     this.consumedBytes += lineBytes;
+    this.holeBytes = this.#skippedBytes;
+    this.#skippedBytes = 0;
   }
 
   #keep(bytes: Buffer): void {
