@@ -38,7 +38,9 @@ export interface GenerationRecord {
 
 /** Where reading begins in a file that is new to the tracker. */
 export type NewRecord = Pick<GenerationRecord, 'position'> &
-  Partial<Pick<GenerationRecord, 'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'owner' | 'finishedStamp'>>;
+  Partial<
+    Pick<GenerationRecord, 'lines' | 'trail' | 'lacksLineFeed' | 'isHistory' | 'copyOf' | 'owner' | 'finishedStamp'>
+  >;
 
 /** One content of a log, from its first byte until rotation ends it, through renames, copies and compression. */
 export interface Generation {

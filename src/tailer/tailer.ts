@@ -189,7 +189,10 @@ class Run implements LineConsumer {
 
   #newTracker(saved: TrackedFiles | undefined): Tracker {
     const { binary, history, lingerMs = 30_000, onEvent } = this.#options;
-    return new Tracker({ paths: this.#paths, history, decompress: !binary, lingerMs, onEvent: (event) => onEvent(event) }, saved);
+    return new Tracker(
+      { paths: this.#paths, history, decompress: !binary, lingerMs, onEvent: (event) => onEvent(event) },
+      saved,
+    );
   }
 
   async #scan(): Promise<void> {

@@ -86,7 +86,13 @@ export class Tracker {
   restore(saved: TrackedFiles): void {
     for (const { file, record } of this.generations) {
       if (!file || record.copyOf !== undefined) continue;
-      this.#held.set(file, { ...file.facts, path: record.path, source: record.source, isLive: false, givenIndex: undefined });
+      this.#held.set(file, {
+        ...file.facts,
+        path: record.path,
+        source: record.source,
+        isLive: false,
+        givenIndex: undefined,
+      });
     }
     this.#seenSources = new Set(saved.sources);
     this.generations = saved.generations.map((record) => ({

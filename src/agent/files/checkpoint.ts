@@ -1,0 +1,147 @@
+/**
+ * The checkpoint of a file source. Its entries:
+ *
+ *     v      one byte, the version of this layout
+ *     g<id>  a generation: the fields of `Row` as a MessagePack array
+ *     t      the trail of the live generation: [id, hashes, restBytes, isWholeFile] in MessagePack
+ *     p      the state of the line processor
+ */
+import { Packr } from 'msgpackr';
+import type { Trail } from '../../tailer/edits.js';
+import type { Fingerprint } from '../../tailer/fingerprint.js';
+import type { GenerationRecord } from '../../tailer/generation.js';
+import type { TrackedFiles } from '../../tailer/tracker.js';
+import type { Checkpoint } from '../common/source.js';
+
+type Mark = [offset: number, head: string, tail: string];
+
+/** Null stands for what is usual: the path of the source, nothing seen behind the position, undefined. */
+type Row = [
+  state: number,
+  flags: number,
+  path: string | null,
+  inode: string,
+  born: string,
+  lines: number,
+  position: Mark,
+  finishedStamp: string | null,
+  copyOf: number | null,
+  owner: [source: string, id: number] | null,
+  seen: Mark | null,
+  modified: string | null,
+];
+
+const version = Buffer.from([1]);
+const states = ['live', 'rotated', 'missing'] as const;
+const flags = ['isQuiet', 'lacksLineFeed', 'isHistory', 'mayHaveHole'] as const;
+const packr = new Packr({ useRecords: false });
+
+/** A copy, because the packer's buffers are slices of a large one. */
+function pack(value: unknown): Buffer {
+  const packed = packr.pack(value);
+  const copy = Buffer.allocUnsafeSlow(packed.length);
+  packed.copy(copy);
+  return copy;
+}
+
+export function processorStateOf(checkpoint: Checkpoint): Buffer | undefined {
+  return checkpoint.get('p');
+}
+
+/** @throws when the checkpoint is of a later version */
+export function filesOf(checkpoint: Checkpoint, source: string): TrackedFiles {
+  const found = checkpoint.get('v');
+  if (found && !found.equals(version))
+    throw new Error(`the position in ${source} was stored by a newer version of the agent; run that version`);
+  const generations = [...checkpoint]
+    .filter(([key]) => key.startsWith('g'))
+    .map(([key, value]) => recordOf(Number(key.slice(1)), packr.unpack(value) as Row, source))
+    .sort((a, b) => a.id - b.id);
+  const trail = checkpoint.get('t');
+  if (trail) {
+    const [id, hashes, restBytes, isWholeFile] = packr.unpack(trail) as [number, Buffer, number, boolean];
+    const record = generations.find((other) => other.id === id);
+    if (record) record.trail = { hashes: hashes.toString('base64'), restBytes, isWholeFile };
+  }
+  return { sources: found ? [source] : [], generations };
+}
+
+/** Whether the checkpoint has the generation at its present position. */
+export function hasPosition(checkpoint: Checkpoint, { id, position }: GenerationRecord): boolean {
+  const entry = checkpoint.get(`g${id}`);
+  return entry !== undefined && (packr.unpack(entry) as Row)[6][0] >= position.offset;
+}
+
+/** Makes one checkpoint after another, which share the entries that have not changed. */
+export class CheckpointWriter {
+  checkpoint: Checkpoint;
+  /** What each entry was made of. */
+  #origins = new Map<string, string | Trail>();
+
+  constructor(saved: Checkpoint) {
+    this.checkpoint = saved;
+  }
+
+  write(records: readonly GenerationRecord[], processorState: Buffer | undefined): void {
+    const next = new Map<string, Buffer>([['v', version]]);
+    const origins = new Map<string, string | Trail>();
+    const put = (key: string, origin: string | Trail, value: () => unknown): void => {
+      const former = this.checkpoint.get(key);
+      const entry = former && this.#origins.get(key) === origin ? former : pack(value());
+      next.set(key, former?.equals(entry) ? former : entry);
+      origins.set(key, origin);
+    };
+    for (const record of records) {
+      const row = rowOf(record);
+      // A file that grows without completing a line changes only the last two fields, which are not worth a request.
+      put(`g${record.id}`, row.slice(0, -2).join('\0'), () => row);
+      const { id, trail } = record;
+      if (trail && record.state === 'live')
+        put('t', trail, () => [id, Buffer.from(trail.hashes, 'base64'), trail.restBytes, trail.isWholeFile]);
+    }
+    if (processorState) next.set('p', processorState);
+    this.checkpoint = next;
+    this.#origins = origins;
+  }
+}
+
+function rowOf(record: GenerationRecord): Row {
+  const { position, seen, owner } = record;
+  const markOf = ({ offset, head, tail }: Fingerprint): Mark => [offset, head, tail];
+  return [
+    states.indexOf(record.state),
+    flags.reduce((bits, flag, bit) => (record[flag] ? bits | (1 << bit) : bits), 0),
+    record.path === record.source ? null : record.path,
+    record.inode,
+    record.born,
+    record.lines,
+    markOf(position),
+    record.finishedStamp ?? null,
+    record.copyOf ?? null,
+    owner ? [owner.source, owner.id] : null,
+    seen.offset === position.offset ? null : markOf(seen),
+    record.modified ?? null,
+  ];
+}
+
+function recordOf(id: number, row: Row, source: string): GenerationRecord {
+  const [state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified] = row;
+  const fingerprintOf = ([offset, head, tail]: Mark): Fingerprint => ({ offset, head, tail });
+  const position = fingerprintOf(mark);
+  return {
+    id,
+    source,
+    path: path ?? source,
+    inode,
+    born,
+    state: states[state] ?? 'missing',
+    lines,
+    position,
+    seen: seen ? fingerprintOf(seen) : position,
+    finishedStamp: finishedStamp ?? undefined,
+    copyOf: copyOf ?? undefined,
+    owner: owner ? { source: owner[0], id: owner[1] } : undefined,
+    ...(modified !== null && { modified }),
+    ...Object.fromEntries(flags.map((flag, bit) => [flag, (bits & (1 << bit)) !== 0])),
+  };
+}

@@ -1,0 +1,75 @@
+import path from 'node:path';
+import picomatch from 'picomatch';
+
+type Matcher = (text: string) => boolean;
+
+interface Glob {
+  /** The directory before the first wildcard. */
+  readonly base: string;
+  readonly matches: Matcher;
+  /** For each level below `base`. Undefined stands for any number of levels. */
+  readonly levels: readonly (Matcher | undefined)[];
+}
+
+/** Whether a text matches one of some globs, in which wildcards also match names that begin with a dot. */
+export function globMatcher(patterns: readonly string[]): Matcher {
+  return picomatch([...patterns], { dot: true, nonegate: true });
+}
+
+/** Absolute globs and their exclusions. As in a shell, a wildcard does not match the dot of a hidden name. */
+export class Globs {
+  readonly #globs: readonly Glob[];
+  readonly #isExcluded: Matcher;
+
+  constructor(patterns: readonly string[], exclusions: readonly string[] = []) {
+    this.#globs = patterns.map(compile);
+    this.#isExcluded = globMatcher(exclusions);
+  }
+
+  get bases(): string[] {
+    return this.#globs.map(({ base }) => base);
+  }
+
+  /** A file in an excluded directory is excluded. */
+  matches(file: string): boolean {
+    if (!this.#globs.some(({ matches }) => matches(file))) return false;
+    for (let at = file; at !== path.dirname(at); at = path.dirname(at)) if (this.#isExcluded(at)) return false;
+    return true;
+  }
+
+  /** Whether a directory at this path could have a matching file, at any depth. */
+  leadsTo(directory: string): boolean {
+    return this.#globs.some((glob) => leadsTo(glob, directory)) && !this.#isExcluded(directory);
+  }
+}
+
+/** Whether `inner` is `outer` or lies below it. */
+export function isWithin(inner: string, outer: string): boolean {
+  return inner === outer || inner.startsWith(outer.endsWith('/') ? outer : `${outer}/`);
+}
+
+function compile(pattern: string): Glob {
+  const matcherOf = (glob: string): Matcher => picomatch(glob, { nonegate: true });
+  // A slash between braces or parentheses does not end a level.
+  const parts = pattern.match(/(?:\\.|\{[^}]*\}|\([^)]*\)|[^/])+/g) ?? [];
+  const firstWild = parts.findIndex((part) => /[*?[{(]/.test(part.replace(/\\./g, '')));
+  const literal = parts.slice(0, firstWild < 0 ? -1 : firstWild);
+  return {
+    base: `/${literal.join('/').replace(/\\(.)/g, '$1')}`,
+    matches: matcherOf(pattern),
+    levels: parts.slice(literal.length).map((part) => (/\*\*|\//.test(part) ? undefined : matcherOf(part))),
+  };
+}
+
+function leadsTo({ base, levels }: Glob, directory: string): boolean {
+  if (isWithin(base, directory)) return true;
+  if (!isWithin(directory, base)) return false;
+  const names = directory.slice(base.length).split('/').filter(Boolean);
+  for (const [index, name] of names.entries()) {
+    if (index >= levels.length) return false;
+    const level = levels[index];
+    if (level === undefined) return true;
+    if (index === levels.length - 1 || !level(name)) return false;
+  }
+  return true;
+}

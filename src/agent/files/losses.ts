@@ -1,0 +1,88 @@
+import type { Loss as TailerLoss } from '../../tailer/events.js';
+import type { GenerationRecord } from '../../tailer/generation.js';
+import type { Entry, Listing, Obstacle } from '../../tailer/paths.js';
+import type { Loss } from '../common/source.js';
+
+export type FileLoss = Omit<Loss, 'labels'>;
+
+interface Pending {
+  readonly loss: FileLoss;
+  /** As it was when the loss was found. */
+  readonly record?: GenerationRecord;
+}
+
+/** More losses than this in one outage are summed up. */
+const pendingMax = 1000;
+const rememberedMax = 64;
+
+const explanations = {
+  truncated: 'the file was truncated and no copy has these bytes; what was written after the last look comes on top',
+  deleted: 'the file was deleted while it was not open; what was written after the last look comes on top',
+  damaged: undefined,
+};
+
+/** The losses of one log, from the scan that finds them to the turn that reports them. */
+export class Losses {
+  #pending: Pending[] = [];
+  /** After a restore the tracker finds a loss again, and a damaged live file is damaged at every look. */
+  readonly #reported = new Set<string>();
+  #restoredIds = new Set<number>();
+  /** By inode. */
+  #unreadable = new Map<string, Obstacle>();
+
+  get isEmpty(): boolean {
+    return this.#pending.length === 0;
+  }
+
+  add({ file, cause, bytes, offset, detail }: TailerLoss, record: GenerationRecord | undefined): void {
+    const loss = {
+      file,
+      cause,
+      bytes,
+      offset,
+      detail: detail === undefined ? explanations[cause] : `the file ${detail}`,
+    };
+    const last = this.#pending.length >= pendingMax ? this.#pending.pop() : undefined;
+    if (last) this.#pending.push({ loss: { file, cause, bytes: last.loss.bytes + bytes, detail: 'several losses' } });
+    else this.#pending.push({ loss, ...(record && { record: { ...record } }) });
+  }
+
+  /** After a scan. A file that could never be opened has no generation, so the tracker does not miss it. */
+  noteUnreadable(obstacles: readonly Obstacle[], { entries }: Listing, isHistory: (entry: Entry) => boolean): void {
+    for (const [inode, { entry, path: file, error }] of this.#unreadable)
+      if (entry && !entries.some((other) => other.inode === inode))
+        this.#pending.push({ loss: { file, cause: 'unreadable', bytes: entry.bytes, detail: error.message } });
+    this.#unreadable = new Map();
+    for (const obstacle of obstacles)
+      if (obstacle.entry && obstacle.entry.bytes > 0 && !isHistory(obstacle.entry))
+        this.#unreadable.set(obstacle.entry.inode, obstacle);
+  }
+
+  /**
+   * The tracker is about to go to these records. It will find the losses of their generations again, measured from the saved
+   * positions, once they show how much there was.
+   */
+  restore(records: readonly GenerationRecord[]): void {
+    const unmatched = new Set(records.filter(({ state }) => state !== 'missing'));
+    this.#pending = this.#pending.filter(({ record, loss }) => {
+      if (!record) return true;
+      const saved = [...unmatched].find(({ inode, born }) => inode === record.inode && born === record.born);
+      if (!saved) return !this.#restoredIds.has(record.id) && loss.cause !== 'damaged';
+      unmatched.delete(saved);
+      if (record.seen.offset > saved.seen.offset) saved.seen = record.seen;
+      return false;
+    });
+    this.#restoredIds = new Set(records.map(({ id }) => id));
+  }
+
+  take(): FileLoss[] {
+    return this.#pending.splice(0).flatMap(({ loss, record }) => {
+      if (!record) return [loss];
+      const key = `${record.id} ${record.inode} ${record.born} ${loss.cause} ${loss.offset} ${record.position.tail}`;
+      if (this.#reported.has(key)) return [];
+      const [oldest = ''] = this.#reported.add(key);
+      if (this.#reported.size > rememberedMax) this.#reported.delete(oldest);
+      return [loss];
+    });
+  }
+}

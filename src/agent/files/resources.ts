@@ -1,0 +1,104 @@
+import type fs from 'node:fs';
+import { noLogger } from '../../base/ports/logger.js';
+import type { Logger } from '../../base/ports/logger.js';
+import type { FileSystem } from '../../tailer/file-system.js';
+import { defaultOpenFilesMax, Descriptors } from './descriptors.js';
+import { Directories } from './directories.js';
+import { DirectoryWatcher } from './watcher.js';
+
+const defaultTimings = {
+  /** Between two looks at a file that no event announces, while there are few files. */
+  pollMs: 1000,
+  /** Between two full searches of the globs, while there are few directories and all are watched. */
+  searchMs: 10_000,
+  /** Events of a log are gathered for this long after a look at it. */
+  gatherMs: 50,
+  /** A rotated or deleted file is followed until it has been quiet for this long. */
+  lingerMs: 30_000,
+  /** How long the end of a rotated file waits for its line feed, and that of a live file. */
+  halfLineMs: 5000,
+  lastLineMs: 10_000,
+};
+export type FileTimings = Readonly<typeof defaultTimings>;
+
+export interface FileResourcesOptions {
+  readonly openFilesMax?: number | undefined;
+  readonly logger?: Logger;
+  readonly timings?: Partial<FileTimings>;
+  readonly watch?: typeof fs.watch;
+}
+
+export interface Polled {
+  /** Its changes are not announced by events. */
+  readonly isUnwatched: boolean;
+  poll(): Promise<void>;
+}
+
+/** A poll takes some 200 µs of processor time. With these gaps between two polls, many files cost no more than few. */
+const pollGapMs = { watched: 40, unwatched: 5 };
+/** Each reader holds a chunk of its file. */
+const readersMax = 16;
+
+/** What all files of an agent share. */
+export class FileResources {
+  readonly timings: FileTimings;
+  readonly watcher: DirectoryWatcher;
+  readonly descriptors: Descriptors;
+  readonly #directories = new WeakMap<FileSystem, Directories>();
+  /** With the time of the last poll; Infinity during one. */
+  readonly #polled = new Map<Polled, number>();
+  readonly #readers = new Set<() => void>();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor({ openFilesMax, logger = noLogger, timings, watch }: FileResourcesOptions = {}) {
+    this.timings = { ...defaultTimings, ...timings };
+    this.watcher = new DirectoryWatcher(logger, watch);
+    this.descriptors = new Descriptors(openFilesMax ?? defaultOpenFilesMax());
+  }
+
+  /** How many logs are followed. */
+  get logs(): number {
+    return this.#polled.size;
+  }
+
+  directoriesOf(files: FileSystem): Directories {
+    const directories = this.#directories.get(files) ?? new Directories(files);
+    this.#directories.set(files, directories);
+    return directories;
+  }
+
+  startPolling(polled: Polled): void {
+    // Logs that begin together are not polled together.
+    this.#polled.set(polled, performance.now() - this.#polled.size * pollGapMs.watched);
+    this.#timer ??= setInterval(() => this.#poll(), this.timings.pollMs / 2).unref();
+  }
+
+  stopPolling(polled: Polled): void {
+    this.#polled.delete(polled);
+  }
+
+  /** A reader stays in the middle of its file between two turns. If many do, the oldest is told to `forget` its chunk. */
+  keepReader(forget: () => void, isKept: boolean): void {
+    this.#readers.delete(forget);
+    if (isKept) this.#readers.add(forget);
+    const [oldest] = this.#readers;
+    if (oldest && this.#readers.size > readersMax && this.#readers.delete(oldest)) oldest();
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.watcher.close();
+  }
+
+  #poll(): void {
+    const unwatched = new Set([...this.#polled.keys()].filter(({ isUnwatched }) => isUnwatched));
+    const nowMs = performance.now();
+    const { pollMs } = this.timings;
+    const watchedMs = Math.max(pollMs, this.#polled.size * pollGapMs.watched);
+    for (const [polled, atMs] of this.#polled) {
+      if (nowMs - atMs < (unwatched.has(polled) ? unwatched.size * pollGapMs.unwatched : watchedMs)) continue;
+      this.#polled.set(polled, Infinity);
+      void polled.poll().finally(() => this.#polled.has(polled) && this.#polled.set(polled, nowMs));
+    }
+  }
+}
