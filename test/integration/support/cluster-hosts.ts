@@ -75,14 +75,18 @@ export class ClusterHosts {
   /** Resolves when these nodes, or all, are ready: their replicas have leaders and have caught up. */
   async ready(hosts = this.hosts, timeoutMs = patienceMs): Promise<void> {
     const untilMs = Date.now() + timeoutMs;
-    for (const { port } of hosts) {
+    for (const host of hosts) {
+      const { port } = host;
       for (;;) {
         const answer = await fetch(`http://127.0.0.1:${port + 1}/readyz`, { signal: AbortSignal.timeout(2000) }).then(
           async (response) => (response.ok ? undefined : await response.text()),
           (error: unknown) => String(error),
         );
         if (answer === undefined) break;
-        if (Date.now() > untilMs) throw new Error(`the node at ${port} is not ready: ${answer}`);
+        if (Date.now() > untilMs) {
+          const state = host.isRunning ? answer : `it has ended (${JSON.stringify(await host.process.exited)})`;
+          throw new Error(`the node at ${port} is not ready: ${state}\n${host.process.log.slice(-4000)}`);
+        }
         await pause(50);
       }
     }

@@ -25,14 +25,14 @@ export class DeadlySteps {
     const module = path.join(directory, 'steps.mjs');
     writeFileSync(
       module,
-      `import { readFileSync, rmSync } from 'node:fs';
+      `import { readFileSync, unlinkSync } from 'node:fs';
       import { ClientRequest } from 'node:http';
       const armed = ${JSON.stringify(this.#armed)};
       const read = () => { try { return readFileSync(armed, 'utf8'); } catch { return ''; } };
       globalThis.step = (name) => {
         if (read() !== name) return;
-        // Several processes may come to it at once; whoever takes it away dies.
-        try { rmSync(armed); } catch { return; }
+        // Several processes may come to it at once; whoever takes it away dies. rmSync can succeed for two of them.
+        try { unlinkSync(armed); } catch { return; }
         process.kill(process.pid, 'SIGKILL');
         for (;;);
       };
