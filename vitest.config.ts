@@ -21,7 +21,7 @@ function filesWith(pattern: RegExp): string[] {
 }
 
 const unit = [
-  'test/{base,bench,config,metadata,parsers,partition,proto,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
+  'test/{base,bench,config,metadata,parsers,partition,pipelines,proto,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
 ];
 /** These need a process of their own: they replace modules, or look at state of the process that earlier files change. */
 const mocked = filesWith(

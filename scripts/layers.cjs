@@ -109,6 +109,7 @@ const layers = {
   cli: [
     'base',
     'agent',
+    'platform/pino-logger.ts',
     'pipelines',
     'client',
     'tailer',
@@ -152,7 +153,7 @@ const rooms = {
     'central',
     'status',
   ],
-  cli: ['common', 'input', 'output', 'search', 'local-cluster', 'commands'],
+  cli: ['common', 'input', 'output', 'search', 'agent', 'local-cluster', 'commands'],
 };
 
 /**

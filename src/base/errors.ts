@@ -279,6 +279,11 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'A setting is unknown, malformed, out of range or contradicts another.',
   },
+  STATE_DIRECTORY_LOCKED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'Another agent is running with the same state directory.',
+  },
   DATA_DIRECTORY_LOCKED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
+import { addAgentCommands } from './commands/agent.js';
 import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
 import { addCompletionCommands } from './commands/completion.js';
@@ -35,6 +36,7 @@ Examples:
   logboom dev                            run a node
   logboom cluster local -n 3             run a cluster of three on this machine
   logboom append web access.log          append a file, one record per line
+  logboom agent --topic web '*.log'      follow files, and store each line once
   logboom read web --last 20             print the newest records
   logboom tail web                       follow a stream
   logboom search web timeout             print matching lines, as grep does
@@ -61,6 +63,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   addStreamCommands(program, io);
   addTopicCommands(program, io);
   addAppendCommand(program, io);
+  addAgentCommands(program, io);
   addReadCommand(program, io);
   addTailCommand(program, io);
   addContextCommand(program, io);
@@ -134,7 +137,7 @@ function checkOutputVariable(command: Command, io: CommandIo): void {
 function wantsJson(args: readonly string[], io: CommandIo): boolean {
   if (args.includes('--json') && ['pipeline', 'agent'].includes(args[0] ?? '')) return true;
   const given = args.flatMap((arg, index) =>
-    arg === '--output' || arg === '-o' ? [args[index + 1]] : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
+    arg === '--json' ? ['json'] : arg === '--output' || arg === '-o' ? [args[index + 1]] : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
   );
   return (given.at(-1) ?? io.env['LOGBOOM_OUTPUT']) === 'json';
 }

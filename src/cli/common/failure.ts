@@ -115,6 +115,7 @@ const hints: Readonly<Record<string, string>> = {
   ADDRESS_IN_USE:
     'Another node may be running already: see `logboom status`, or choose another --port (HTTP and links take the two after it).',
   DATA_DIRECTORY_LOCKED: 'Another node runs on this directory: stop it, or choose another with --data-dir.',
+  STATE_DIRECTORY_LOCKED: 'See `logboom agent status`; stop that agent, or give this one another --state-dir.',
   WAL_CORRUPT: 'Copy the directory before anything else; see docs/recovery.md.',
   STATE_STORE_CORRUPT: 'Copy the directory before anything else; see docs/recovery.md.',
   CONFIGURATION_INVALID:

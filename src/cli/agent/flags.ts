@@ -1,0 +1,164 @@
+/** The flags of `logboom agent` as settings. They pass the same checks as the configuration file. */
+import { statSync } from 'node:fs';
+import { homedir } from 'node:os';
+import path from 'node:path';
+import type { Command } from 'commander';
+import { Configuration } from '../../agent/config/configuration.js';
+import { readSettings } from '../../agent/config/settings.js';
+import type { AgentSettings } from '../../agent/config/settings.js';
+import { isLogboomError } from '../../base/errors.js';
+import { Field, FieldError } from '../../pipelines/field.js';
+import { escapeGlob } from '../../pipelines/values.js';
+import type { CommonOptions } from '../common/context.js';
+import { setHint, UsageError } from '../common/failure.js';
+import type { CommandIo } from '../common/io.js';
+
+export interface AgentFlags extends CommonOptions {
+  readonly topic?: string;
+  readonly stateDir?: string;
+  readonly config?: string;
+  readonly group?: string;
+  readonly allowPath?: readonly string[];
+  readonly name?: string;
+  readonly label?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly encoding?: string;
+  readonly parser?: string;
+  readonly multiline?: string;
+  readonly containers?: boolean;
+  readonly dockerSocket?: string;
+  readonly maxOpenFiles?: string;
+  readonly maxCpu?: string;
+  readonly maxBandwidth?: string;
+  readonly metrics?: string;
+  readonly logLevel?: string;
+  readonly dryRun?: boolean;
+  readonly pipeline?: string;
+}
+
+/** Where the flag of a setting has another name than its key. */
+const flagNames: Readonly<Record<string, string>> = {
+  allowedPaths: '--allow-path',
+  labels: '--label',
+  openFiles: '--max-open-files',
+  cpu: '--max-cpu',
+  bandwidth: '--max-bandwidth',
+  level: '--log-level',
+  paths: 'a glob',
+  tls: '--tls-cert, --tls-key',
+};
+
+/** A flag wins over a variable, a variable over the file, and the file over the default. @throws UsageError */
+export function configurationOf(io: CommandIo, command: Command, globs: readonly string[], topic?: string): Configuration {
+  const { env } = io;
+  const flags = command.opts<AgentFlags>();
+  const { tlsCa: caFile, tlsCert: certFile, tlsKey: keyFile, tlsServerName: serverName } = flags;
+  const isTls = flags.tls === true || (caFile ?? certFile ?? keyFile ?? serverName) !== undefined;
+  const data = {
+    address: command.getOptionValueSource('address') === 'cli' || env['LOGBOOM_ADDRESS'] ? flags.address : undefined,
+    tokenFile: flags.tokenFile,
+    allowPlaintextToken: flags.allowPlaintextToken,
+    tls: isTls ? { caFile, certFile, keyFile, serverName } : undefined,
+    stateDir: flags.stateDir,
+    name: flags.name,
+    group: flags.group,
+    metrics: flags.metrics,
+    labels: labelsOf(flags.label ?? []),
+    allowedPaths: flags.allowPath,
+    limits: { openFiles: flags.maxOpenFiles, cpu: flags.maxCpu, bandwidth: flags.maxBandwidth },
+    containers: { dockerSocket: flags.dockerSocket },
+    log: { level: flags.logLevel, format: flags.output === 'json' ? 'json' : undefined },
+    pipelines: pipelinesOf(flags, globs, flags.topic ?? topic),
+  };
+  const place = { directory: process.cwd(), home: homeOf(env) };
+  const stateHome = env['XDG_STATE_HOME'] || path.join(place.home, '.local', 'state');
+  const defaults = { stateDir: path.resolve(stateHome, 'logboom-agent'), nodeName: env['NODE_NAME'] || undefined };
+  try {
+    return new Configuration(flags.config, readSettings(new Field(data), place), { ...defaults, home: place.home });
+  } catch (error) {
+    if (!(error instanceof FieldError)) throw error;
+    throw new UsageError(`${flagOf(error)}: ${error.problem}`);
+  }
+}
+
+function flagOf({ path: steps }: FieldError): string {
+  const keys = steps.filter((step) => typeof step === 'string');
+  const isSection = (key: string): boolean => ['pipelines', 'files', 'limits', 'containers', 'log'].includes(key);
+  const key = keys.find((each) => !isSection(each)) ?? 'parser';
+  const flag = flagNames[key] ?? `--${key.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`;
+  return key === 'labels' ? [flag, ...keys.slice(1)].join(' ') : flag;
+}
+
+function homeOf(env: CommandIo['env']): string {
+  try {
+    return env['HOME'] || homedir();
+  } catch {
+    // A container's user may have no home.
+    return '/';
+  }
+}
+
+function labelsOf(given: readonly string[]): object {
+  const labels = new Map<string, string>();
+  for (const text of given) {
+    const at = text.indexOf('=');
+    if (at < 1) throw new UsageError(`--label: "${text}" is not KEY=VALUE, such as env=prod`);
+    const key = text.slice(0, at);
+    if (labels.has(key)) throw new UsageError(`--label: the key ${key} is given twice`);
+    labels.set(key, text.slice(at + 1));
+  }
+  return Object.fromEntries(labels);
+}
+
+function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string | undefined): object[] {
+  const { exclude, encoding, parser, containers = false } = flags;
+  if (globs.length === 0) {
+    const forFiles = ['exclude', 'encoding', ...(containers ? [] : (['topic', 'parser', 'multiline'] as const))] as const;
+    const unused = forFiles.find((name) => flags[name] !== undefined);
+    if (unused) throw new UsageError(`--${unused} needs files: give a glob, such as '/var/log/app/*.log'`);
+    if (!containers) return [];
+  }
+  if (topic === undefined) throw new UsageError(`${globs[0] ?? '--containers'} needs a topic: give --topic NAME`);
+  const multiline = /^(java|python|go)?$/i.test(flags.multiline ?? '') ? flags.multiline : { start: flags.multiline };
+  const files = { paths: globs.map(globOf), exclude, encoding };
+  return [
+    ...(globs.length > 0 ? [{ name: 'files', topic, files, parser, multiline }] : []),
+    ...(containers ? [{ name: 'containers', topic, containers: 'all', parser, multiline }] : []),
+  ];
+}
+
+/** A file that exists is meant literally, also if its name has brackets. */
+function globOf(argument: string): string {
+  if (argument === '-') throw new UsageError('the agent reads files; for standard input use `logboom append TOPIC -`');
+  const kind = kindOf(argument);
+  if (kind === 'directory') throw new UsageError(`${argument} is a directory; name its files, as in '${path.join(argument, '*.log')}'`);
+  return kind === 'file' ? escapeGlob(argument) : argument;
+}
+
+export function kindOf(name: string): 'file' | 'directory' | 'other' | undefined {
+  try {
+    const stats = statSync(name);
+    return stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'other';
+  } catch {
+    return undefined;
+  }
+}
+
+/** The usual hint for an invalid configuration is about the server's. */
+export async function withAgentHint<Result>(action: () => Promise<Result>): Promise<Result> {
+  try {
+    return await action();
+  } catch (error) {
+    if (isLogboomError(error, 'CONFIGURATION_INVALID')) setHint(error, 'See docs/agent.md and `logboom agent --help`.');
+    throw error;
+  }
+}
+
+/** The token of LOGBOOM_TOKEN wins over the file's `tokenFile`. */
+export function connectionOf(flags: AgentFlags, settings: AgentSettings): CommonOptions {
+  const { address = flags.address, tls, allowPlaintextToken } = settings;
+  const tokenFile = flags.token === undefined ? settings.tokenFile : flags.tokenFile;
+  const tlsFlags = { tlsCa: tls?.caFile, tlsCert: tls?.certFile, tlsKey: tls?.keyFile, tlsServerName: tls?.serverName };
+  const given = Object.entries({ tokenFile, allowPlaintextToken, ...tlsFlags }).filter(([, value]) => value !== undefined);
+  return { ...flags, address, tls: tls !== undefined, ...Object.fromEntries(given) };
+}

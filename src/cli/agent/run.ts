@@ -1,0 +1,54 @@
+import path from 'node:path';
+import type { Command } from 'commander';
+import { runAgent } from '../../agent/agent.js';
+import { makeLogger } from '../../platform/pino-logger.js';
+import { completeAddresses } from '../common/address.js';
+import { withClient } from '../common/context.js';
+import { UsageError } from '../common/failure.js';
+import { escapeQuotedControls } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+import { configurationOf, connectionOf, kindOf, withAgentHint } from './flags.js';
+import type { AgentFlags } from './flags.js';
+
+export async function run(io: CommandIo, globs: readonly string[], command: Command): Promise<void> {
+  const flags = command.opts<AgentFlags>();
+  if (flags.pipeline !== undefined) throw new UsageError('--pipeline is for --dry-run');
+  const configuration = configurationOf(io, command, globs);
+  if (globs.length === 0 && !flags.containers && flags.config === undefined && flags.group === undefined)
+    throw new UsageError("there is nothing to collect: give --topic NAME 'GLOB', --config FILE or --group NAME");
+
+  let isReloadWanted = false;
+  const onHangup = (): void => void (isReloadWanted = true);
+  const takeReloadRequest = (): boolean => {
+    const wasWanted = isReloadWanted;
+    isReloadWanted = false;
+    return wasWanted;
+  };
+  process.on('SIGHUP', onHangup);
+  // An agent goes on when the reader of its log is gone.
+  io.stderr.on('error', () => {});
+  try {
+    await withAgentHint(async () => {
+      const settings = await configuration.loadRunnable();
+      // File names and parts of records are in these lines.
+      const write = (line: string): void => void io.stderr.write(`${escapeQuotedControls(line.slice(0, -1))}\n`);
+      const logger = makeLogger({ level: 'info', format: 'text', ...settings.log }, { write });
+      const example = expandedGlob(globs);
+      if (example !== undefined)
+        logger.warn('only the named files are followed; if the shell expanded a glob, quote it to get new files too', { example });
+      const connection = connectionOf(flags, settings);
+      const address = completeAddresses(connection.address);
+      const parts = { configuration, settings, address, logger, signal: io.interrupted, takeReloadRequest };
+      await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} });
+    });
+  } finally {
+    process.off('SIGHUP', onHangup);
+  }
+}
+
+/** The glob that a shell has probably made these names of. */
+function expandedGlob(names: readonly string[]): string | undefined {
+  const globs = names.filter((name) => kindOf(name) === 'file').map((name) => path.join(path.dirname(name), `*${path.extname(name)}`));
+  const repeated = globs.find((glob, index) => globs.indexOf(glob) < index);
+  return repeated === undefined ? undefined : `'${repeated}'`;
+}
