@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { LogboomClient } from '../client/client.js';
+import { CentralPipelines } from './central/central-pipelines.js';
 import { Collectors } from './collectors.js';
 import { needingRestart } from './config/settings.js';
 import type { AgentSettings } from './config/settings.js';
@@ -24,6 +25,8 @@ export interface AgentOptions {
   /** Of the client, for messages. */
   readonly address: string;
   readonly logger: Logger;
+  /** Of this program. */
+  readonly version: string;
   /** Stops the agent. */
   readonly signal: AbortSignal;
   /** Whether a reload was asked for since the last call. */
@@ -55,6 +58,7 @@ class Agent {
   readonly #failed = new AbortController();
   /** Run last to first. */
   readonly #closers: (() => unknown)[] = [];
+  #central: CentralPipelines | undefined;
   #socket: StatusSocket | undefined;
   #status: (() => AgentStatus) | undefined;
   #configurationProblem: string | undefined;
@@ -91,7 +95,7 @@ class Agent {
   }
 
   async #start(): Promise<{ pipelines: RunningPipelines; identity: string }> {
-    const { settings, configuration, client, address, logger } = this.#options;
+    const { settings, configuration, client, address, logger, version } = this.#options;
     const { name = hostname(), group, limits } = settings;
     const stateDirectory = this.#directory;
     const identity = await this.#inDirectory(async () => {
@@ -124,7 +128,7 @@ class Agent {
     const status = (): AgentStatus => ({
       ...about,
       pipelines: pipelines.status(),
-      problems: [this.#configurationProblem ?? [], this.#directoryProblem ?? [], collectors.problems()].flat(),
+      problems: [...this.#problems(), ...collectors.problems()],
       ...delivery.status(),
     });
     this.#status = status;
@@ -139,7 +143,28 @@ class Agent {
     const local = pipelines.status();
     if (group === undefined && local.every(({ problem }) => problem !== undefined))
       throw new LogboomError('CONFIGURATION_INVALID', `pipeline ${local[0]?.name}: ${local[0]?.problem}`);
+    if (group !== undefined) {
+      const central = new CentralPipelines({
+        ...{ client, logger, stateDirectory, group },
+        agent: { id: identity, host: name, version },
+        run: (pipeline) => pipelines.runCentral(pipeline),
+        stop: (pipeline) => pipelines.stopCentral(pipeline),
+      });
+      this.#central = central;
+      this.#closers.push(() => central.close());
+      if (settings.allowedPaths.length === 0)
+        logger.warn('central pipelines may read nothing until allowedPaths or --allow-path names what they may');
+      await central.start();
+    }
     return { pipelines, identity };
+  }
+
+  #problems(): string[] {
+    const { problem, pipelines = [] } = this.#central?.status() ?? {};
+    const failed = pipelines
+      .filter(({ failedVersion }) => failedVersion > 0)
+      .map(({ name, failedVersion, error }) => `version ${failedVersion} of pipeline ${name} cannot run: ${error}`);
+    return [this.#configurationProblem, this.#directoryProblem, problem, ...failed].filter((each) => each !== undefined);
   }
 
   async #lock(): Promise<void> {
@@ -180,6 +205,7 @@ class Agent {
     try {
       const next = await configuration.loadRunnable();
       await pipelines.setLocal({ ...running, pipelines: next.pipelines, labels: next.labels, allowedPaths: next.allowedPaths });
+      await this.#central?.retry();
       logger.info('configuration reloaded');
       const settings = needingRestart(running, next).join(', ');
       if (settings) logger.warn('some changed settings take effect only after a restart', { settings });

@@ -4,6 +4,7 @@ import type { CollectorParts, PreparedPipeline } from './common/parts.js';
 import type { AgentSettings } from './config/settings.js';
 import type { ContainerCollector } from './containers/container-collector.js';
 import { FileCollector } from './files/file-collector.js';
+import { Globs } from './files/globs.js';
 import { FileResources } from './files/resources.js';
 import type { ListenerCollector } from './listeners/listener-collector.js';
 
@@ -18,7 +19,7 @@ export class Collectors {
   constructor(parts: CollectorParts, settings: AgentSettings) {
     this.#parts = parts;
     this.#settings = settings;
-    this.#resources = new FileResources({ openFilesMax: settings.limits.openFiles });
+    this.#resources = new FileResources({ openFilesMax: settings.limits.openFiles, logger: parts.logger });
     this.#files = new FileCollector(parts, this.#resources);
   }
 
@@ -42,6 +43,19 @@ export class Collectors {
       this.#listeners?.apply(listeners),
     ]);
     return new Map(failures.flatMap((byName) => [...(byName ?? [])]));
+  }
+
+  /** How many of the files that are followed each glob of the pipeline matches. */
+  matches({ source }: Pipeline): Map<string, number> {
+    if (source.type !== 'files') return new Map();
+    const { paths } = this.#files;
+    const count = (globs: Globs): number => paths.filter((file) => globs.matches(file)).length;
+    return new Map(source.paths.map((glob) => [glob, count(new Globs([glob], source.exclude))]));
+  }
+
+  /** For a dry run: takes the files as complete. */
+  finish(): Promise<void> {
+    return this.#files.finish();
   }
 
   problems(): string[] {

@@ -14,7 +14,7 @@ import { RunningPipelines } from './running-pipelines.js';
  *
  * @returns what could not be read, a line each
  */
-export async function dryRun(settings: AgentSettings, printer: Printer): Promise<string[]> {
+export async function dryRun(settings: AgentSettings, printer: Printer, note: (text: string) => void): Promise<string[]> {
   const registry = printingRegistry(printer);
   const labels = { host: settings.name ?? hostname() };
   const collectors = new Collectors({ registry, logger: noLogger, labels }, settings);
@@ -26,6 +26,9 @@ export async function dryRun(settings: AgentSettings, printer: Printer): Promise
   });
   try {
     await running.setLocal({ ...settings, pipelines });
+    const unmatched = pipelines.flatMap((pipeline) => [...collectors.matches(pipeline)].filter(([, files]) => files === 0));
+    for (const [glob] of unmatched) note(`the glob ${glob} matches no file`);
+    await collectors.finish();
     const unread = await registry.drain();
     return [
       ...running.status().flatMap(({ name, problem }) => (problem ? [`pipeline ${name}: ${problem}`] : [])),

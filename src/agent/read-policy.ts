@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { Pipeline } from '../pipelines/pipeline.js';
 import { escapeGlob } from '../pipelines/values.js';
 import type { AgentSettings } from './config/settings.js';
-import { Globs } from './files/globs.js';
+import { globMatcher, isWithin } from './files/globs.js';
 
 export interface ReadPolicy {
   /** Equal for policies that decide alike. */
@@ -73,12 +73,7 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
 }
 
 function matcher(allowed: readonly string[]): (file: string) => boolean {
-  const globs = new Globs(allowed.flatMap((glob) => [glob, path.join(glob, '**')]), []);
-  return (file) => globs.matches(file);
-}
-
-function isWithin(file: string, place: string): boolean {
-  return file === place || file.startsWith(place.endsWith('/') ? place : `${place}/`);
+  return globMatcher(allowed.flatMap((glob) => [glob, path.join(glob, '**')]));
 }
 
 /** The path before the first name that has a wildcard, and the glob from that name on. */

@@ -3,8 +3,8 @@ import { LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { Pipeline } from '../pipelines/pipeline.js';
 import { canonicalJson } from '../pipelines/schema.js';
+import { escapeGlob } from '../pipelines/values.js';
 import type { Collectors } from './collectors.js';
-import type { Labels } from './common/source.js';
 import type { PreparedPipeline } from './common/parts.js';
 import type { AgentSettings } from './config/settings.js';
 import { loadProcessor } from './processing/load-processor.js';
@@ -23,7 +23,7 @@ interface Entry {
 }
 
 export class RunningPipelines {
-  readonly #collectors: Pick<Collectors, 'apply'>;
+  readonly #collectors: Pick<Collectors, 'apply' | 'matches'>;
   readonly #logger: Logger;
   #settings: AgentSettings | undefined;
   #central: readonly Pipeline[] = [];
@@ -33,7 +33,7 @@ export class RunningPipelines {
   #told: ReadonlySet<string> = new Set();
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(collectors: Pick<Collectors, 'apply'>, logger: Logger) {
+  constructor(collectors: Pick<Collectors, 'apply' | 'matches'>, logger: Logger) {
     this.#collectors = collectors;
     this.#logger = logger;
   }
@@ -100,7 +100,7 @@ export class RunningPipelines {
     const entries: Entry[] = [];
     const local = await localPolicy(settings);
     for (const pipeline of settings.pipelines) {
-      const entry = await this.#prepare('local', pipeline, settings.labels, local);
+      const entry = await this.#prepare('local', pipeline, settings, local);
       if (entry.outcome instanceof Error)
         throw new LogboomError('CONFIGURATION_INVALID', `pipeline ${pipeline.name}: ${entry.outcome.message}`);
       entries.push(entry);
@@ -120,20 +120,23 @@ export class RunningPipelines {
     return centralPolicy(await localPolicy(settings), settings.allowedPaths);
   }
 
-  async #prepareCentral(pipeline: Pipeline, { pipelines, labels }: AgentSettings, policy: ReadPolicy): Promise<Entry> {
-    if (!pipelines.some(({ name }) => name === pipeline.name)) return this.#prepare('central', pipeline, labels, policy);
+  async #prepareCentral(pipeline: Pipeline, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
+    if (!settings.pipelines.some(({ name }) => name === pipeline.name)) return this.#prepare('central', pipeline, settings, policy);
     const outcome = new Error("a pipeline in the agent's own configuration has the same name; rename one of them");
     return { origin: 'central', pipeline, key: '', outcome };
   }
 
-  async #prepare(origin: Origin, pipeline: Pipeline, labels: Labels, policy: ReadPolicy): Promise<Entry> {
-    const labelled = { ...pipeline, labels: { ...labels, ...pipeline.labels } };
-    const key = `${policy.key} ${canonicalJson(labelled)}`;
+  async #prepare(origin: Origin, pipeline: Pipeline, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
+    let { source } = pipeline;
+    // The policy refuses these files too, by any name, but each of them would be listed as a problem.
+    if (source.type === 'files') source = { ...source, exclude: [...source.exclude, escapeGlob(settings.stateDir)] };
+    const completed = { ...pipeline, source, labels: { ...settings.labels, ...pipeline.labels } };
+    const key = `${policy.key} ${canonicalJson(completed)}`;
     const known = this.#entries.find((entry) => entry.key === key && !(entry.outcome instanceof Error));
     if (known) return known;
     try {
       await policy.check(pipeline);
-      const outcome = { ...labelled, processor: await loadProcessor(pipeline), mayRead: policy.mayRead };
+      const outcome = { ...completed, processor: await loadProcessor(pipeline), mayRead: policy.mayRead };
       return { origin, pipeline, key, outcome };
     } catch (error) {
       return { origin, pipeline, key, outcome: error instanceof Error ? error : new Error(String(error)) };
@@ -150,8 +153,14 @@ export class RunningPipelines {
       told.add(news);
       if (this.#told.has(news)) continue;
       const fields = { pipeline, source: source.type, topic };
-      if (problem === undefined) this.#logger.info('pipeline runs', fields);
-      else this.#logger.error('pipeline cannot run', { ...fields, problem });
+      if (problem !== undefined) {
+        this.#logger.error('pipeline cannot run', { ...fields, problem });
+        continue;
+      }
+      this.#logger.info('pipeline runs', fields);
+      for (const [glob, files] of this.#collectors.matches(entry.pipeline))
+        if (files > 0) this.#logger.info('following files', { pipeline, glob, files });
+        else this.#logger.warn('the glob matches no file yet; it is watched', { pipeline, glob });
     }
     this.#told = told;
   }

@@ -25,7 +25,7 @@ function setUp(): { running: RunningPipelines; applied: () => readonly PreparedP
     const refused = pipelines.filter(({ topic }) => topic === 'refused');
     return Promise.resolve(new Map(refused.map(({ name }) => [name, new Error('the port is in use')])));
   };
-  return { running: new RunningPipelines({ apply }, noLogger), applied: () => applied };
+  return { running: new RunningPipelines({ apply, matches: () => new Map() }, noLogger), applied: () => applied };
 }
 
 test('a reload replaces only what has changed, and nothing if a parser does not load', async () => {

@@ -85,7 +85,7 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
       await flush();
       signal.throwIfAborted();
     },
-  });
+  }, (note) => context.note(escapeControls(note)));
   await flush();
   if (output.closed.aborted) return;
   if (signal.aborted) throw new CommandError('INTERRUPTED', 'interrupted: the input was not read to its end');

@@ -38,7 +38,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
         logger.warn('only the named files are followed; if the shell expanded a glob, quote it to get new files too', { example });
       const connection = connectionOf(flags, settings);
       const address = completeAddresses(connection.address);
-      const parts = { configuration, settings, address, logger, signal: io.interrupted, takeReloadRequest };
+      const parts = { configuration, settings, address, logger, version: command.parent?.version() ?? '', signal: io.interrupted, takeReloadRequest };
       await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} });
     });
   } finally {

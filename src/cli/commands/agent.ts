@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { withCommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import type { AgentFlags } from '../agent/flags.js';
+import { addAgentListCommand } from './agent-list.js';
 
 const examples = `
 Follows files and containers, and stores each line once, through rotations,
@@ -86,4 +87,5 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .addOption(jsonOption())
     .addHelpText('after', statusExamples)
     .action(async (_: unknown, command: Command) => (await import('../agent/status.js')).printStatus(io, command));
+  addAgentListCommand(agent, io);
 }
