@@ -164,7 +164,9 @@ class Agent {
     const failed = pipelines
       .filter(({ failedVersion }) => failedVersion > 0)
       .map(({ name, failedVersion, error }) => `version ${failedVersion} of pipeline ${name} cannot run: ${error}`);
-    return [this.#configurationProblem, this.#directoryProblem, problem, ...failed].filter((each) => each !== undefined);
+    return [this.#configurationProblem, this.#directoryProblem, problem, ...failed].filter(
+      (each) => each !== undefined,
+    );
   }
 
   async #lock(): Promise<void> {
@@ -204,7 +206,12 @@ class Agent {
     const { configuration, settings: running, logger } = this.#options;
     try {
       const next = await configuration.loadRunnable();
-      await pipelines.setLocal({ ...running, pipelines: next.pipelines, labels: next.labels, allowedPaths: next.allowedPaths });
+      await pipelines.setLocal({
+        ...running,
+        pipelines: next.pipelines,
+        labels: next.labels,
+        allowedPaths: next.allowedPaths,
+      });
       await this.#central?.retry();
       logger.info('configuration reloaded');
       const settings = needingRestart(running, next).join(', ');

@@ -14,7 +14,11 @@ import { RunningPipelines } from './running-pipelines.js';
  *
  * @returns what could not be read, a line each
  */
-export async function dryRun(settings: AgentSettings, printer: Printer, note: (text: string) => void): Promise<string[]> {
+export async function dryRun(
+  settings: AgentSettings,
+  printer: Printer,
+  note: (text: string) => void,
+): Promise<string[]> {
   const registry = printingRegistry(printer);
   const labels = { host: settings.name ?? hostname() };
   const collectors = new Collectors({ registry, logger: noLogger, labels }, settings);
@@ -26,7 +30,9 @@ export async function dryRun(settings: AgentSettings, printer: Printer, note: (t
   });
   try {
     await running.setLocal({ ...settings, pipelines });
-    const unmatched = pipelines.flatMap((pipeline) => [...collectors.matches(pipeline)].filter(([, files]) => files === 0));
+    const unmatched = pipelines.flatMap((pipeline) =>
+      [...collectors.matches(pipeline)].filter(([, files]) => files === 0),
+    );
     for (const [glob] of unmatched) note(`the glob ${glob} matches no file`);
     await collectors.finish();
     const unread = await registry.drain();
@@ -43,5 +49,8 @@ export async function dryRun(settings: AgentSettings, printer: Printer, note: (t
 /** The pipeline with these files in the place of its source. */
 export function overSamples(pipeline: Pipeline, files: readonly string[]): Pipeline {
   const encoding = 'encoding' in pipeline.source ? pipeline.source.encoding : undefined;
-  return { ...pipeline, source: { type: 'files', paths: files.map(escapeGlob), exclude: [], encoding, start: 'beginning' } };
+  return {
+    ...pipeline,
+    source: { type: 'files', paths: files.map(escapeGlob), exclude: [], encoding, start: 'beginning' },
+  };
 }

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
-import { open, readFile, rename } from 'node:fs/promises';
-import path from 'node:path';
+import { stateFilesIn } from './common/state-files.js';
 
+const fileName = 'identity.json';
 const identityBytesMax = 100;
 const nameBytesMax = 80;
 
@@ -18,30 +18,18 @@ export async function loadIdentity(stateDirectory: string, name: string): Promis
 /** Stores it durably, unless it is there. */
 export async function keepIdentity(stateDirectory: string, identity: string): Promise<void> {
   if ((await storedIdentity(stateDirectory)) === identity) return;
-  const file = fileIn(stateDirectory);
-  const handle = await open(`${file}.new`, 'w');
-  try {
-    await handle.writeFile(`${JSON.stringify({ formatVersion: 1, identity })}\n`);
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-  await rename(`${file}.new`, file);
-}
-
-function fileIn(stateDirectory: string): string {
-  return path.join(stateDirectory, 'identity.json');
+  await stateFilesIn(stateDirectory).replace(fileName, `${JSON.stringify({ formatVersion: 1, identity })}\n`);
 }
 
 /** A damaged file counts as a lost one. */
 async function storedIdentity(stateDirectory: string): Promise<string | undefined> {
+  const text = await stateFilesIn(stateDirectory).read(fileName);
   try {
-    const { identity } = (JSON.parse(await readFile(fileIn(stateDirectory), 'utf8')) ?? {}) as { identity?: unknown };
+    const { identity } = JSON.parse(text ?? '{}') as { identity?: unknown };
     const isValid = typeof identity === 'string' && identity !== '' && Buffer.byteLength(identity) <= identityBytesMax;
     return isValid ? identity : undefined;
-  } catch (error) {
-    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-    throw error;
+  } catch {
+    return undefined;
   }
 }
 

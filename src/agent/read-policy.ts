@@ -35,7 +35,9 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
   const inContainers = having('container:').flatMap((entry) => (/^\*+$/.test(entry) ? ['stdout', '/'] : [entry]));
   const containerGlobs = inContainers.filter((entry) => entry.startsWith('/'));
   const [hostFiles, containerFiles] = [matcher(hostGlobs), matcher(containerGlobs)];
-  const ports = having('listen:').map((entry) => new RegExp(`^${entry.replaceAll(/[^\w*]/g, '\\$&').replaceAll('*', '.*')}$`));
+  const ports = having('listen:').map(
+    (entry) => new RegExp(`^${entry.replaceAll(/[^\w*]/g, '\\$&').replaceAll('*', '.*')}$`),
+  );
 
   const mayRead = (what: string): boolean => {
     if (what === 'container:stdout') return inContainers.includes('stdout');
@@ -67,7 +69,9 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
     async check(pipeline) {
       const what = await refused(pipeline);
       if (what === undefined) return;
-      throw new Error(`${what} is not allowed for central pipelines; add it to allowedPaths (--allow-path) of the agent`);
+      throw new Error(
+        `${what} is not allowed for central pipelines; add it to allowedPaths (--allow-path) of the agent`,
+      );
     },
   };
 }

@@ -53,7 +53,10 @@ export class RunningPipelines {
       if (outcome instanceof Error) throw outcome;
       // In the order of their names, so that a file that two of them match has the same one in every run.
       const next = [...before.filter(({ name }) => name !== pipeline.name), pipeline];
-      await this.#run(settings, next.sort((left, right) => (left.name < right.name ? -1 : 1)));
+      await this.#run(
+        settings,
+        next.sort((left, right) => (left.name < right.name ? -1 : 1)),
+      );
       const failure = this.#failures.get(pipeline.name);
       if (!failure) return;
       await this.#run(settings, before);
@@ -63,7 +66,11 @@ export class RunningPipelines {
 
   stopCentral(name: string): Promise<void> {
     return this.#inTurn(async () => {
-      if (this.#settings) await this.#run(this.#settings, this.#central.filter((pipeline) => pipeline.name !== name));
+      if (this.#settings)
+        await this.#run(
+          this.#settings,
+          this.#central.filter((pipeline) => pipeline.name !== name),
+        );
     });
   }
 
@@ -121,7 +128,8 @@ export class RunningPipelines {
   }
 
   async #prepareCentral(pipeline: Pipeline, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
-    if (!settings.pipelines.some(({ name }) => name === pipeline.name)) return this.#prepare('central', pipeline, settings, policy);
+    if (!settings.pipelines.some(({ name }) => name === pipeline.name))
+      return this.#prepare('central', pipeline, settings, policy);
     const outcome = new Error("a pipeline in the agent's own configuration has the same name; rename one of them");
     return { origin: 'central', pipeline, key: '', outcome };
   }

@@ -137,7 +137,11 @@ function checkOutputVariable(command: Command, io: CommandIo): void {
 function wantsJson(args: readonly string[], io: CommandIo): boolean {
   if (args.includes('--json') && ['pipeline', 'agent'].includes(args[0] ?? '')) return true;
   const given = args.flatMap((arg, index) =>
-    arg === '--json' ? ['json'] : arg === '--output' || arg === '-o' ? [args[index + 1]] : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
+    arg === '--json'
+      ? ['json']
+      : arg === '--output' || arg === '-o'
+        ? [args[index + 1]]
+        : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
   );
   return (given.at(-1) ?? io.env['LOGBOOM_OUTPUT']) === 'json';
 }

@@ -28,7 +28,9 @@ test('of agents that start together one gets the directory, however long its pat
   const outcomes = await Promise.allSettled(['a', 'b'].map((name) => lock(directory, name)));
   const winners = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
   expect(winners).toHaveLength(1);
-  expect(outcomes.find(({ status }) => status === 'rejected')).toMatchObject({ reason: { reason: 'STATE_DIRECTORY_LOCKED' } });
+  expect(outcomes.find(({ status }) => status === 'rejected')).toMatchObject({
+    reason: { reason: 'STATE_DIRECTORY_LOCKED' },
+  });
   expect(await askStatus(directory)).toEqual({ name: outcomes[0]?.status === 'fulfilled' ? 'a' : 'b' });
   await winners[0]?.close();
   expect(await askStatus(directory)).toBeUndefined();

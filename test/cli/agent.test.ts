@@ -16,11 +16,16 @@ async function directoryWith(files: Record<string, string>): Promise<(name: stri
   return (name) => path.join(directory, name);
 }
 
-const jsonLines = (text: string): unknown[] => text.trimEnd().split('\n').map((line) => JSON.parse(line) as unknown);
+const jsonLines = (text: string): unknown[] =>
+  text
+    .trimEnd()
+    .split('\n')
+    .map((line) => JSON.parse(line) as unknown);
 
 describe('with a server', () => {
   const served = new ServedCommands();
-  const stored = async (topic: string): Promise<string[]> => (await served.raw(topic)).toString().split('\n').slice(0, -1);
+  const stored = async (topic: string): Promise<string[]> =>
+    (await served.raw(topic)).toString().split('\n').slice(0, -1);
   const status = async (...args: string[]): Promise<Record<string, unknown>> =>
     JSON.parse((await served.run(['agent', 'status', '--json', ...args])).text) as Record<string, unknown>;
 
@@ -66,7 +71,10 @@ describe('with a server', () => {
     const packages = /\/node_modules\/(classic-level|@aws-sdk|zod|yaml|prom-client|re2js)\//;
     expect(loaded.filter((url) => server.test(url) || packages.test(url))).toEqual([]);
 
-    expect(await served.run(['agent', ...args])).toMatchObject({ code: 1, errors: expect.stringContaining('another agent is running') as string });
+    expect(await served.run(['agent', ...args])).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining('another agent is running') as string,
+    });
     first.kill('SIGKILL');
     expect((await killed).signal).toBe('SIGKILL');
     expect(await served.run(['agent', 'status', '--state-dir', at('state')])).toMatchObject({
@@ -105,7 +113,9 @@ describe('with a server', () => {
     expect((await fetch(`${url}/readyz`)).status).toBe(200);
 
     await writeFile(at('agent.yaml'), configOf('after').replace('parser', 'parsr'));
-    await expect.poll(async () => (await status(...config))['problems']).toContainEqual(expect.stringMatching(/yaml:5: .*parsr/));
+    await expect
+      .poll(async () => (await status(...config))['problems'])
+      .toContainEqual(expect.stringMatching(/yaml:5: .*parsr/));
     await appendFile(at('logs/a.log'), '{"n":2}\n');
     await expect.poll(() => stored('before')).toHaveLength(3);
 
@@ -130,7 +140,9 @@ pipelines:
   - {name: b, topic: b, containers: all, labels: {appName: x}, parser: logfmt, time: {field: t, zone: '+01:00'}}`,
     });
     const args = ['agent', '--dry-run', '--config', at('agent.yaml'), '--json', '-'];
-    const { code, text } = await runHere([...args, '--pipeline', 'b'], { stdin: 't=2026-01-31T12:00:00 userId=7\r\nt="' });
+    const { code, text } = await runHere([...args, '--pipeline', 'b'], {
+      stdin: 't=2026-01-31T12:00:00 userId=7\r\nt="',
+    });
     expect(code).toBe(0);
     expect(jsonLines(text)).toMatchObject([
       {
@@ -148,7 +160,16 @@ pipelines:
 
   test('prints records and file names as text', async () => {
     const at = await directoryWith({ 'a[1]\u009b.txt': 'x\n', 'b[1].log': '1 \u001b[2J\n more\n2\n' });
-    const { text } = await runHere(['agent', '--dry-run', '--name', 'h', '--multiline', '^\\d', at('*.txt'), at('b[1].log')]);
+    const { text } = await runHere([
+      'agent',
+      '--dry-run',
+      '--name',
+      'h',
+      '--multiline',
+      '^\\d',
+      at('*.txt'),
+      at('b[1].log'),
+    ]);
     expect(text).toContain(`dry-run {host=h file=${at('a[1]\\x9b.txt')}}\n> x\n`);
     expect(text).toContain(`dry-run {host=h file=${at('b[1].log')}}\n> 1 \\x1b[2J\n|  more\n> 2\n`);
   });
@@ -166,5 +187,8 @@ test.each([
   [['--topic', 'a', 'a.log', '--state-dir', 'package.json/state'], /state directory .* cannot be used/],
   [['--config', 'missing.yaml'], /missing.yaml cannot be read.*\nSee docs\/agent.md/],
 ])('logboom agent %j is wrong usage', async (args, message) => {
-  expect(await runHere(['agent', ...args])).toMatchObject({ code: 2, errors: expect.stringMatching(message) as string });
+  expect(await runHere(['agent', ...args])).toMatchObject({
+    code: 2,
+    errors: expect.stringMatching(message) as string,
+  });
 });

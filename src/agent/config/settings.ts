@@ -32,13 +32,7 @@ export interface AgentSettings extends GivenSettings {
 }
 
 type ContainerSetting =
-  | 'dockerSocket'
-  | 'hostRoot'
-  | 'podLogDirectory'
-  | 'apiServer'
-  | 'nodeName'
-  | 'tokenFile'
-  | 'caFile';
+  'dockerSocket' | 'hostRoot' | 'podLogDirectory' | 'apiServer' | 'nodeName' | 'tokenFile' | 'caFile';
 
 interface ListenerSettings {
   readonly certificateFile?: string;
@@ -126,14 +120,24 @@ export function readSettings(root: Field, place: LocalPlace): GivenSettings {
       },
       log: (field) =>
         readSection(field, {
-          level: (level) => level.word(['debug', 'info', 'warn', 'error'], { warning: 'warn', err: 'error', trace: 'debug' }),
+          level: (level) =>
+            level.word(['debug', 'info', 'warn', 'error'], { warning: 'warn', err: 'error', trace: 'debug' }),
           format: (format) => format.word(['text', 'json']),
         }),
       pipelines: (field) => readPipelines(list(field), place),
     },
     hints,
   );
-  return { labels: {}, allowedPaths: [], limits: {}, containers: {}, listeners: {}, log: {}, pipelines: [], ...settings };
+  return {
+    labels: {},
+    allowedPaths: [],
+    limits: {},
+    containers: {},
+    listeners: {},
+    log: {},
+    pipelines: [],
+    ...settings,
+  };
 }
 
 /** A share of one core: `25%` or `0.25`. */

@@ -21,7 +21,9 @@ export async function listenForMetrics(address: string, status: () => AgentStatu
       const { lanes, pipelines } = status();
       const count = [...lanes, ...pipelines].filter(({ problem }) => problem !== undefined).length;
       // The reasons name paths and addresses, and this listener asks for no token.
-      return count === 0 ? [200, 'ok\n'] : [503, `topics and pipelines that fail: ${count}; see logboom agent status\n`];
+      return count === 0
+        ? [200, 'ok\n']
+        : [503, `topics and pipelines that fail: ${count}; see logboom agent status\n`];
     }
     if (route !== '/metrics') return [404, 'there are /metrics, /healthz and /readyz\n'];
     const metrics = new PromMetrics({ processMetrics: false });
@@ -32,7 +34,8 @@ export async function listenForMetrics(address: string, status: () => AgentStatu
   };
   const server = createServer((request, response) => {
     answer(request.url?.split('?')[0]).then(
-      ([code, body]) => response.writeHead(code, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(body),
+      ([code, body]) =>
+        response.writeHead(code, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(body),
       () => response.writeHead(500).end(),
     );
   });
@@ -58,7 +61,10 @@ export async function listenForMetrics(address: string, status: () => AgentStatu
 
 function record(metrics: Metrics, status: AgentStatus): void {
   const { lanes, sources, ledger, pipelines } = status;
-  const records = metrics.counter('logboom_agent_stored_records_total', 'Records that the server acknowledged, by topic.');
+  const records = metrics.counter(
+    'logboom_agent_stored_records_total',
+    'Records that the server acknowledged, by topic.',
+  );
   const bytes = metrics.counter('logboom_agent_stored_bytes_total', 'Bytes of the values of those records, by topic.');
   const pending = metrics.gauge('logboom_agent_pending_bytes', 'Bytes read and not yet acknowledged, by topic.');
   const failing = metrics.gauge('logboom_agent_topic_failing', '1 while nothing can be stored in the topic.');
@@ -74,7 +80,10 @@ function record(metrics: Metrics, status: AgentStatus): void {
   for (const pipeline of new Set(pipelines.map(({ name }) => name))) {
     const own = sources.filter((source) => source.pipeline === pipeline);
     count.set(own.length, { pipeline });
-    lag.set(own.reduce((sum, { lagBytes }) => sum + lagBytes, 0), { pipeline });
+    lag.set(
+      own.reduce((sum, { lagBytes }) => sum + lagBytes, 0),
+      { pipeline },
+    );
   }
 
   const losses = metrics.counter('logboom_agent_losses_total', 'Gaps, cut lines and parse failures, by cause.');

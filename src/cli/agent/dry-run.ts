@@ -49,7 +49,12 @@ function choose(all: readonly Pipeline[], name: string | undefined, samples: rea
   if (chosen.length > 1) throw new UsageError(`a sample needs --pipeline NAME, one of: ${known}`);
   const missing = samples.find((sample) => kindOf(sample) !== 'file');
   if (missing !== undefined) throw new UsageError(`the sample ${missing} is not a file`);
-  return chosen.map((pipeline) => overSamples(pipeline, samples.map((sample) => path.resolve(sample))));
+  return chosen.map((pipeline) =>
+    overSamples(
+      pipeline,
+      samples.map((sample) => path.resolve(sample)),
+    ),
+  );
 }
 
 async function print(context: CommandContext, settings: AgentSettings, pipes: PipeCopies): Promise<void> {
@@ -64,28 +69,34 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
     await output.write(chunk);
   };
   const jsonLine = (value: object): string => `${escapeQuotedControls(toJsonLine(value).slice(0, -1))}\n`;
-  const problems = await dryRun(settings, {
-    record(record) {
-      totals.records += 1;
-      const labels = pipes.named(record.labels);
-      if (isJson) return void (text += jsonLine(recordJson({ ...record, labels })));
-      const source = `${record.topic} {${Object.entries(labels).map(([key, value]) => fieldText(key, value)).join(' ')}}`;
-      if (source !== heading) text += `${palette.bold((heading = source))}\n`;
-      text += recordText(context, record);
+  const problems = await dryRun(
+    settings,
+    {
+      record(record) {
+        totals.records += 1;
+        const labels = pipes.named(record.labels);
+        if (isJson) return void (text += jsonLine(recordJson({ ...record, labels })));
+        const source = `${record.topic} {${Object.entries(labels)
+          .map(([key, value]) => fieldText(key, value))
+          .join(' ')}}`;
+        if (source !== heading) text += `${palette.bold((heading = source))}\n`;
+        text += recordText(context, record);
+      },
+      loss(loss) {
+        totals.losses += 1;
+        const labels = pipes.named(loss.labels);
+        const entry = { ...loss, labels: asData({ ...labels }), file: loss.file && pipes.nameOf(loss.file) };
+        // Standard output has only records. The mark of a record shows its loss too.
+        if (isJson) context.io.stderr.write(jsonLine({ loss: entry }));
+        else if (loss.cause !== 'unparsed' && loss.cause !== 'cut') text += `${palette.red(lossText(entry))}\n`;
+      },
+      async ready() {
+        await flush();
+        signal.throwIfAborted();
+      },
     },
-    loss(loss) {
-      totals.losses += 1;
-      const labels = pipes.named(loss.labels);
-      const entry = { ...loss, labels: asData({ ...labels }), file: loss.file && pipes.nameOf(loss.file) };
-      // Standard output has only records. The mark of a record shows its loss too.
-      if (isJson) context.io.stderr.write(jsonLine({ loss: entry }));
-      else if (loss.cause !== 'unparsed' && loss.cause !== 'cut') text += `${palette.red(lossText(entry))}\n`;
-    },
-    async ready() {
-      await flush();
-      signal.throwIfAborted();
-    },
-  }, (note) => context.note(escapeControls(note)));
+    (note) => context.note(escapeControls(note)),
+  );
   await flush();
   if (output.closed.aborted) return;
   if (signal.aborted) throw new CommandError('INTERRUPTED', 'interrupted: the input was not read to its end');
@@ -110,9 +121,14 @@ function timeText(timeNanos: bigint): string {
 
 /** `>` begins a record and `|` continues it; its time and attributes follow. */
 function recordText({ palette }: CommandContext, { value, attributes, timeNanos }: PrintedRecord): string {
-  const lines = value.toString().split('\n').map((line, index) => `${palette.dim(index === 0 ? '>' : '|')} ${escapeControls(line)}\n`);
+  const lines = value
+    .toString()
+    .split('\n')
+    .map((line, index) => `${palette.dim(index === 0 ? '>' : '|')} ${escapeControls(line)}\n`);
   const fields = attributes.map(({ key, value: text }) =>
-    key === 'parse_error' || key === 'cut_bytes' ? palette.red(fieldText(key, text)) : palette.dim(fieldText(key, text)),
+    key === 'parse_error' || key === 'cut_bytes'
+      ? palette.red(fieldText(key, text))
+      : palette.dim(fieldText(key, text)),
   );
   if (timeNanos !== undefined) fields.unshift(palette.green(timeText(timeNanos)));
   return `${lines.join('')}${fields.length > 0 ? `    ${fields.join(' ')}\n` : ''}`;

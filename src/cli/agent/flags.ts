@@ -49,7 +49,12 @@ const flagNames: Readonly<Record<string, string>> = {
 };
 
 /** A flag wins over a variable, a variable over the file, and the file over the default. @throws UsageError */
-export function configurationOf(io: CommandIo, command: Command, globs: readonly string[], topic?: string): Configuration {
+export function configurationOf(
+  io: CommandIo,
+  command: Command,
+  globs: readonly string[],
+  topic?: string,
+): Configuration {
   const { env } = io;
   const flags = command.opts<AgentFlags>();
   const { tlsCa: caFile, tlsCert: certFile, tlsKey: keyFile, tlsServerName: serverName } = flags;
@@ -113,7 +118,11 @@ function labelsOf(given: readonly string[]): object {
 function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string | undefined): object[] {
   const { exclude, encoding, parser, containers = false } = flags;
   if (globs.length === 0) {
-    const forFiles = ['exclude', 'encoding', ...(containers ? [] : (['topic', 'parser', 'multiline'] as const))] as const;
+    const forFiles = [
+      'exclude',
+      'encoding',
+      ...(containers ? [] : (['topic', 'parser', 'multiline'] as const)),
+    ] as const;
     const unused = forFiles.find((name) => flags[name] !== undefined);
     if (unused) throw new UsageError(`--${unused} needs files: give a glob, such as '/var/log/app/*.log'`);
     if (!containers) return [];
@@ -131,7 +140,8 @@ function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string 
 function globOf(argument: string): string {
   if (argument === '-') throw new UsageError('the agent reads files; for standard input use `logboom append TOPIC -`');
   const kind = kindOf(argument);
-  if (kind === 'directory') throw new UsageError(`${argument} is a directory; name its files, as in '${path.join(argument, '*.log')}'`);
+  if (kind === 'directory')
+    throw new UsageError(`${argument} is a directory; name its files, as in '${path.join(argument, '*.log')}'`);
   return kind === 'file' ? escapeGlob(argument) : argument;
 }
 
@@ -159,6 +169,8 @@ export function connectionOf(flags: AgentFlags, settings: AgentSettings): Common
   const { address = flags.address, tls, allowPlaintextToken } = settings;
   const tokenFile = flags.token === undefined ? settings.tokenFile : flags.tokenFile;
   const tlsFlags = { tlsCa: tls?.caFile, tlsCert: tls?.certFile, tlsKey: tls?.keyFile, tlsServerName: tls?.serverName };
-  const given = Object.entries({ tokenFile, allowPlaintextToken, ...tlsFlags }).filter(([, value]) => value !== undefined);
+  const given = Object.entries({ tokenFile, allowPlaintextToken, ...tlsFlags }).filter(
+    ([, value]) => value !== undefined,
+  );
   return { ...flags, address, tls: tls !== undefined, ...Object.fromEntries(given) };
 }

@@ -35,10 +35,20 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
       const logger = makeLogger({ level: 'info', format: 'text', ...settings.log }, { write });
       const example = expandedGlob(globs);
       if (example !== undefined)
-        logger.warn('only the named files are followed; if the shell expanded a glob, quote it to get new files too', { example });
+        logger.warn('only the named files are followed; if the shell expanded a glob, quote it to get new files too', {
+          example,
+        });
       const connection = connectionOf(flags, settings);
       const address = completeAddresses(connection.address);
-      const parts = { configuration, settings, address, logger, version: command.parent?.version() ?? '', signal: io.interrupted, takeReloadRequest };
+      const parts = {
+        configuration,
+        settings,
+        address,
+        logger,
+        version: command.parent?.version() ?? '',
+        signal: io.interrupted,
+        takeReloadRequest,
+      };
       await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} });
     });
   } finally {
@@ -48,7 +58,9 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
 
 /** The glob that a shell has probably made these names of. */
 function expandedGlob(names: readonly string[]): string | undefined {
-  const globs = names.filter((name) => kindOf(name) === 'file').map((name) => path.join(path.dirname(name), `*${path.extname(name)}`));
+  const globs = names
+    .filter((name) => kindOf(name) === 'file')
+    .map((name) => path.join(path.dirname(name), `*${path.extname(name)}`));
   const repeated = globs.find((glob, index) => globs.indexOf(glob) < index);
   return repeated === undefined ? undefined : `'${repeated}'`;
 }

@@ -5,7 +5,14 @@ import type { StatusReport } from '../../agent/status/status.js';
 import { asData, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
-import { escapeControls, escapeQuotedControls, formatBytes, formatCount, formatDuration, formatTable } from '../common/format.js';
+import {
+  escapeControls,
+  escapeQuotedControls,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatTable,
+} from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { configurationOf, withAgentHint } from './flags.js';
 import type { AgentFlags } from './flags.js';
@@ -39,10 +46,22 @@ export async function printStatus(io: CommandIo, command: Command): Promise<void
 function statusText({ palette, columns }: CommandContext, report: StatusReport): string {
   const { name, pid, group, server, pipelines, sources, ledger } = report;
   const table = (header: string[], rows: string[][]): string[] =>
-    rows.length === 0 ? [] : [formatTable(header, rows.map((row) => row.map(escapeControls)), columns)];
+    rows.length === 0
+      ? []
+      : [
+          formatTable(
+            header,
+            rows.map((row) => row.map(escapeControls)),
+            columns,
+          ),
+        ];
   const more = (count: number): string => (count > 0 ? `and ${formatCount(count)} more; --json has all\n` : '');
-  const ago = (timeMs: number | undefined): string => (timeMs ? `${formatDuration(Math.max(0, Date.now() - timeMs))} ago` : '-');
-  const connection = server.problem === undefined ? palette.green('connected') : palette.red(`not connected: ${escapeControls(server.problem)}`);
+  const ago = (timeMs: number | undefined): string =>
+    timeMs ? `${formatDuration(Math.max(0, Date.now() - timeMs))} ago` : '-';
+  const connection =
+    server.problem === undefined
+      ? palette.green('connected')
+      : palette.red(`not connected: ${escapeControls(server.problem)}`);
   const head =
     `agent ${escapeControls(name)}${group === undefined ? '' : ` of group ${group}`}, pid ${pid}, started ${ago(report.startedMs)}\n` +
     `server ${escapeControls(server.address)}: ${connection}\n`;
@@ -64,14 +83,24 @@ function statusText({ palette, columns }: CommandContext, report: StatusReport):
       formatCount(Object.values(source.losses).reduce((sum, { count }) => sum + count, 0)),
       ago(source.lastAcknowledgedMs),
     ]);
-  const lossRows = Object.entries(ledger.losses).map(([cause, { count, bytes }]) => [cause, formatCount(count), formatBytes(bytes)]);
+  const lossRows = Object.entries(ledger.losses).map(([cause, { count, bytes }]) => [
+    cause,
+    formatCount(count),
+    formatBytes(bytes),
+  ]);
   const problems = problemsOf(report);
-  const problemLines = problems.slice(0, problemsShown).map((problem) => `${palette.red('problem:')} ${escapeControls(problem)}\n`);
+  const problemLines = problems
+    .slice(0, problemsShown)
+    .map((problem) => `${palette.red('problem:')} ${escapeControls(problem)}\n`);
   return [
     head,
     ...table(['PIPELINE', 'ORIGIN', 'TYPE', 'TOPIC', 'STATE', 'SOURCES', 'LAG'], pipelineRows),
-    ...table(['SOURCE', 'PIPELINE', 'LAG', 'RECORDS', 'LOSSES', 'LAST STORED'], sourceRows).map((text) => text + more(sources.length - sourcesShown)),
-    ...table(['LOSS', 'COUNT', 'SIZE'], lossRows).map((text) => `${text}The ledger has each one: logboom read logboom.losses --last 20\n`),
+    ...table(['SOURCE', 'PIPELINE', 'LAG', 'RECORDS', 'LOSSES', 'LAST STORED'], sourceRows).map(
+      (text) => text + more(sources.length - sourcesShown),
+    ),
+    ...table(['LOSS', 'COUNT', 'SIZE'], lossRows).map(
+      (text) => `${text}The ledger has each one: logboom read logboom.losses --last 20\n`,
+    ),
     ...(problems.length > 0 ? [problemLines.join('') + more(problems.length - problemsShown)] : []),
   ].join('\n');
 }

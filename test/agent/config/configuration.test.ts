@@ -10,7 +10,10 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 const root = path.resolve(import.meta.dirname, '../../..');
 const defaults = { home: '/home/me', stateDir: '/default', nodeName: undefined };
 
-async function configurationOf(content: string | Buffer, flags: object = {}): Promise<Configuration & { file: string }> {
+async function configurationOf(
+  content: string | Buffer,
+  flags: object = {},
+): Promise<Configuration & { file: string }> {
   const file = path.join(await temporaryDirectory(), 'agent.yaml');
   await writeFile(file, content);
   const given = readSettings(new Field(flags), { directory: '/cwd', home: defaults.home });
