@@ -13,7 +13,7 @@ import { chooseShard } from './append/shard-choice.js';
 import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
 import { TopicAppender } from './append/topic-appender.js';
 import { shardName } from '../base/shards.js';
-import { Checkpoints, requireCheckpoints } from './admin/checkpoints.js';
+import { checkpointingLimits, Checkpoints } from './admin/checkpoints.js';
 import type { CheckpointWriter } from './append/checkpoint-writer.js';
 import { Cluster } from './admin/cluster.js';
 import type { Limits } from './admin/cluster.js';
@@ -176,7 +176,7 @@ export class LogboomClient {
     this.checkpoints = new Checkpoints({
       calls: this.#sessionCalls,
       compressor: this.#compressor,
-      limits: (bounds) => this.#limits(bounds),
+      cluster: this.cluster,
       writers: this.#writers,
     });
   }
@@ -201,7 +201,7 @@ export class LogboomClient {
     const codec = options.codec === undefined ? this.#codec : codecOf(options.codec);
     const takesLabels = async (bounds: CallOptions): Promise<boolean> =>
       (await this.#limits(bounds)).labels !== undefined;
-    const takesCheckpoints = (bounds: CallOptions): Promise<unknown> => this.#limits(bounds).then(requireCheckpoints);
+    const takesCheckpoints = (bounds: CallOptions): Promise<unknown> => checkpointingLimits(this.cluster, bounds);
     const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels, takesCheckpoints };
     return appendBatch(setup, stream, records, options);
   }

@@ -33,7 +33,7 @@ import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-import type { Init } from '../../proto/codec.js';
+import { asBuffer, type Init } from '../../proto/codec.js';
 import type * as messages from '../../proto/generated/logboom/v1/streams.js';
 
 export interface StreamServiceParts {
@@ -158,7 +158,8 @@ export class StreamMethods {
     const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
     if (page === undefined) return { streamEpoch: stream.epoch };
     const { next, ...rest } = page;
-    return { ...rest, nextPageToken: next && Buffer.from(next), known: true, streamEpoch: stream.epoch };
+    const entries = page.entries.map(({ key, value }) => ({ key, value: asBuffer(value) }));
+    return { ...rest, entries, nextPageToken: next && asBuffer(next), known: true, streamEpoch: stream.epoch };
   }
 
   // What api/topics makes its changes of. Each runs where the stream is led.

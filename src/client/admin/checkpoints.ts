@@ -9,7 +9,7 @@ import { abortError, expectListeners } from '../common/retry.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange } from '../wire/checkpoint-change.js';
-import type { Limits } from './cluster.js';
+import type { Cluster, Limits } from './cluster.js';
 import { bounds } from './streams.js';
 
 /** Where a producer stands, and what it has stored about that. */
@@ -43,7 +43,7 @@ export type CheckpointingLimits = Limits & { readonly [Name in 'labels' | 'check
 interface CheckpointsSetup {
   readonly calls: SessionCalls;
   readonly compressor: ClientCompressor;
-  readonly limits: (options: CallOptions) => Promise<Limits>;
+  readonly cluster: Cluster;
   /** Those that are open; the client closes them. */
   readonly writers: Set<CheckpointWriter>;
 }
@@ -70,7 +70,7 @@ export class Checkpoints {
     producerId: string,
     options: Omit<CheckpointOptions, 'fencingToken'> = {},
   ): Promise<ProducerCheckpoint> {
-    await this.#limits(options);
+    await checkpointingLimits(this.#setup.cluster, options);
     const how = { ...bounds(options), stream, idempotent: true };
     const request = { stream, producerId, expectedEpoch: options.expectedEpoch };
     let page = await this.#connection.unary(methods.ReadCheckpoint, request, how);
@@ -92,7 +92,7 @@ export class Checkpoints {
    * @throws LogboomError PRODUCER_FENCED when another one takes over at the same time
    */
   async takeOver(stream: string, producerId: string, options: CheckpointOptions = {}): Promise<ProducerCheckpoint> {
-    await this.#limits(options);
+    await checkpointingLimits(this.#setup.cluster, options);
     const how = { ...bounds(options), stream, idempotent: true };
     const before = await this.#connection.unary(methods.GetProducer, { stream, producerId }, how);
     const epoch = before.epoch + 1 + Math.floor(this.#connection.options.random() * epochStepMax);
@@ -117,7 +117,7 @@ export class Checkpoints {
   async update(stream: string, options: UpdateCheckpointOptions): Promise<void> {
     const { producer, fencingToken, expectedEpoch } = options;
     const request = { stream, producer, fencingToken, expectedEpoch, checkpoint: changeMessage(options.checkpoint) };
-    await this.#limits(options);
+    await checkpointingLimits(this.#setup.cluster, options);
     await this.#connection.unary(methods.Append, request, { ...bounds(options), stream, idempotent: true });
   }
 
@@ -126,7 +126,8 @@ export class Checkpoints {
     const { calls, compressor, writers } = this.#setup;
     const { signal, fencingToken } = options;
     expectListeners(signal);
-    const limits = await this.#limits({ signal });
+    // Its owner cuts batches by them, and may be here because they were lowered.
+    const limits = await checkpointingLimits(this.#setup.cluster, { signal }, true);
     const [saved] = await Promise.all([this.takeOver(stream, producerId, { signal, fencingToken }), compressor.load()]);
     // A session stays where it is opened until it is at rest.
     await this.#connection.ready(stream);
@@ -137,16 +138,23 @@ export class Checkpoints {
     writers.add(writer);
     return writer;
   }
-
-  async #limits(options: CallOptions): Promise<CheckpointingLimits> {
-    return requireCheckpoints(await this.#setup.limits(options));
-  }
 }
 
-/** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED */
-export function requireCheckpoints(limits: Limits): CheckpointingLimits {
+/**
+ * @param isFresh whether to ask the server although its limits are known
+ * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
+ */
+export async function checkpointingLimits(
+  cluster: Cluster,
+  options: CallOptions,
+  isFresh = false,
+): Promise<CheckpointingLimits> {
+  const how = bounds(options);
+  const limits = isFresh ? (await cluster.describe({ ...how, ownView: true })).limits : await cluster.limits(how);
   const { labels, checkpoints } = limits;
   if (labels !== undefined && checkpoints !== undefined) return { ...limits, labels, checkpoints };
+  // The cluster may have been upgraded since.
+  if (!isFresh) return checkpointingLimits(cluster, how, true);
   throw new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
     'checkpoints need feature level 2: upgrade every node; `logboom cluster status` shows which are behind',

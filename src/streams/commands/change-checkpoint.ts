@@ -3,10 +3,16 @@ import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { RefusedResult } from '../common/types.js';
 import { parseCheckpointChange } from '../format/checkpoint-change.js';
 import type { CheckpointHead, ProducerValue } from '../format/index-values.js';
-import { storedValueBytes, writeEntry } from '../state/checkpoint-entries.js';
+import { storedValueBytes, writeEntry, writtenBytes } from '../state/checkpoint-entries.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { CheckpointChange } from './commands.js';
+
+/**
+ * An entry of the log is one write of the index, together with up to 4 MiB of its group, and a write that does not fit the memtable
+ * stops the partition. All replicas must agree on this number, so it changes only with the versions of the commands.
+ */
+const writtenBytesMax = 12 * 1024 * 1024;
 
 export const emptyCheckpoint: CheckpointHead = { version: 0, changeCrc: 0, entryCount: 0, bytes: 0, activeMs: 0 };
 
@@ -62,6 +68,11 @@ export function changeCheckpoint(
   const { entries } = parseCheckpointChange(change.encoded);
   // Admission has seen to it that no key comes twice, so each can be counted by itself.
   const sizesBefore = entries.map(({ key }) => storedValueBytes(owner, key, transaction));
+  const written = entries.reduce((sum, entry, index) => sum + writtenBytes(entry, sizesBefore[index]), 0);
+  if (written > writtenBytesMax) {
+    const message = `The change would write ${written} bytes to the store, the limit is ${writtenBytesMax}; split it.`;
+    return refused('CHECKPOINT_TOO_LARGE', message, { limit: 'written_bytes', used: written, max: writtenBytesMax });
+  }
   let { entryCount, bytes } = before;
   for (const [index, { key, value }] of entries.entries()) {
     const valueBytes = sizesBefore[index];

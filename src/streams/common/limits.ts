@@ -59,8 +59,9 @@ export function checkpointLimitsOf(limits: StreamsLimits): CheckpointLimits {
   return {
     // A path of 4 KiB fits, and the key in the store stays below the 8 KiB that it may have.
     keyBytes: 6 * 1024,
-    // A record that its producer holds back fits, with what is known about it.
-    valueBytes: Math.min(limits.recordBytesMax + 64 * 1024, limits.batchBytesMax),
+    // A record that its producer holds back fits, with what is known about it. The largest entry still fits one write of the
+    // index (commands/change-checkpoint.ts), and one scan of a page (state/checkpoint-entries.ts).
+    valueBytes: Math.min(limits.recordBytesMax + 64 * 1024, limits.batchBytesMax, 6 * 1024 * 1024),
     // Apply looks up each of them, on the thread that runs consensus.
     changeEntries: 4096,
     entries: limits.checkpointEntriesMax,

@@ -68,7 +68,7 @@ export interface ProducerView {
 
 /** Entries of a producer's checkpoint, and where the producer stood when they were read. */
 export interface CheckpointPage {
-  readonly entries: readonly { readonly key: string; readonly value: Buffer }[];
+  readonly entries: readonly { readonly key: string; readonly value: Uint8Array }[];
   /** The key with which the next page begins; undefined after the last. */
   readonly next: Uint8Array | undefined;
   readonly version: number;

@@ -3,7 +3,7 @@
  * (snapshots, verification, physical deletion) bounds a step by its number of keys.
  */
 import { assert } from '../../base/assert.js';
-import { decodeUtf8 } from '../../base/bytes.js';
+import { allocateBytes, decodeUtf8 } from '../../base/bytes.js';
 import { LogboomError } from '../../base/errors.js';
 import type { IndexEntry, StateReader, StateTransaction } from '../../base/state-machine.js';
 import type { CheckpointPage, StreamView } from '../common/types.js';
@@ -13,6 +13,9 @@ import { checkpointPieceKey, checkpointRange, keyCheckpointEntry, producerKey } 
 
 /** Part of the stored format. */
 const pieceBytes = 8 * 1024;
+/** The rest of a piece's key and value, and what the store adds. */
+const pieceOverheadBytes = 100;
+/** More than the largest entry has. */
 const pagePieces = 1000;
 /** Well below the 4 MiB that gRPC clients take by default. A page holds at least one entry, however large. */
 const pageBytesMax = 1024 * 1024;
@@ -34,6 +37,12 @@ export function storedValueBytes(
 ): number | undefined {
   const first = transaction.getIndex(checkpointPieceKey(streamId, producerLsn, key, 0));
   return first && decodePieceValue(first).valueBytes;
+}
+
+/** Upper bound of what {@link writeEntry} adds to a write of the index. */
+export function writtenBytes({ key, value }: EntryChange, bytesBefore: number | undefined): number {
+  const pieces = Math.max(pieceCount(value?.length), pieceCount(bytesBefore));
+  return pieces * (key.length + pieceOverheadBytes) + (value?.length ?? 0);
 }
 
 /** @param bytesBefore what {@link storedValueBytes} answered */
@@ -67,19 +76,15 @@ export async function readCheckpointPage(
   from: Uint8Array,
 ): Promise<CheckpointPage | undefined> {
   if (from.length > 0xffff) throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token is not one of a checkpoint.');
-  // Again, with a longer scan, only when the first entry has more pieces than the scan.
-  for (let limit = pagePieces; ; limit *= 2) {
-    const stored = reader.getIndex(producerKey(stream.id, producerId));
-    if (stored === undefined) return undefined;
-    const { lsn, epoch, nextNumber, checkpoint } = decodeProducerValue(stored);
-    const range = { ...checkpointRange(stream.id, lsn), from: checkpointPieceKey(stream.id, lsn, from, 0) };
-    const page = pageOf(await reader.scanIndex({ ...range, limit }), limit);
-    if (page !== undefined) return { ...page, epoch, nextRecordNumber: nextNumber, version: checkpoint?.version ?? 0 };
-  }
+  const stored = reader.getIndex(producerKey(stream.id, producerId));
+  if (stored === undefined) return undefined;
+  const { lsn, epoch, nextNumber, checkpoint } = decodeProducerValue(stored);
+  const range = { ...checkpointRange(stream.id, lsn), from: checkpointPieceKey(stream.id, lsn, from, 0) };
+  const page = pageOf(await reader.scanIndex({ ...range, limit: pagePieces }));
+  return { ...page, epoch, nextRecordNumber: nextNumber, version: checkpoint?.version ?? 0 };
 }
 
-/** Undefined when a full scan does not reach beyond its first entry. */
-function pageOf(pieces: readonly IndexEntry[], limit: number): Pick<CheckpointPage, 'entries' | 'next'> | undefined {
+function pageOf(pieces: readonly IndexEntry[]): Pick<CheckpointPage, 'entries' | 'next'> {
   const entries: CheckpointPage['entries'][number][] = [];
   let bytes = 0;
   let at = 0;
@@ -89,12 +94,21 @@ function pageOf(pieces: readonly IndexEntry[], limit: number): Pick<CheckpointPa
     const end = at + pieceCount(valueBytes);
     bytes += key.length + valueBytes;
     // The last entry of a full scan may be cut off. It begins the next page.
-    if (end >= limit && entries.length === 0) return undefined;
-    if (end >= limit || (bytes > pageBytesMax && entries.length > 0)) return { entries, next: key };
-    const value = Buffer.concat(pieces.slice(at, end).map((each) => decodePieceValue(each.value).piece));
-    assert(value.length === valueBytes, () => `a checkpoint's entry has ${value.length} of its ${valueBytes} bytes`);
-    entries.push({ key: decodeUtf8(key), value });
+    if (entries.length > 0 && (end >= pagePieces || bytes > pageBytesMax)) return { entries, next: key };
+    entries.push({ key: decodeUtf8(key), value: joined(pieces.slice(at, end), valueBytes) });
     at = end;
   }
   return { entries, next: undefined };
+}
+
+function joined(pieces: readonly IndexEntry[], valueBytes: number): Uint8Array {
+  const value = allocateBytes(valueBytes);
+  let filled = 0;
+  for (const stored of pieces) {
+    const { piece } = decodePieceValue(stored.value);
+    value.set(piece, filled);
+    filled += piece.length;
+  }
+  assert(filled === valueBytes, () => `a checkpoint's entry has ${filled} of its ${valueBytes} bytes`);
+  return value;
 }

@@ -4,6 +4,9 @@ import { BatchBuffer } from '../../../src/client/append/batch-buffer.js';
 import { SharedLabels } from '../../../src/client/append/labels.js';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { CheckpointChange } from '../../../src/client/index.js';
+import { runHere } from '../../cli/command-runner.js';
+import { FakeServer } from '../../client/fake-server.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { batchOf, reasonOf, startTestNode } from '../../support/test-node.js';
 import type { TestNode } from '../../support/test-node.js';
 
@@ -56,8 +59,10 @@ test('a checkpoint changes with the records, once, and a run that was taken over
   await expect(late).rejects.toMatchObject({ reason: 'PRODUCER_FENCED' });
 });
 
-test('a writer pipelines batches and changes in order, and a checkpoint of many pages outlives a restart', async () => {
-  const { node, client } = await served();
+test('a writer pipelines batches and changes in order, and a checkpoint of many pages is restored from a snapshot', async () => {
+  const directory = await temporaryDirectory();
+  const repository = `${directory}/repository`;
+  const { node, client } = await served([`--snapshots-repository=${repository}`, '--snapshots-automatic=false']);
   const writer = await client.checkpoints.writer('s', 'p');
   const large = randomBytes(writer.limits.checkpoints.valueBytes);
   const many = Array.from({ length: 2500 }, (_, index) => [`file:${index}`, Buffer.from(`${index}`)] as const);
@@ -67,10 +72,19 @@ test('a writer pipelines batches and changes in order, and a checkpoint of many 
     writer.send(batch('c')),
   ]);
   expect((await client.readPage('s')).recordCount).toBe(3);
-  await client.close();
-  await node.stop();
+  const env = { LOGBOOM_ADDRESS: node.node.addresses.grpc };
+  for (const partition of ['0', '1'])
+    expect(await runHere(['snapshot', 'create', partition], { env })).toMatchObject({ code: 0 });
+  await writer.send(batch('lost'), { remove: ['held'] });
+  const restore = ['snapshot', 'restore', '--repository', repository, `--data-dir=${directory}/data`, '--partitions=1'];
+  expect(await runHere(restore)).toMatchObject({ code: 0 });
 
-  const again = clientOf(await startTestNode({ directory: node.directory, flags: ['--partitions=1'] }));
+  const again = clientOf(await startTestNode({ directory: `${directory}/data`, flags: ['--partitions=1'] }));
+  const { epoch, streamEpoch } = writer.saved;
+  const next = { producer: { id: 'p', epoch, firstRecordNumber: 4 }, checkpoint: { version: 5 } };
+  const goesOn = again.checkpoints.update('s', { ...next, expectedEpoch: streamEpoch });
+  await expect(goesOn).rejects.toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
+  await expect(again.append('s', ['d'], next)).rejects.toMatchObject({ reason: 'PRODUCER_GAP' });
   const { entries, ...head } = (await again.checkpoints.writer('s', 'p')).saved;
   expect(head).toMatchObject({ version: 3, nextRecordNumber: 3 });
   expect(entries.get('held')?.equals(large)).toBe(true);
@@ -122,4 +136,19 @@ test('a change that is malformed or too large is refused with its records', asyn
   const longest = 'k'.repeat(6 * 1024);
   await client.append('s', ['x'], { producer, checkpoint: { version: 1, set: [[longest, 'v']] } });
   expect(await textsOf(client)).toEqual({ [longest]: 'v' });
+});
+
+test('a server without checkpoints is sent none', async () => {
+  const server = await new FakeServer().start();
+  const client = new LogboomClient({ address: server.address });
+  onTestFinished(async () => {
+    await client.close();
+    await server.stop();
+  });
+  const options = { producer: { id: 'p', firstRecordNumber: 0 }, checkpoint: { version: 1 } };
+  const { checkpoints } = client;
+  const calls = [client.append('s', ['x'], options), checkpoints.update('s', options), checkpoints.writer('s', 'p')];
+  expect(await Promise.allSettled(calls)).toMatchObject(
+    Array(3).fill({ reason: { reason: 'FEATURE_LEVEL_UNSUPPORTED' } }),
+  );
 });

@@ -6,6 +6,7 @@ import { decodeCommand } from '../../../src/streams/commands/codec.js';
 import { Keyspace } from '../../../src/streams/format/keys.js';
 import {
   appendCommand,
+  checkpointLimitsOf,
   encodeCommand,
   expiredProducers,
   nextPhysicalDeletion,
@@ -66,7 +67,7 @@ async function read(partition: TestPartition, id = 'p'): Promise<Stored | undefi
     const page = await readCheckpointPage(partition.store, partition.view('s'), id, from);
     if (page === undefined) return undefined;
     const { next, entries: found, ...head } = page;
-    for (const { key, value } of found) entries[key] = value.toString();
+    for (const { key, value } of found) entries[key] = Buffer.from(value).toString();
     if (next === undefined) return { ...head, entries };
     from = next;
   }
@@ -157,12 +158,17 @@ test('a producer without records expires when it was idle for long enough, and i
   expect((await read(partition))?.entries).toEqual({ again: 'v' });
 });
 
-test('an entry of more pieces than one scan takes is read whole, between its neighbours', async () => {
+test('the largest entries are set, read and removed one by one, but not in one write that the index could not take', async () => {
   const partition = withStream({ limits: { recordBytesMax: 2 ** 24, batchBytesMax: 2 ** 24 } });
-  const edit = { a: '1', b: 'x'.repeat(1000 * 8192), c: '3' };
-  await send(partition, { version: 1, edit });
-  const { a, b, c } = (await read(partition))!.entries;
-  expect([a, b === edit.b, c]).toEqual(['1', true, '3']);
+  const { keyBytes, valueBytes } = checkpointLimitsOf(partition.limits);
+  const [a, b, c] = ['a'.repeat(keyBytes), 'b'.repeat(keyBytes), 'c'.repeat(keyBytes)];
+  const large = 'x'.repeat(valueBytes);
+  expect(await send(partition, { version: 1, edit: { [a]: large, [b]: large } })).toBe('CHECKPOINT_TOO_LARGE');
+  for (const [index, key] of [a, b, c].entries()) await send(partition, { version: index + 1, edit: { [key]: large } });
+  expect(Object.values((await read(partition))!.entries).map((each) => each === large)).toEqual([true, true, true]);
+  const removal = { [a]: undefined, [b]: undefined };
+  expect(await send(partition, { version: 4, edit: { ...removal, [c]: undefined } })).toBe('CHECKPOINT_TOO_LARGE');
+  expect(await send(partition, { version: 4, edit: removal })).toBe('done');
 });
 
 test('commands and stored entries are those of the golden file, and need feature level 2', async () => {
