@@ -1,5 +1,4 @@
 /** What the parsers of lines give: named ranges of bytes, in storage that the next line uses again. */
-import { copyBytes } from './json-scanner.js';
 
 /** Made once for each name, so that a line costs no strings. */
 export interface FieldKey {
@@ -19,7 +18,15 @@ export function fieldKey(name: string): FieldKey {
 /** Adds the fields of `[start, end)` of `bytes`. Answers what is wrong with the line; the fields that it added count all the same. */
 export type FieldParser = (bytes: Buffer, start: number, end: number, fields: Fields) => string | undefined;
 
+/** A pattern, a format or a layout that cannot be used. The message says why, and what to write instead. */
+export class FormatError extends Error {
+  override readonly name = 'FormatError';
+}
+
+export const notUtf8 = "the line is not valid UTF-8; set the source's encoding";
+
 const scratchBytesMin = 4096;
+const loopTextMax = 48;
 
 export class Fields {
   count = 0;
@@ -47,12 +54,12 @@ export class Fields {
 
   addText(key: FieldKey, text: string): void {
     const scratch = this.room(3 * text.length);
-    this.addWritten(key, this.used + scratch.write(text, this.used));
-  }
-
-  addCopy(key: FieldKey, bytes: Buffer, start: number, end: number): void {
-    const scratch = this.room(end - start);
-    this.addWritten(key, copyBytes(bytes, start, end, scratch, this.used));
+    let length = 0;
+    // For short ASCII text a loop is quicker than a call into the runtime.
+    if (text.length <= loopTextMax)
+      for (let code: number; length < text.length && (code = text.charCodeAt(length)) < 0x80; length += 1)
+        scratch[this.used + length] = code;
+    this.addWritten(key, this.used + (length === text.length ? length : scratch.write(text, this.used)));
   }
 
   /** A buffer with so many free bytes from `used` on, for a value that differs from its text in the line. */
@@ -110,4 +117,23 @@ export function hasAt(bytes: Buffer, at: number, end: number, text: Buffer): boo
   if (end - at < text.length) return false;
   for (let index = 0; index < text.length; index += 1) if (bytes[at + index] !== text[index]) return false;
   return true;
+}
+
+/** Unlike `indexOf`, it does not look beyond `end`. -1 when there is none. */
+export function indexOfByte(bytes: Buffer, byte: number, start: number, end: number): number {
+  for (let at = start; at < end; at += 1) if (bytes[at] === byte) return at;
+  return -1;
+}
+
+/** Behind the spaces and tabs at `start`. */
+export function skipBlanks(bytes: Buffer, start: number, end: number): number {
+  let at = start;
+  while (at < end && (bytes[at] === 0x20 || bytes[at] === 0x09)) at += 1;
+  return at;
+}
+
+export function skipDigits(bytes: Buffer, start: number, end: number): number {
+  let at = start;
+  while (at < end && (bytes[at] as number) >= 0x30 && (bytes[at] as number) <= 0x39) at += 1;
+  return at;
 }

@@ -1,4 +1,6 @@
 /** The fields of a JSON object as ranges of bytes, nested objects flattened with dots. */
+import { KnownKeys } from './fields.js';
+import type { FieldParser } from './fields.js';
 import { copyBytes, JsonError, JsonScanner } from './json-scanner.js';
 
 /** Far above what a record can hold; they bound the memory that one object takes. */
@@ -156,6 +158,28 @@ export class JsonFields {
     table[at + 4] = flags;
     this.count += 1;
   }
+}
+
+/** For lines that are one object each. */
+export function jsonFields(nestingMax: number): FieldParser {
+  const json = new JsonFields(nestingMax);
+  const keys = new KnownKeys();
+  return (bytes, start, end, fields) => {
+    try {
+      json.scanner.reset(bytes, start, end);
+      json.read();
+      json.scanner.finish();
+    } catch (error) {
+      if (!(error instanceof JsonError)) throw error;
+      if (error.kind === 'limit') return `the fields are left out: ${error.message}`;
+      return `not a JSON object: ${error.message} at byte ${error.position - start + 1}`;
+    }
+    for (let index = 0; index < json.count; index += 1) {
+      const key = keys.of(json.keyBytes(index), json.keyStart(index), json.keyEnd(index));
+      fields.add(key, json.valueBytes(index), json.valueStart(index), json.valueEnd(index));
+    }
+    return undefined;
+  };
 }
 
 function isSame(bytes: Buffer, start: number, end: number, other: Buffer): boolean {

@@ -1,9 +1,11 @@
 /** The times that logs carry, read from bytes to the nanosecond. */
 import { parseCalendarTime, type LocalZone } from '../base/calendar-time.js';
+import { skipDigits } from './fields.js';
+import type { TimeZone } from './time-zone.js';
 
 const utc: LocalZone = { offsetMs: () => 0, initials: () => 'utc' };
 /** A signed 64-bit count of nanoseconds reaches from 1677 to 2262. */
-const secondsMax = 9_223_372_035;
+export const secondsMax = 9_223_372_035;
 /** Longer text is not tried as a time. */
 const textBytesMax = 80;
 const powersOfTen = [1, 10, 100, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
@@ -15,12 +17,18 @@ const powersOfTen = [1, 10, 100, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
  *   seconds, up to 13 milliseconds, up to 16 microseconds, more are nanoseconds;
  * - more slowly, the other forms of base/calendar-time.ts, such as those of access logs and of HTTP.
  *
- * A time without a zone is in UTC. The result stays in this object, so that the first two forms allocate nothing.
+ * The result stays in this object, so that the first two forms allocate nothing.
  */
 export class TimeParser {
   /** Nanoseconds since the Unix epoch as the two words of a signed 64-bit integer, each unsigned. */
   low = 0;
   high = 0;
+  readonly #zone: TimeZone | undefined;
+
+  /** @param zone of times that name none; by default UTC */
+  constructor(zone?: TimeZone) {
+    this.#zone = zone;
+  }
 
   get nanos(): bigint {
     return BigInt.asIntN(64, (BigInt(this.high) << 32n) | BigInt(this.low));
@@ -54,7 +62,7 @@ export class TimeParser {
     let nanos = 0;
     if (at < end && (bytes[at] === 0x2e || bytes[at] === 0x2c)) {
       const first = at + 1;
-      at = digitsEnd(bytes, first, end);
+      at = skipDigits(bytes, first, end);
       if (at === first) return false;
       const digits = Math.min(at - first, 9);
       for (let digit = first; digit < first + digits; digit += 1) nanos = nanos * 10 + (bytes[digit] as number) - 0x30;
@@ -62,15 +70,16 @@ export class TimeParser {
     }
     const offset = offsetSeconds(bytes, at, end);
     if (offset === undefined) return false;
-    return this.#set(daysSinceEpoch(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second - offset, nanos);
+    const wall = daysSinceEpoch(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
+    return this.#set(at === end && this.#zone !== undefined ? this.#zone(wall * 1000) / 1000 : wall - offset, nanos);
   }
 
   #parseEpoch(bytes: Buffer, start: number, end: number): boolean {
     const isNegative = bytes[start] === 0x2d;
     let first = isNegative ? start + 1 : start;
-    const point = digitsEnd(bytes, first, end);
+    const point = skipDigits(bytes, first, end);
     if (point === first) return false;
-    const last = point < end && bytes[point] === 0x2e ? digitsEnd(bytes, point + 1, end) : point;
+    const last = point < end && bytes[point] === 0x2e ? skipDigits(bytes, point + 1, end) : point;
     let exponent = 0;
     if (last < end) {
       if (((bytes[last] as number) | 0x20) !== 0x65) return false;
@@ -95,8 +104,11 @@ export class TimeParser {
 
   #parseOther(text: string): boolean {
     // Go appends its monotonic clock.
-    const atMs = parseCalendarTime(text.replace(/ m=[+-][\d.]+$/, ''), utc);
+    const plain = text.replace(/ m=[+-][\d.]+$/, '');
+    let atMs = parseCalendarTime(plain, utc);
     if (typeof atMs !== 'number') return false;
+    // Only a time that names its zone can be read without a local one.
+    if (this.#zone !== undefined && parseCalendarTime(plain) === undefined) atMs = this.#zone(atMs);
     const belowMs = /:\d\d[.,]\d{3}(\d{1,6})/.exec(text)?.[1] ?? '';
     const seconds = Math.floor(atMs / 1000);
     return this.#set(seconds, (atMs - seconds * 1000) * 1e6 + Number(belowMs.padEnd(6, '0')));
@@ -123,14 +135,8 @@ function twoDigits(bytes: Buffer, at: number): number {
   return tens >= 0 && tens <= 9 && ones >= 0 && ones <= 9 ? tens * 10 + ones : 10_000;
 }
 
-function digitsEnd(bytes: Buffer, from: number, end: number): number {
-  let at = from;
-  while (at < end && (bytes[at] as number) >= 0x30 && (bytes[at] as number) <= 0x39) at += 1;
-  return at;
-}
-
 /** Of nothing, `Z`, `+02`, `+0200` or `+02:00`. */
-function offsetSeconds(bytes: Buffer, start: number, end: number): number | undefined {
+export function offsetSeconds(bytes: Buffer, start: number, end: number): number | undefined {
   const length = end - start;
   const sign = bytes[start];
   if (length === 0 || (length === 1 && (sign === 0x5a || sign === 0x7a))) return 0;
@@ -142,13 +148,13 @@ function offsetSeconds(bytes: Buffer, start: number, end: number): number | unde
   return (sign === 0x2d ? -60 : 60) * (hours * 60 + minutes);
 }
 
-function daysIn(year: number, month: number): number {
+export function daysIn(year: number, month: number): number {
   if (month === 2) return year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0) ? 29 : 28;
   return month === 4 || month === 6 || month === 9 || month === 11 ? 30 : 31;
 }
 
 /** Counts years from March on, so that a leap day is the last day of its year. */
-function daysSinceEpoch(year: number, month: number, day: number): number {
+export function daysSinceEpoch(year: number, month: number, day: number): number {
   const years = month > 2 ? year : year - 1;
   const daysBeforeMonth = Math.floor((153 * ((month + 9) % 12) + 2) / 5);
   const leapDays = Math.floor(years / 4) - Math.floor(years / 100) + Math.floor(years / 400);

@@ -1,12 +1,12 @@
 /** The last step of the chain: an entry becomes a record within the limits, with its fields, its time and its marks. */
 import { isUtf8 } from '../../base/protobuf.js';
-import { fieldKey, Fields } from '../../parsers/fields.js';
+import { fieldKey, Fields, notUtf8, skipBlanks } from '../../parsers/fields.js';
 import type { FieldKey, FieldParser } from '../../parsers/fields.js';
 import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
 import type { Entry } from './entry.js';
 
-/** The event time in nanoseconds, why there is none, or undefined where none is needed. */
-export type TimeFinder = (fields: Fields) => bigint | string | undefined;
+/** The event time in nanoseconds, or why there is none. */
+export type TimeFinder = (fields: Fields) => bigint | string;
 
 const problemKey = 'parse_error';
 const cutKey = 'cut_bytes';
@@ -15,7 +15,7 @@ const attributeOverheadBytes = 12;
 const problemBytesMax = 200;
 const cutMarkBytes = cutKey.length + 16 + attributeOverheadBytes;
 /** What a record that is cut or joined leaves free, so that it can be marked. */
-export const marksBytes = cutMarkBytes + problemKey.length + problemBytesMax + attributeOverheadBytes;
+const marksBytes = cutMarkBytes + problemKey.length + problemBytesMax + attributeOverheadBytes;
 
 /** Shared by all sources: a record is written in one go. */
 const fields = new Fields();
@@ -43,7 +43,7 @@ export class RecordWriter {
     const { buffer, start, end } = entry;
     if (entry.cutBytes > 0 || end - start > this.#limits.recordBytes) return this.#writeCut(entry, out);
     let { problem, timeNanos } = entry;
-    if (problem === undefined && (parser === undefined || isBlank(buffer, start, end)))
+    if (problem === undefined && (parser === undefined || skipBlanks(buffer, start, end) === end))
       return out.write(this.#labels, buffer, start, end, timeNanos);
     fields.clear();
     if (problem === undefined && parser !== undefined) {
@@ -110,7 +110,7 @@ export class RecordWriter {
         continue;
       const value = Buffer.from(fields.text(index));
       [fields.buffers[index], fields.starts[index], fields.ends[index]] = [value, 0, value.length];
-      problem = "the line is not valid UTF-8; set the source's encoding";
+      problem = notUtf8;
     }
     return problem;
   }
@@ -152,9 +152,4 @@ function characterStart(bytes: Buffer, start: number, end: number): number {
     if ((byte & 0xc0) !== 0x80) return Math.clz32(~(byte << 24)) > end - at ? at : end;
   }
   return end;
-}
-
-export function isBlank(bytes: Buffer, start: number, end: number): boolean {
-  for (let at = start; at < end; at += 1) if (bytes[at] !== 0x20 && bytes[at] !== 0x09) return false;
-  return true;
 }

@@ -1,7 +1,7 @@
 /** The literals that a text must contain for a regular expression to match in it. */
 import type { Literal } from '../common/records.js';
-import type { RegexpNode } from './regexp-tree.js';
-import { ignoresCase, operatorOf } from './regexp-tree.js';
+import type { RegexpNode } from '../../parsers/regexp-tree.js';
+import { ignoresCase, operatorOf } from '../../parsers/regexp-tree.js';
 
 const alternativesMax = 32;
 const classSizeMax = 4;

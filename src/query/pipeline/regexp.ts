@@ -1,16 +1,14 @@
 /** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
-import { MatcherInput, RE2JS, RE2JSSyntaxException } from 're2js';
+import { MatcherInput, RE2JS } from 're2js';
+import type { RegexpNode } from '../../parsers/regexp-tree.js';
+import { parseRegexp } from '../../parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import type { Line } from './needle.js';
 import { bytesOf, Needle } from './needle.js';
 import { literalsOfRegexp } from './regexp-literals.js';
-import type { RegexpNode } from './regexp-tree.js';
-import { parseRegexp, sizeOf } from './regexp-tree.js';
 import type { Place } from './stage.js';
 
-/** The time for one character can grow with the program's size. */
-const instructionsMax = 10_000;
 /** Of all regular expressions of a query: about 30 MB. One large allocation beyond a thread's heap ends the whole process. */
 const queryStepsMax = 100_000;
 /** The table of a class such as `\pL` takes as much memory as so many instructions, and is made anew each time. */
@@ -22,8 +20,6 @@ const groupsMax = 200;
 const fullCachesMax = 4;
 const smallCacheBytes = 256 * 1024;
 
-/** re2js folds a range of a class one character at a time, some ten million a second. */
-const foldedCharactersMax = 1_000_000;
 const unanchored = 0;
 
 /** The whole match, then the groups. One that took no part is ''. */
@@ -43,9 +39,6 @@ export function compileRegexp(source: string, { text, position, regexps }: Place
   const shown = source.length > 60 ? `${source.slice(0, 60)}...` : source;
   const invalid = (problem: string): Error =>
     invalidQuery(text, position, `The regular expression \`${shown}\` ${problem}`);
-  const tooLarge = `is too large: it has more than ${instructionsMax} steps with its repetitions written out. Shorten it, or repeat less.`;
-  if (foldedCharacters(source) > foldedCharactersMax)
-    throw invalid('has too many wide ranges of characters that ignore case. Use a class such as \\pL instead.');
   const spend = (steps: number): void => {
     regexps.steps += steps;
     if (regexps.steps > queryStepsMax)
@@ -53,53 +46,14 @@ export function compileRegexp(source: string, { text, position, regexps }: Place
         'makes those of the query too large together. Use fewer, shorter ones, or fewer classes such as \\pL.',
       );
   };
-  const { repetitions, unicodeClasses } = costOfParsing(source);
-  if (repetitions > instructionsMax) throw invalid(tooLarge);
-  spend(unicodeClasses * unicodeClassSteps);
-  let tree: RegexpNode;
-  try {
-    tree = parseRegexp(source);
-  } catch (error) {
-    if (!(error instanceof RE2JSSyntaxException)) throw error;
-    throw invalid(problemOf(error));
-  }
-  const size = sizeOf(tree, instructionsMax);
-  if (size > instructionsMax) throw invalid(tooLarge);
+  const { tree, size } = parseRegexp(source, {
+ invalid, insteadOfLookAround: 'Use a second filter instead.', onUnicodeClasses: (count) => spend(count * unicodeClassSteps) });
   spend(Math.max(size, stepsMin));
   regexps.count += 1;
   const regexp = new Regexp(source, tree, extent, regexps.count > fullCachesMax ? smallCacheBytes : undefined);
   if (regexp.groupCount > groupsMax)
     throw invalid(`has more than ${groupsMax} groups. Write (?:...) for those that only group.`);
   return regexp;
-}
-
-/** What the parser writes out before a size is known: a few kilobytes of either would take hundreds of megabytes. */
-function costOfParsing(source: string): { repetitions: number; unicodeClasses: number } {
-  const cost = { repetitions: 0, unicodeClasses: 0 };
-  for (const [token, least, most] of source.matchAll(/\\x\{|\\[^]|\{(\d{1,4})(?:,(\d{0,4}))?\}/g)) {
-    if (least !== undefined) cost.repetitions += Math.min(Number(most || least), 1000);
-    else if (token === '\\p' || token === '\\P') cost.unicodeClasses += 1;
-  }
-  return cost;
-}
-
-/** An upper bound: it takes every `-` for a range that begins at 0. No character above U+1FFFF has a case. */
-function foldedCharacters(source: string): number {
-  if (!/\(\?[msU]*i/.test(source)) return 0;
-  let count = 0;
-  for (const [, hex, last] of source.matchAll(/-(?=\\x\{([\da-f]+)\}|([^]))/giu)) {
-    const code = hex === undefined ? (last?.codePointAt(0) ?? 0) : Number.parseInt(hex, 16);
-    count += Math.min(code, 0x1ffff);
-  }
-  return count;
-}
-
-function problemOf(error: RE2JSSyntaxException): string {
-  const part = error.getPattern() ?? '';
-  if (/^\(\?<?[=!]/.test(part))
-    return 'has a look-around, which RE2 syntax does not have. Use a second filter instead.';
-  if (/^\\[1-9kg]/.test(part)) return 'has a back-reference, which RE2 syntax does not have.';
-  return `is invalid: ${error.getDescription()}${part === '' ? '' : ` in \`${part.slice(0, 60)}\``}.`;
 }
 
 export class Regexp {

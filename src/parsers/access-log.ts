@@ -1,0 +1,148 @@
+/** Lines of a web server's access log: values between the fixed texts of its format. */
+import { isUtf8 } from '../base/protobuf.js';
+import { fieldKey, FormatError, hasAt, indexOfByte, skipBlanks, skipDigits } from './fields.js';
+import type { FieldKey, FieldParser, Fields } from './fields.js';
+
+export interface Variable {
+  readonly name: string;
+  /** It has at least so many bytes, among which the text that follows it may occur: a time has spaces and colons. */
+  readonly bytesMin?: number;
+}
+
+export interface AccessLogFormat {
+  readonly parts: readonly (string | Variable)[];
+  /** In values, a backslash begins an escape. */
+  readonly hasEscapes: boolean;
+  /** The most exact time in the line. */
+  readonly time: { readonly field: string; readonly layout: string } | undefined;
+}
+
+interface Step {
+  readonly key: FieldKey;
+  /** `list`: `a, b : c`. `number`: digits or a dash, which shows a line that only seems to fit. */
+  readonly kind: 'text' | 'number' | 'list' | 'request';
+  readonly bytesMin: number;
+  /** Empty only at the end of the line. */
+  readonly following: Buffer;
+}
+
+const backslash = 0x5c;
+const space = 0x20;
+const numbers = /^(status|(body_)?bytes_sent|request_length)$/;
+const lists = /^upstream_(addr|status|\w+_time|response_length|bytes_\w+)$|x_forwarded_for$/;
+const [protocol, redirect] = [Buffer.from(' HTTP/'), Buffer.from(' : ')];
+/** What the letter after a backslash stands for; 0 where it is no escape of one letter. */
+const escapes = new Uint8Array(256);
+for (const [letter, byte] of Object.entries({ '"': 34, '\\': 92, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 }))
+  escapes[letter.charCodeAt(0)] = byte;
+
+/**
+ * Nothing tells where one of two variables without text between them ends, so they are one field: `host_request_uri`.
+ *
+ * @throws FormatError
+ */
+export function accessLogFields({ parts, hasEscapes }: AccessLogFormat): { parser: FieldParser; names: string[] } {
+  const texts = [''];
+  const variables: Variable[] = [];
+  for (const part of parts) {
+    const text = texts.at(-1) as string;
+    if (typeof part === 'string') texts[texts.length - 1] = text + part;
+    else if (text === '' && variables.length > 0) variables.push({ name: `${variables.pop()?.name}_${part.name}` });
+    else {
+      variables.push(part);
+      texts.push('');
+    }
+  }
+  if (texts.some((text) => text.includes('\n'))) throw new FormatError('the format has a line break, and a record is one line');
+  const opening = Buffer.from(texts[0] as string);
+  const steps = variables.map(({ name, bytesMin = 0 }, index): Step => {
+    const following = Buffer.from(texts[index + 1] as string);
+    const spaced = name === 'request' ? 'request' : lists.test(name) ? 'list' : 'text';
+    const kind = numbers.test(name) ? 'number' : following[0] === space ? spaced : 'text';
+    return { key: fieldKey(name), kind, bytesMin, following };
+  });
+  const parser: FieldParser = (bytes, start, end, fields) => {
+    if (!hasAt(bytes, start, end, opening)) return 'the line does not fit the format at its beginning';
+    let at = start + opening.length;
+    for (const step of steps) {
+      const valueEnd = findEnd(step, bytes, at, end, hasEscapes);
+      if (valueEnd < 0) {
+        fields.clear();
+        return `the line does not fit the format at ${step.key.text}`;
+      }
+      if (hasEscapes && sawBackslash) addUnescaped(step.key, bytes, at, valueEnd, fields);
+      else fields.add(step.key, bytes, at, valueEnd);
+      at = valueEnd + step.following.length;
+    }
+    return skipBlanks(bytes, at, end) === end ? undefined : 'the line goes on where the format ends';
+  };
+  return { parser, names: variables.map(({ name }) => name) };
+}
+
+/** The second result of `findEnd`: the value may have an escape. */
+let sawBackslash = false;
+
+/** -1 when the line does not fit. */
+function findEnd(step: Step, bytes: Buffer, start: number, end: number, hasEscapes: boolean): number {
+  const { kind, following } = step;
+  sawBackslash = false;
+  if (kind === 'number') {
+    const at = start < end && bytes[start] === 0x2d ? start + 1 : skipDigits(bytes, start, end);
+    return at > start && hasAt(bytes, at, end, following) ? at : -1;
+  }
+  if (following.length === 0) {
+    sawBackslash = indexOfByte(bytes, backslash, start, end) >= 0;
+    return end;
+  }
+  let from = start + step.bytesMin;
+  if (kind === 'request') {
+    const found = bytes.subarray(start, end).indexOf(protocol);
+    sawBackslash = true;
+    if (found >= 0 && bytes[start] !== 0x2d) from = start + found + 1;
+  }
+  const first = following[0];
+  for (let at = from; at < end; at += 1) {
+    const byte = bytes[at];
+    if (byte === first && hasAt(bytes, at, end, following)) {
+      if (kind === 'list' && hasAt(bytes, at, end, redirect)) at += 2;
+      else if (kind !== 'list' || bytes[at - 1] !== 0x2c) return at;
+    } else if (byte === backslash && hasEscapes) {
+      sawBackslash = true;
+      at += 1;
+    }
+  }
+  return -1;
+}
+
+/** A value that would not be UTF-8, such as a TLS handshake sent to a plain port, keeps its escapes. */
+function addUnescaped(key: FieldKey, bytes: Buffer, start: number, end: number, fields: Fields): void {
+  const target = fields.room(end - start);
+  let to = fields.used;
+  for (let at = start; at < end; at += 1) {
+    let byte = bytes[at] as number;
+    if (byte === backslash && at + 1 < end) {
+      const letter = bytes[at + 1] as number;
+      const length = letter === 0x78 ? 4 : letter === 0x75 ? 6 : 2;
+      const meant = length === 2 ? escapes[letter] || -1 : at + length > end ? -1 : hexByte(bytes, at + 2, at + length);
+      if (meant >= 0) {
+        byte = meant;
+        at += length - 1;
+      }
+    }
+    target[to++] = byte;
+  }
+  if (isUtf8(target, fields.used, to)) fields.addWritten(key, to);
+  else fields.add(key, bytes, start, end);
+}
+
+/** -1 when they are no hexadecimal digits, or more than a byte. */
+function hexByte(bytes: Buffer, start: number, end: number): number {
+  let value = 0;
+  for (let at = start; at < end; at += 1) {
+    const byte = bytes[at] as number;
+    const digit = byte <= 0x39 ? byte - 0x30 : (byte | 0x20) >= 0x61 ? (byte | 0x20) - 0x57 : -1;
+    if (digit < 0 || digit > 15) return -1;
+    value = value * 16 + digit;
+  }
+  return value > 0xff ? -1 : value;
+}

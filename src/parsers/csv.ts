@@ -1,0 +1,81 @@
+/** The cells of a row of CSV (RFC 4180). Spaces may stand around a quoted cell, and a quote inside a bare one is text. */
+import { fieldKey } from './fields.js';
+import type { FieldKey, Fields } from './fields.js';
+
+const quote = 0x22;
+const space = 0x20;
+const unnamed = fieldKey('');
+
+/** Those that are recognised, the likeliest first. */
+export const csvDelimiters: readonly number[] = [...Buffer.from(',;\t|')];
+
+/** Adds the cells as fields; those beyond `keys` have an empty name. Answers what is wrong with the row. */
+export function splitCsv(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  delimiter: number,
+  keys: readonly FieldKey[],
+  fields: Fields,
+): string | undefined {
+  for (let at = start, cell = 0; at <= end; at += 1, cell += 1) {
+    const key = keys[cell] ?? unnamed;
+    const opening = skipSpaces(bytes, at, end, delimiter);
+    if (opening === end || bytes[opening] !== quote) {
+      const cellStart = at;
+      while (at < end && bytes[at] !== delimiter) at += 1;
+      fields.add(key, bytes, cellStart, at);
+      continue;
+    }
+    const closing = closingQuote(bytes, opening + 1, end);
+    if (closing < 0) return `the quote of cell ${cell + 1} is not closed`;
+    addQuoted(key, bytes, opening + 1, closing, fields);
+    at = skipSpaces(bytes, closing + 1, end, delimiter);
+    if (at < end && bytes[at] !== delimiter) return `cell ${cell + 1} goes on behind its closing quote`;
+  }
+  return undefined;
+}
+
+/** Whether a line ends within a quoted cell, so that the row goes on in the next. @param isInQuotes at its start */
+export function endsInQuotes(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  delimiters: readonly number[],
+  isInQuotes: boolean,
+): boolean {
+  let at = isInQuotes ? closingQuote(bytes, start, end) : start - 1;
+  if (isInQuotes && at < 0) return true;
+  for (at += 1; at < end; at += 1) {
+    if (bytes[at] !== quote) continue;
+    let before = at - 1;
+    while (before >= start && bytes[before] === space && delimiters[0] !== space) before -= 1;
+    if (before >= start && !delimiters.includes(bytes[before] as number)) continue;
+    at = closingQuote(bytes, at + 1, end);
+    if (at < 0) return true;
+  }
+  return false;
+}
+
+function skipSpaces(bytes: Buffer, start: number, end: number, delimiter: number): number {
+  let at = start;
+  if (delimiter !== space) while (at < end && bytes[at] === space) at += 1;
+  return at;
+}
+
+/** -1 when there is none. */
+function closingQuote(bytes: Buffer, start: number, end: number): number {
+  for (let at = start; at < end; at += 1) {
+    if (bytes[at] !== quote) continue;
+    if (at + 1 === end || bytes[at + 1] !== quote) return at;
+    at += 1;
+  }
+  return -1;
+}
+
+function addQuoted(key: FieldKey, bytes: Buffer, start: number, end: number, fields: Fields): void {
+  const target = fields.room(end - start);
+  let to = fields.used;
+  for (let at = start; at < end; at += bytes[at] === quote ? 2 : 1) target[to++] = bytes[at] as number;
+  fields.addWritten(key, to);
+}

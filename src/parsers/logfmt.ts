@@ -1,0 +1,126 @@
+/** logfmt: `key=value key="quoted value" key`. */
+import { indexOfByte, KnownKeys } from './fields.js';
+import type { FieldParser } from './fields.js';
+
+const quote = 0x22;
+const equals = 0x3d;
+const backslash = 0x5c;
+const space = 0x20;
+const escapes: ReadonlyMap<string, string> = new Map(
+  Object.entries({ '"': '"', '\\': '\\', '/': '/', "'": "'", b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }),
+);
+
+/** `strict` stops at a malformed pair and `skipping` goes on behind it. So does `lenient`, which also takes `url=/a?b=c`. */
+type Mode = 'strict' | 'skipping' | 'lenient';
+
+/** The pairs of a line that have a value. */
+export class LogfmtPairs {
+  count = 0;
+  bytes: Buffer = Buffer.alloc(0);
+  readonly #mode: Mode;
+  /** For each pair: the start of the key, the place of `=`, and the end of the value with its quote. */
+  readonly #places: number[] = [];
+
+  constructor(mode: Mode) {
+    this.#mode = mode;
+  }
+
+  /** Answers what is wrong with the first malformed pair. */
+  read(bytes: Buffer, start: number, end: number): string | undefined {
+    this.bytes = bytes;
+    this.count = 0;
+    let problem: string | undefined;
+    for (let at = start; at < end; ) {
+      if ((bytes[at] as number) <= space) {
+        at += 1;
+        continue;
+      }
+      const keyStart = at;
+      const keyEnd = (at = endOfWord(bytes, at, end));
+      let isQuoted = false;
+      if (at > keyStart && at < end && bytes[at] === equals) {
+        isQuoted = at + 1 < end && bytes[at + 1] === quote;
+        at = isQuoted ? endOfQuoted(bytes, at + 2, end) : endOfWord(bytes, at + 1, end);
+        if (at < 0) return problem ?? 'a quoted value has no end';
+        if (!isQuoted && this.#mode === 'lenient')
+          while (at < end && bytes[at] === equals) at = endOfWord(bytes, at + 1, end);
+      }
+      if (isQuoted || at === end || (bytes[at] as number) <= space) {
+        if (at - keyEnd > (isQuoted ? 3 : 1)) this.#add(keyStart, keyEnd, at);
+        continue;
+      }
+      problem ??= bytes[at] === quote ? 'unexpected quote' : "unexpected '='";
+      if (this.#mode === 'strict') break;
+      while (at < end && (bytes[at] as number) > space) at += 1;
+    }
+    return problem;
+  }
+
+  keyStart(index: number): number {
+    return this.#places[3 * index] as number;
+  }
+
+  keyEnd(index: number): number {
+    return this.#places[3 * index + 1] as number;
+  }
+
+  /** The value, with its quotes, is between the `=` at `keyEnd` and this. */
+  valueEnd(index: number): number {
+    return this.#places[3 * index + 2] as number;
+  }
+
+  value(index: number): string {
+    const start = this.keyEnd(index) + 1;
+    const end = this.valueEnd(index);
+    if (this.bytes[start] !== quote) return this.bytes.toString('utf8', start, end);
+    const text = this.bytes.toString('utf8', start + 1, end - 1);
+    return text.includes('\\') ? unescape(text) : text;
+  }
+
+  #add(keyStart: number, keyEnd: number, valueEnd: number): void {
+    const at = 3 * this.count++;
+    this.#places[at] = keyStart;
+    this.#places[at + 1] = keyEnd;
+    this.#places[at + 2] = valueEnd;
+  }
+}
+
+export function logfmtFields(): FieldParser {
+  const pairs = new LogfmtPairs('lenient');
+  const keys = new KnownKeys();
+  return (bytes, start, end, fields) => {
+    const problem = pairs.read(bytes, start, end);
+    for (let index = 0; index < pairs.count; index += 1) {
+      const key = keys.of(bytes, pairs.keyStart(index), pairs.keyEnd(index));
+      const valueStart = pairs.keyEnd(index) + 1;
+      const valueEnd = pairs.valueEnd(index);
+      if (bytes[valueStart] !== quote) fields.add(key, bytes, valueStart, valueEnd);
+      else if (indexOfByte(bytes, backslash, valueStart, valueEnd) < 0) fields.add(key, bytes, valueStart + 1, valueEnd - 1);
+      else fields.addText(key, pairs.value(index));
+    }
+    if (problem !== undefined) return `not logfmt: ${problem}`;
+    return pairs.count === 0 ? 'not logfmt: there is no key=value' : undefined;
+  };
+}
+
+function endOfWord(bytes: Buffer, start: number, end: number): number {
+  for (let at = start; at < end; at += 1) {
+    const byte = bytes[at] as number;
+    if (byte <= space || byte === equals || byte === quote) return at;
+  }
+  return end;
+}
+
+/** Behind the closing quote; -1 when there is none. */
+function endOfQuoted(bytes: Buffer, start: number, end: number): number {
+  for (let at = start; at < end; at += bytes[at] === backslash ? 2 : 1) if (bytes[at] === quote) return at + 1;
+  return -1;
+}
+
+/** An unknown escape stays as it is. */
+function unescape(text: string): string {
+  const plain = text.replaceAll(/\\(?:u([\da-fA-F]{4})|(.))/gs, (whole, hex?: string, letter?: string) =>
+    hex === undefined ? (escapes.get(letter ?? '') ?? whole) : String.fromCharCode(Number.parseInt(hex, 16)),
+  );
+  return plain.replaceAll(/\p{Surrogate}/gu, '\ufffd');
+}

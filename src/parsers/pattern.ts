@@ -1,0 +1,114 @@
+/**
+ * A user's regular expression, in the RE2 syntax of queries. re2js matches in linear time, but is twenty times slower than V8.
+ * V8 backtracks, so it gets only what cannot hold it up:
+ * - patterns for which it can fall back to its own linear engine after too many backtracks;
+ * - short texts, because it does not count the steps back within a simple loop: `a*b` is still quadratic;
+ * - and nothing for a while after a match that was slow all the same.
+ */
+import { setFlagsFromString } from 'node:v8';
+import { RE2JS } from 're2js';
+import { isUtf8 } from '../base/protobuf.js';
+import { fieldKey, FormatError, notUtf8 } from './fields.js';
+import type { FieldParser } from './fields.js';
+import { parseRegexp } from './regexp-tree.js';
+
+const groupsMax = 200;
+const unicodeClassesMax = 100;
+const nativeLengthMax = 2048;
+const slowMatchMs = 2;
+/** After a slow match, so many texts go to re2js for each millisecond that it took. */
+const textsPerSlowMs = 50;
+
+/** `.` also matches a line feed, so that `(?<message>.*)` takes the rest of a record of several lines. */
+export class Pattern {
+  /** The numbers of the named groups, from the left. */
+  readonly groups: ReadonlyMap<string, number>;
+  readonly #source: string;
+  readonly #linear: RE2JS;
+  /** Made on first use, so that checking a pattern changes no flag of the process. Null: V8 cannot take it. */
+  #native: RegExp | null | undefined;
+  #linearTexts = 0;
+
+  /** @throws FormatError */
+  constructor(source: string) {
+    const invalid = (problem: string): Error => new FormatError(`the regular expression ${problem}`);
+    const onUnicodeClasses = (count: number): void => {
+      if (count > unicodeClassesMax) throw invalid(`has more than ${unicodeClassesMax} classes such as \\pL.`);
+    };
+    parseRegexp(source, { invalid, insteadOfLookAround: 'Say what must be there: ^\\S for ^(?!\\s).', onUnicodeClasses });
+    this.#source = source;
+    this.#linear = RE2JS.compile(source, RE2JS.DOTALL);
+    if (this.#linear.groupCount() > groupsMax)
+      throw invalid(`has more than ${groupsMax} groups. Write (?:...) for those that only group.`);
+    this.groups = new Map(Object.entries(this.#linear.namedGroups()).sort(([, a], [, b]) => a - b));
+  }
+
+  test(text: string): boolean {
+    const match = this.#execNative(text);
+    return match === undefined ? this.#linear.test(text) : match !== null;
+  }
+
+  /** The groups of the first match by number, undefined for one that took no part; null without a match. */
+  exec(text: string): readonly (string | undefined)[] | null {
+    const match = this.#execNative(text);
+    if (match !== undefined) return match;
+    const matcher = this.#linear.matcher(text);
+    if (!matcher.find()) return null;
+    return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? undefined);
+  }
+
+  /** Undefined when the text is not for V8. It would take each half of a surrogate pair for a character. */
+  #execNative(text: string): RegExpExecArray | null | undefined {
+    if (this.#native === undefined) this.#native = nativeOf(this.#source);
+    if (this.#native === null || text.length > nativeLengthMax || /[\ud800-\udbff]/.test(text)) return undefined;
+    if (this.#linearTexts > 0) {
+      this.#linearTexts -= 1;
+      return undefined;
+    }
+    const startMs = performance.now();
+    const match = this.#native.exec(text);
+    const tookMs = performance.now() - startMs;
+    if (tookMs > slowMatchMs) this.#linearTexts = Math.ceil(tookMs * textsPerSlowMs);
+    return match;
+  }
+}
+
+/** Null unless the source means the same in both syntaxes, and V8's linear engine takes it. */
+function nativeOf(source: string): RegExp | null {
+  if (/\[:|\[\^?\]|[\ud800-\udbff]/.test(source)) return null;
+  let isInClass = false;
+  let translated = '';
+  for (const [token] of source.matchAll(/\\.|\(\?P?<\w+>|\(\?:?|./gs)) {
+    if (token === '(?' || /^\\[^\WdDwWsSbBtnrf]/.test(token) || (isInClass && token.startsWith('(?'))) return null;
+    if (token === '[' || token === ']') isInClass = token === '[';
+    // JavaScript's white space also has that of Unicode. Groups are taken by number, which spares an object for each match.
+    if (token === '\\s') translated += isInClass ? '\\t\\n\\f\\r ' : '[\\t\\n\\f\\r ]';
+    else if (token === '\\S') translated += isInClass ? '\\0-\\x08\\v\\x0e-\\x1f!-\\uffff' : '[^\\t\\n\\f\\r ]';
+    else translated += token.endsWith('>') && token.startsWith('(') ? '(' : token;
+  }
+  // In a class, a dash beside them would make a range of what they were replaced with.
+  if (/\[[^\]]*(-\\[sS]|\\s-[^\]])/.test(source)) return null;
+  setFlagsFromString('--enable-experimental-regexp-engine');
+  setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
+  try {
+    // The flag `l` asks for the linear engine, and is refused for a pattern that it does not support.
+    return new RegExp(new RegExp(translated, 'sl'), 's');
+  } catch {
+    return null;
+  }
+}
+
+/** The named groups of the first match. */
+export function patternFields(pattern: Pattern): FieldParser {
+  const groups = [...pattern.groups].map(([name, number]) => ({ key: fieldKey(name), number }));
+  return (bytes, start, end, fields) => {
+    const text = bytes.toString('utf8', start, end);
+    const match = pattern.exec(text);
+    if (match === null) return 'the line does not match the regular expression';
+    for (const { key, number } of groups) {
+      const value = match[number];
+      if (value !== undefined) fields.addText(key, value);
+    }
+    return text.includes('\ufffd') && !isUtf8(bytes, start, end) ? notUtf8 : undefined;
+  };
+}
