@@ -53,7 +53,8 @@ export function accessLogFields({ parts, hasEscapes }: AccessLogFormat): { parse
       texts.push('');
     }
   }
-  if (texts.some((text) => text.includes('\n'))) throw new FormatError('the format has a line break, and a record is one line');
+  if (texts.some((text) => text.includes('\n')))
+    throw new FormatError('the format has a line break, and a record is one line');
   const opening = Buffer.from(texts[0] as string);
   const steps = variables.map(({ name, bytesMin = 0 }, index): Step => {
     const following = Buffer.from(texts[index + 1] as string);

@@ -15,7 +15,14 @@ const namedFormats: ReadonlyMap<string, string> = new Map(
 const names: Readonly<Record<string, string>> = {
   ...{ h: 'remote_addr', a: 'client_addr', l: 'remote_ident', u: 'remote_user', r: 'request', s: 'status' },
   ...{ b: 'body_bytes_sent', B: 'body_bytes_sent', O: 'bytes_sent', I: 'request_length', S: 'bytes_transferred' },
-  ...{ T: 'request_time', D: 'request_time_us', m: 'request_method', U: 'uri', q: 'query_string', H: 'server_protocol' },
+  ...{
+    T: 'request_time',
+    D: 'request_time_us',
+    m: 'request_method',
+    U: 'uri',
+    q: 'query_string',
+    H: 'server_protocol',
+  },
   ...{ v: 'server_name', V: 'server_host', A: 'server_addr', p: 'server_port', f: 'request_filename', P: 'pid' },
   ...{ k: 'keepalive_requests', L: 'log_id', R: 'handler', X: 'connection_status', '^FB': 'first_byte_time_us' },
 };
@@ -24,9 +31,25 @@ const prefixes: Readonly<Record<string, string>> = {
   ...{ i: 'http_', o: 'sent_http_', C: 'cookie_', e: 'env_', n: 'note_', x: '', c: 'ssl_' },
   ...{ '^ti': 'trailer_', '^to': 'sent_trailer_' },
 };
-const epochLayouts: ReadonlyMap<string, string> = new Map(Object.entries({ sec: 'unix', msec: 'unix_ms', usec: 'unix_us' }));
+const epochLayouts: ReadonlyMap<string, string> = new Map(
+  Object.entries({ sec: 'unix', msec: 'unix_ms', usec: 'unix_us' }),
+);
 /** The least bytes that strftime writes for a directive, where they are not two. */
-const widths: Readonly<Record<string, number>> = { Y: 4, F: 10, T: 8, X: 8, D: 8, R: 5, r: 11, c: 24, z: 5, a: 3, b: 3, f: 3, s: 10 };
+const widths: Readonly<Record<string, number>> = {
+  Y: 4,
+  F: 10,
+  T: 8,
+  X: 8,
+  D: 8,
+  R: 5,
+  r: 11,
+  c: 24,
+  z: 5,
+  a: 3,
+  b: 3,
+  f: 3,
+  s: 10,
+};
 const escapes: Readonly<Record<string, string>> = { t: '\t', r: '\r', n: '\n' };
 /** Statuses, `<` and `>` say when and of which request a value is logged, which changes nothing in reading. */
 const directive = /(%[!\d,<>]*(?:\{[^}]*\})?[<>]?(?:\^..|.?))/s;
@@ -76,12 +99,17 @@ function joinTimes(format: string): string {
   const next = /\}t([^%]?)%\{(?:begin:|end:)?([mu]sec_frac|%[zZTX])\}t/;
   let joined = format;
   while (next.test(joined))
-    joined = joined.replace(next, (_, between: string, part: string) => `${between}${part.endsWith('frac') ? '%f' : part}}t`);
+    joined = joined.replace(
+      next,
+      (_, between: string, part: string) => `${between}${part.endsWith('frac') ? '%f' : part}}t`,
+    );
   return joined.replaceAll('{sec.%f}t', '{sec}t');
 }
 
 function leastBytes(format: string): number {
-  return format.replaceAll(/%(-?)(.)/g, (_, bare: string, letter: string) => '0'.repeat(bare ? 1 : (widths[letter] ?? 2))).length;
+  return format.replaceAll(/%(-?)(.)/g, (_, bare: string, letter: string) =>
+    '0'.repeat(bare ? 1 : (widths[letter] ?? 2)),
+  ).length;
 }
 
 function nameOf(letter: string, argument: string, piece: string): string {

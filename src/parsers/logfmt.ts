@@ -30,7 +30,7 @@ export class LogfmtPairs {
     this.bytes = bytes;
     this.count = 0;
     let problem: string | undefined;
-    for (let at = start; at < end; ) {
+    for (let at = start; at < end;) {
       if ((bytes[at] as number) <= space) {
         at += 1;
         continue;
@@ -95,7 +95,8 @@ export function logfmtFields(): FieldParser {
       const valueStart = pairs.keyEnd(index) + 1;
       const valueEnd = pairs.valueEnd(index);
       if (bytes[valueStart] !== quote) fields.add(key, bytes, valueStart, valueEnd);
-      else if (indexOfByte(bytes, backslash, valueStart, valueEnd) < 0) fields.add(key, bytes, valueStart + 1, valueEnd - 1);
+      else if (indexOfByte(bytes, backslash, valueStart, valueEnd) < 0)
+        fields.add(key, bytes, valueStart + 1, valueEnd - 1);
       else fields.addText(key, pairs.value(index));
     }
     if (problem !== undefined) return `not logfmt: ${problem}`;

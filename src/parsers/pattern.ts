@@ -35,7 +35,11 @@ export class Pattern {
     const onUnicodeClasses = (count: number): void => {
       if (count > unicodeClassesMax) throw invalid(`has more than ${unicodeClassesMax} classes such as \\pL.`);
     };
-    parseRegexp(source, { invalid, insteadOfLookAround: 'Say what must be there: ^\\S for ^(?!\\s).', onUnicodeClasses });
+    parseRegexp(source, {
+      invalid,
+      insteadOfLookAround: 'Say what must be there: ^\\S for ^(?!\\s).',
+      onUnicodeClasses,
+    });
     this.#source = source;
     this.#linear = RE2JS.compile(source, RE2JS.DOTALL);
     if (this.#linear.groupCount() > groupsMax)

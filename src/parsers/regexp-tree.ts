@@ -92,8 +92,7 @@ function foldedCharacters(source: string): number {
 
 function problemOf(error: RE2JSSyntaxException, insteadOfLookAround: string): string {
   const part = error.getPattern() ?? '';
-  if (/^\(\?<?[=!]/.test(part))
-    return `has a look-around, which RE2 syntax does not have. ${insteadOfLookAround}`;
+  if (/^\(\?<?[=!]/.test(part)) return `has a look-around, which RE2 syntax does not have. ${insteadOfLookAround}`;
   if (/^\\[1-9kg]/.test(part)) return 'has a back-reference, which RE2 syntax does not have.';
   return `is invalid: ${error.getDescription()}${part === '' ? '' : ` in \`${part.slice(0, 60)}\``}.`;
 }

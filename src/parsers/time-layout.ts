@@ -21,7 +21,9 @@ const namedLayouts: ReadonlyMap<string, string> = new Map(
   Object.entries({ clf: accessLog, syslog, rfc3164: syslog, rfc1123: mail, rfc2822: mail, ansic: `%a ${syslog} %Y` }),
 );
 /** How many digits of a count of nanoseconds lie below the unit. */
-const epochUnits: ReadonlyMap<string, number> = new Map(Object.entries({ unix: 9, unix_ms: 6, unix_us: 3, unix_ns: 0 }));
+const epochUnits: ReadonlyMap<string, number> = new Map(
+  Object.entries({ unix: 9, unix_ms: 6, unix_us: 3, unix_ns: 0 }),
+);
 const recognised = ['rfc3339', 'iso8601'];
 
 /** What a directive stands for in those that `compile` knows. */
@@ -76,7 +78,9 @@ function compile(layout: string): (string | number)[] {
     return steps;
   }
   const names = [...recognised, ...namedLayouts.keys(), ...epochUnits.keys()].join(', ');
-  throw new FormatError(`it has no month and day; write it as for strptime, such as "%Y-%m-%d %H:%M:%S", or name one of ${names}`);
+  throw new FormatError(
+    `it has no month and day; write it as for strptime, such as "%Y-%m-%d %H:%M:%S", or name one of ${names}`,
+  );
 }
 
 class LayoutReader {

@@ -22,7 +22,7 @@ const frames = 8;
 const candidate = 12;
 /** Behind the sentence between two chained exceptions. */
 const chain = 16;
-/** In frames that no exception's name follows. */
+/** In Python's frames that no exception's name follows, and behind Java's. */
 const indented = 20;
 
 const texts = (...list: string[]): Buffer[] => list.map((text) => Buffer.from(text));
@@ -36,7 +36,8 @@ const javaUncaught = texts('Exception in thread "');
 function java(phase: number, bytes: Buffer, start: number, end: number): number {
   const text = skipBlanks(bytes, start, end);
   const isInMessage = phase === message || phase === candidate;
-  if (text === end) return mayContinue + (isInMessage ? phase : phase === ordinary ? ordinary : indented);
+  // java.util.logging ends a trace with a blank line.
+  if (text === end) return phase === frames ? continues + indented : mayContinue + phase;
   if (hasAny(bytes, text, end, javaCause)) return continues + message;
   if (text > start) {
     if (phase === frames) return continues + frames;
@@ -49,7 +50,8 @@ function java(phase: number, bytes: Buffer, start: number, end: number): number 
   const nameEnd = endOfExceptionName(bytes, start, end);
   const isQualified = indexOfByte(bytes, 0x2e, start, nameEnd) >= 0 || indexOfByte(bytes, 0x24, start, nameEnd) >= 0;
   const isNamedSo = endsWithAny(bytes, start, nameEnd, exceptionEndings);
-  if (isQualified && isNamedSo) return (phase === ordinary ? continues : phase === candidate ? follows : begins) + message;
+  if (isQualified && isNamedSo)
+    return (phase === ordinary ? continues : phase === candidate ? follows : begins) + message;
   if (phase === message) return mayContinue + message;
   if (isQualified || isNamedSo) return (phase === ordinary ? mayContinue : begins) + candidate;
   return phase === candidate ? mayContinue + candidate : begins;
@@ -77,12 +79,12 @@ function python(phase: number, bytes: Buffer, start: number, end: number): numbe
     return hasAny(bytes, text, end, pythonFrame) ? opens + frames : begins;
   }
   if (hasTimestamp(bytes, start, end)) return begins;
-  if (phase === message) return mayContinue + message;
   const nameEnd = endOfExceptionName(bytes, start, end);
   if (phase === frames || phase === chain) return nameEnd > start ? continues + message : begins;
   // A cause that was never raised has no traceback.
-  if (endsWithAny(bytes, start, nameEnd, exceptionEndings)) return (phase === ordinary ? mayContinue : begins) + candidate;
-  return begins;
+  if (endsWithAny(bytes, start, nameEnd, exceptionEndings))
+    return (phase === ordinary ? mayContinue : begins) + candidate;
+  return phase === message ? mayContinue + message : begins;
 }
 
 const goCrash = texts('panic: ', 'fatal error: ', 'SIGQUIT: ', 'SIGABRT: ', 'SIGSEGV: ', 'SIGBUS: ', 'SIGILL: ');
@@ -148,7 +150,9 @@ function hasTimestamp(bytes: Buffer, start: number, end: number): boolean {
 }
 
 /** Letters, digits and what else the name of a class has; `<locals>` is in that of a local class of Python. */
-const isInName = Uint8Array.from({ length: 256 }, (_, byte) => Number(byte > 0x7f || /[\w.$<>]/.test(String.fromCharCode(byte))));
+const isInName = Uint8Array.from({ length: 256 }, (_, byte) =>
+  Number(byte > 0x7f || /[\w.$<>]/.test(String.fromCharCode(byte))),
+);
 
 /** Of `name` or `name: message`; `start` for any other line. */
 function endOfExceptionName(bytes: Buffer, start: number, end: number): number {

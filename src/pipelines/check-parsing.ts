@@ -49,7 +49,10 @@ export function checkParsing(parsing: Parsing): void {
 /** @throws FieldError */
 export function compileParsing({ multiline, parser, time }: Parsing): CompiledParsing {
   if (multiline !== undefined && parser?.type === 'csv')
-    throw new FieldError(['multiline'], 'cannot be used with CSV, which joins the lines of a quoted cell itself; remove it');
+    throw new FieldError(
+      ['multiline'],
+      'cannot be used with CSV, which joins the lines of a quoted cell itself; remove it',
+    );
   if (time !== undefined && parser === undefined)
     throw new FieldError(['time'], 'a line has no fields without a parser; add one');
   const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser));
@@ -104,7 +107,8 @@ function compileTime(given: EventTime | undefined, { names, time: own }: Compile
   if (names?.includes(field) === false)
     throw new FieldError(['time', 'field'], `the parser has no field "${field}"; it has ${names.join(', ')}`);
   const context = { zone: zoneNamed(given?.zone), nowMs: Date.now };
-  if (given?.layout !== undefined) return { field, read: at(['time', 'layout'], () => timeReader(given.layout, context)) };
+  if (given?.layout !== undefined)
+    return { field, read: at(['time', 'layout'], () => timeReader(given.layout, context)) };
   try {
     return { field, read: timeReader(field === own?.field ? own.layout : undefined, context) };
   } catch (error) {
@@ -118,7 +122,10 @@ function zoneNamed(name: string | undefined): TimeZone {
   // Its tables take memory, and most times name their zone.
   let zone = name === undefined ? undefined : findTimeZone(name);
   if (name !== undefined && zone === undefined)
-    throw new FieldError(['time', 'zone'], `"${name}" is no time zone; write one such as Europe/Berlin, UTC, +05:30 or local`);
+    throw new FieldError(
+      ['time', 'zone'],
+      `"${name}" is no time zone; write one such as Europe/Berlin, UTC, +05:30 or local`,
+    );
   return (wallMs) => (zone ??= findTimeZone('local') as TimeZone)(wallMs);
 }
 

@@ -1,4 +1,5 @@
 /** The rows of CSV files: finds delimiter and header, and joins the lines of a row that has line breaks in quotes. */
+import { plural } from '../../base/format.js';
 import { csvDelimiters, endsInQuotes, splitCsv } from '../../parsers/csv.js';
 import { fieldKey, Fields, skipBlanks } from '../../parsers/fields.js';
 import type { FieldKey, FieldParser } from '../../parsers/fields.js';
@@ -63,7 +64,8 @@ export class CsvRows implements Joiner {
 
   push(line: Entry, out: RecordOutput): void {
     const row = this.#row;
-    if (row.isOpen && (this.#phase & fileHasEnded || !row.canTakeLine(line, this.#writer.joinedBytesMax))) this.flush(out);
+    if (row.isOpen && (this.#phase & fileHasEnded || !row.canTakeLine(line, this.#writer.joinedBytesMax)))
+      this.flush(out);
     const delimiters = this.#phase & (awaitsHeader | mayBeTitle) ? this.#possibleDelimiters() : this.#delimiters;
     const goesOn = line.cutBytes === 0 && endsInQuotes(line.buffer, line.start, line.end, delimiters, row.isOpen);
     if (row.isOpen) row.appendLine(line);
@@ -103,8 +105,10 @@ export class CsvRows implements Joiner {
     if (keys === undefined) return "the file's header was not read; name the columns";
     let problem = splitCsv(bytes, start, end, this.#delimiters[0] as number, keys, fields);
     // Spreadsheets fill rows up with empty cells.
-    while (fields.count > keys.length && fields.starts[fields.count - 1] === fields.ends[fields.count - 1]) fields.count -= 1;
-    if (fields.count !== keys.length) problem ??= `the row has ${fields.count} cells for ${keys.length} columns`;
+    while (fields.count > keys.length && fields.starts[fields.count - 1] === fields.ends[fields.count - 1])
+      fields.count -= 1;
+    if (fields.count !== keys.length)
+      problem ??= `the row has ${plural(fields.count, 'cell')} for ${plural(keys.length, 'column')}`;
     if (problem === undefined) return undefined;
     fields.clear();
     return `not CSV: ${problem}`;
@@ -133,7 +137,11 @@ export class CsvRows implements Joiner {
     const { delimiter, names } = this.#split(line);
     const filled = names.filter((name) => name !== '');
     const known = this.#keys?.map(({ text }) => text) ?? [];
-    if (filled.length === 0 || (this.#phase & awaitsHeader && /^(#.* |sep=.$)/.test(line.toString()) && filled.length < 2)) return 'title';
+    if (
+      filled.length === 0 ||
+      (this.#phase & awaitsHeader && /^(#.* |sep=.$)/.test(line.toString()) && filled.length < 2)
+    )
+      return 'title';
     if (columns !== undefined) {
       if (names.length < columns.length) return 'row';
       this.#delimiters = [delimiter];

@@ -18,7 +18,8 @@ const shownTimeLengthMax = 60;
 export async function loadProcessor(pipeline: Parsing): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
   const { rule, time, ...compiled } = compileParsing(pipeline);
-  const parser = given?.type === 'module' ? await loadModuleParser(given.path, jsonFields(jsonNestingMax)) : compiled.parser;
+  const parser =
+    given?.type === 'module' ? await loadModuleParser(given.path, jsonFields(jsonNestingMax)) : compiled.parser;
   const csv = given?.type === 'csv' ? given : undefined;
   const csvOptions = { columns: csv?.columns?.map(fieldKey), delimiter: csv?.delimiter?.charCodeAt(0) };
   const joining = JSON.stringify([multiline?.preset, multiline?.start, csv?.type, csv?.columns, csv?.delimiter]);
@@ -28,7 +29,9 @@ export async function loadProcessor(pipeline: Parsing): Promise<LineProcessorFac
     findTime: time && timeFinder(time),
     joiner(writer, isContainer) {
       if (csv !== undefined) return new CsvRows(writer, csvOptions, isContainer);
-      return rule && multiline ? new Multiline(writer, parser, rule, multiline.timeoutMs) : new SingleLines(writer, parser);
+      return rule && multiline
+        ? new Multiline(writer, parser, rule, multiline.timeoutMs)
+        : new SingleLines(writer, parser);
     },
   };
   return (options) => new Processor(plan, options);

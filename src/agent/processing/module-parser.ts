@@ -58,5 +58,11 @@ function plainValue(_key: string, value: unknown): unknown {
 
 function shown(value: unknown): string {
   if (types.isNativeError(value)) return `${value.name}: ${value.message}`;
-  return inspect(value, { depth: 0, maxArrayLength: 3, maxStringLength: 60, breakLength: Infinity, customInspect: false });
+  return inspect(value, {
+    depth: 0,
+    maxArrayLength: 3,
+    maxStringLength: 60,
+    breakLength: Infinity,
+    customInspect: false,
+  });
 }

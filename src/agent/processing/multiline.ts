@@ -90,7 +90,8 @@ export class Multiline implements Joiner {
   /** Writes the record without its doubtful lines, and takes those again. */
   #close(out: RecordOutput): void {
     const record = this.#record;
-    const again = this.#doubtful === 0 ? undefined : this.#doubtfulLines(Buffer.from(record.buffer.subarray(0, record.end)));
+    const again =
+      this.#doubtful === 0 ? undefined : this.#doubtfulLines(Buffer.from(record.buffer.subarray(0, record.end)));
     record.end = this.#sureEnd();
     this.#writer.write(record, this.#parser, out);
     record.close();

@@ -47,7 +47,10 @@ export function compileRegexp(source: string, { text, position, regexps }: Place
       );
   };
   const { tree, size } = parseRegexp(source, {
- invalid, insteadOfLookAround: 'Use a second filter instead.', onUnicodeClasses: (count) => spend(count * unicodeClassSteps) });
+    invalid,
+    insteadOfLookAround: 'Use a second filter instead.',
+    onUnicodeClasses: (count) => spend(count * unicodeClassSteps),
+  });
   spend(Math.max(size, stepsMin));
   regexps.count += 1;
   const regexp = new Regexp(source, tree, extent, regexps.count > fullCachesMax ? smallCacheBytes : undefined);

@@ -1,0 +1,85 @@
+import { expect, test } from 'vitest';
+import { nanosOf, processed } from './support.js';
+
+const line = '192.0.2.1 - a b [31/Jan/2026:13:00:00 +0100] "GET /a?b=c HTTP/1.1" 200 - "-" "curl/8 (x)"';
+const noon = nanosOf('2026-01-31T12:00:00Z');
+const combined = {
+  ...{ remote_addr: '192.0.2.1', remote_user: 'a b', time_local: '31/Jan/2026:13:00:00 +0100' },
+  ...{
+    request: 'GET /a?b=c HTTP/1.1',
+    status: '200',
+    body_bytes_sent: '-',
+    http_referer: '-',
+    http_user_agent: 'curl/8 (x)',
+  },
+};
+const [head, tail] = [
+  '$remote_addr - $remote_user [$time_local] "$request" ',
+  '$status $body_bytes_sent "$http_referer" "$http_user_agent"',
+];
+const apache = String.raw`%h %l %u %t \"%r\" %>s %b \"%{Referer}i\" \"%{User-agent}i\"`;
+
+async function parsed(type: 'nginx' | 'apache', format: string, text: string): Promise<[object, bigint | undefined]> {
+  const [record] = (await processed({ parser: { type, format } }, text)).records;
+  expect(record?.text).toBe(text);
+  return [record!.fields, record!.timeNanos];
+}
+
+test.each([
+  'combined',
+  `${head}${tail}\n`,
+  `    log_format  main  '${head}' # it's the first half\r\n                      '${tail}';\n`,
+  `# ours\nlog_format main escape=default "${head.replaceAll('"', '\\"')}" '${tail}'`,
+  `main '${head}${tail}';`,
+  `'${head}'\n'${tail}'`,
+])('nginx: %j', async (format) => {
+  expect(await parsed('nginx', format, line)).toEqual([combined, noon]);
+});
+
+test.each([
+  'combined',
+  apache,
+  apache.replaceAll('\\', ''),
+  `"${apache}"`,
+  `LogFormat "${apache.replace(' %b', ' \\\n%b')}" combined`,
+])('Apache: %j', async (format) => {
+  expect(await parsed('apache', format, line)).toEqual([{ ...combined, remote_ident: '-' }, noon]);
+});
+
+test.each([
+  ['"$a" "$b"', String.raw`"\x22caf\xC3\xA9\x5C" "\x16\x03\xFC"`, { a: '"café\\', b: String.raw`\x16\x03\xFC` }],
+  [
+    `log_format j escape=json '{"a":"$a","n":$status}';`,
+    String.raw`{"a":"\",\"n\":1\\\u001B\n","n":200}`,
+    { a: '","n":1\\\x1b\n', status: '200' },
+  ],
+  [`log_format n escape=none '$a\\t\${b}ms';`, 'x\\x41\\\t5ms', { a: 'x\\x41\\', b: '5' }],
+  [
+    '$upstream_addr $upstream_status $a',
+    'a:1, b:2 : c:3 502, 404 : 200 x y',
+    { upstream_addr: 'a:1, b:2 : c:3', upstream_status: '502, 404 : 200', a: 'x y' },
+  ],
+  [
+    '$request $status $host$request_uri',
+    'GET / HTTP/2.0 200 a/b',
+    { request: 'GET / HTTP/2.0', status: '200', host_request_uri: 'a/b' },
+  ],
+  ['$a $status', 'x y', { parse_error: 'the line does not fit the format at status' }],
+  ['[$a]', '[x] y', { a: 'x', parse_error: 'the line goes on where the format ends' }],
+])('nginx: %s reads %s', async (format, text, fields) => {
+  expect(await parsed('nginx', format, text)).toEqual([fields, undefined]);
+});
+
+test.each([
+  ['nginx', '$time_local $msec $status', '31/Jan/2026:13:00:00 +0100 1769860800.250 200', 250e6],
+  ['nginx', '$time_iso8601:$status', '2026-01-31T13:00:00+01:00:200', 0],
+  ['apache', '%{%d/%b/%Y %T}t.%{msec_frac}t %{%z}t %s', '31/Jan/2026 13:00:00.250 +0100 200', 250e6],
+  ['apache', '%{end:usec}t %400,501{X}o %s', '1769860800000001 - 200', 1000],
+  ['apache', 'common', '::1 - - [31/Jan/2026:12:00:00 +0000] "GET /\\" 1 HTTP/1.0" 200 5', 0],
+  ['apache', 'vhost_combined', `shop:443 ${line}`, 0],
+] as const)('%s: the time of %s', async (type, format, text, nanos) => {
+  const [fields, timeNanos] = await parsed(type, format, text);
+  expect(fields).toMatchObject({ status: '200' });
+  expect(fields).not.toHaveProperty('parse_error');
+  expect(timeNanos).toBe(noon + BigInt(nanos));
+});
