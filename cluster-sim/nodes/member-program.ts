@@ -4,6 +4,7 @@ import { asPartitionId } from '../../src/base/ids.js';
 import { supportedFeatureLevel, type MetadataMachine } from '../../src/metadata/index.js';
 import { loadConfiguration, type Configuration } from '../../src/config/index.js';
 import { openAuthenticator } from '../../src/auth/authenticator.js';
+import { checkPipelines } from '../../src/pipelines/central.js';
 import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/cluster/common/partition-options.js';
@@ -77,6 +78,10 @@ export class MemberProgram implements ServerProgram {
     return this.#node?.storage.member;
   }
 
+  get server(): NodeServer | undefined {
+    return this.#node;
+  }
+
   async start({ environment, disk, isAlive, onFatal }: ProcessStart): Promise<Manager> {
     const { id, clock, stores, repository } = this.#machine;
     const { fabric, sockets, checker, mutant, verdict } = this.#cluster;
@@ -113,6 +118,7 @@ export class MemberProgram implements ServerProgram {
         }),
       makeGrpcServer: (parts) => new SimulatedGrpcServer(parts, grpcMachine),
       makeGrpcClient: grpcClientsOf(grpcMachine),
+      checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       connectRepository: (clusterId) =>
         repository && {

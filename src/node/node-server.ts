@@ -40,9 +40,9 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
-  /** The simulator has no worker threads, and does without these two. */
+  /** The simulator has no worker threads, and does without. */
   readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
-  readonly checkPipelines?: ServicesParts['checkPipelines'];
+  readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
@@ -156,7 +156,7 @@ export class NodeServer {
       cluster: cluster.access,
       authenticator: security.authenticator,
       queries: () => opened(this.#search).methods,
-      checkPipelines: (...call) => opened(this.#parts.checkPipelines)(...call),
+      checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
     const encodedApi = new EncodedApi(services);
