@@ -24,7 +24,11 @@ test('a pipeline is applied, shown, changed, rolled back and deleted', async () 
   expect(await textOf('apply - --dry-run', nginx)).toBe('nginx: would be version 1, for web\n');
   expect(await textOf('list')).toBe('');
   expect(await textOf('apply -', nginx)).toBe('nginx: version 1, for web\n');
-  const same = [await textOf('show nginx'), await textOf('show nginx --json'), nginx.trim().split('\n').reverse().join('\n')];
+  const same = [
+    await textOf('show nginx'),
+    await textOf('show nginx --json'),
+    nginx.trim().split('\n').reverse().join('\n'),
+  ];
   for (const text of same) expect(await textOf('apply -', text)).toBe('nginx: unchanged, version 1\n');
   for (const save of Object.values(savedForms))
     expect(await textOf(`apply ${await file('saved.yaml', save(nginx))}`)).toContain('unchanged');
@@ -44,7 +48,9 @@ test('a pipeline is applied, shown, changed, rolled back and deleted', async () 
 
   await textOf('delete nginx');
   expect((await pipeline('show nginx')).errors).toContain('was deleted in version 4 (PIPELINE_NOT_FOUND)');
-  expect(JSON.parse((await pipeline('delete nginx --json')).errors)).toMatchObject({ error: { reason: 'PIPELINE_NOT_FOUND' } });
+  expect(JSON.parse((await pipeline('delete nginx --json')).errors)).toMatchObject({
+    error: { reason: 'PIPELINE_NOT_FOUND' },
+  });
   expect(await textOf('rollback nginx')).toContain('version 5 (as version 3)');
   const history = await textOf('show nginx --history');
   expect(history).toMatch(/5 .* rolled back to 3\n +4 .* deleted\n +3 .*\n +2 .* canary,db +applied\n +1 /);
@@ -69,6 +75,7 @@ test('a file with a bad pipeline is refused as a whole, by the command and by th
   expect((await pipeline('apply -', nginx.replace('parser', 'parsr'))).errors).toContain('input:6: parsr: is unknown');
   expect((await pipeline('apply -', nginx.replace('groups: [web]', ''))).errors).toContain('or give --group');
   expect((await pipeline('apply -', '# nothing')).errors).toContain('there is no pipeline');
+  expect((await pipeline('apply -', '#'.repeat(2 ** 20 + 1))).errors).toContain('larger than 1MiB');
   expect(await served.client.pipelines.list({ group: 'db' })).toEqual([]);
 });
 
@@ -80,7 +87,13 @@ test('agent list shows who runs which version and why one failed, as text', asyn
     { name: 'fails', failedVersion: 1, error: 'no\u001b[2J\nway\u009b' },
     { name: 'stray', version: 4 },
   ];
-  await served.client.agents.heartbeat({ group: 'edge', id: 'e\u0007', host: 'h1', programVersion: '0.2.0', pipelines });
+  await served.client.agents.heartbeat({
+    group: 'edge',
+    id: 'e\u0007',
+    host: 'h1',
+    programVersion: '0.2.0',
+    pipelines,
+  });
   await served.client.agents.heartbeat({ group: 'other', id: 'o' });
   const [, row, , failure, end] = (await run(['agent', 'list', '--group', 'edge'])).text.split('\n');
   expect(row).toMatch(/^e\\x07 +edge +h1 +0\.2\.0 +[\d.]+ s ago +/);

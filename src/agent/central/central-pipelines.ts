@@ -5,6 +5,7 @@ import type { Logger } from '../../base/ports/logger.js';
 import type { HeartbeatAnswer, LogboomClient } from '../../client/index.js';
 import type { Pipeline } from '../../pipelines/pipeline.js';
 import { parsePipeline } from '../../pipelines/schema.js';
+import { messageOf, Problem } from '../common/problem.js';
 import { SavedPipelines, type Version } from './saved-pipelines.js';
 
 export interface CentralParts {
@@ -56,7 +57,7 @@ export class CentralPipelines {
   /** Of the cluster that the pipelines are from. */
   #epoch = 0;
   #tag = '';
-  readonly #problems: { server?: string | undefined; cluster?: string | undefined; disk?: string | undefined } = {};
+  readonly #problems: Readonly<Record<'server' | 'cluster' | 'disk', Problem>>;
   /** Ends the heartbeat that waits, and the pause after it. */
   #round = new AbortController();
   #isClosed = false;
@@ -66,6 +67,13 @@ export class CentralPipelines {
   constructor(parts: CentralParts) {
     this.#parts = parts;
     this.#saved = new SavedPipelines(parts.stateDirectory, parts.group, parts.logger);
+    const problem = (begins: string, ends: string): Problem =>
+      new Problem(parts.logger, { begins, ends }, { group: parts.group });
+    this.#problems = {
+      server: problem('heartbeats fail', 'heartbeats succeed again'),
+      cluster: problem('the cluster does not know the group', 'the cluster knows the group'),
+      disk: problem('the central pipelines cannot be saved', 'the central pipelines are saved again'),
+    };
   }
 
   /** Resolves when the saved pipelines run. It does not wait for the server. */
@@ -98,7 +106,7 @@ export class CentralPipelines {
       failedVersion: error === undefined ? 0 : wanted.version,
       error: error?.slice(0, errorLengthMax) ?? '',
     }));
-    return { group: this.#parts.group, problem: server ?? cluster ?? disk, pipelines };
+    return { group: this.#parts.group, problem: server.text ?? cluster.text ?? disk.text, pipelines };
   }
 
   /** Leaves the pipelines running. */
@@ -122,11 +130,11 @@ export class CentralPipelines {
         const answer = await client.agents.heartbeat(heartbeat, { signal });
         await this.#change(() => (answer.tag === tag ? undefined : this.#accept(answer)));
         failures = 0;
-        this.#note('server', undefined);
+        this.#problems.server.clear();
       } catch (error) {
         if (signal.aborted) continue;
         failures += 1;
-        this.#note('server', `the heartbeat failed: ${messageOf(error)}`);
+        this.#problems.server.set(`the heartbeat failed: ${messageOf(error)}`);
       }
       // What a change has led to is reported at once.
       if (this.#tag !== tag) continue;
@@ -139,8 +147,9 @@ export class CentralPipelines {
     const isStranger = !groupKnown && epoch !== this.#epoch && this.#slots.size > 0;
     const kept =
       'this cluster has never had a pipeline of the group; those from another cluster, or from before a restore, go on';
-    this.#note('cluster', isStranger ? kept : undefined);
-    if (!isStranger) {
+    if (isStranger) this.#problems.cluster.set(kept);
+    else {
+      this.#problems.cluster.clear();
       this.#epoch = epoch;
       const names = new Set(pipelines.map(({ name }) => name));
       for (const [name, { running }] of this.#slots) {
@@ -166,8 +175,8 @@ export class CentralPipelines {
       for (const slot of this.#slots.values()) await this.#reconcile(slot);
       const pipelines = [...this.#slots.values()].flatMap(({ good }) => good ?? []);
       await this.#saved.write({ epoch: this.#epoch, pipelines }).then(
-        () => this.#note('disk', undefined),
-        (error: unknown) => this.#note('disk', `the central pipelines cannot be saved: ${messageOf(error)}`),
+        () => this.#problems.disk.clear(),
+        (error: unknown) => this.#problems.disk.set(`the central pipelines cannot be saved: ${messageOf(error)}`),
       );
     });
     this.#lastChange = change.catch(() => {});
@@ -203,12 +212,4 @@ export class CentralPipelines {
       return messageOf(error);
     }
   }
-
-  #note(subject: 'server' | 'cluster' | 'disk', problem: string | undefined): void {
-    const isNew = problem !== undefined && this.#problems[subject] === undefined;
-    if (isNew) this.#parts.logger.warn('central configuration has a problem', { group: this.#parts.group, problem });
-    this.#problems[subject] = problem;
-  }
 }
-
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

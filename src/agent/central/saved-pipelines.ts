@@ -1,7 +1,7 @@
 /** The last good central pipelines in the state directory, for a start without a server. */
-import { open, readFile, rename, writeFile } from 'node:fs/promises';
-import path from 'node:path';
 import type { Logger } from '../../base/ports/logger.js';
+import { messageOf } from '../common/problem.js';
+import { stateFilesIn, type StateFiles } from '../common/state-files.js';
 
 export interface Version {
   readonly name: string;
@@ -16,18 +16,19 @@ export interface Saved {
   readonly pipelines: readonly Version[];
 }
 
+const file = 'central-pipelines.json';
 const formatVersion = 1;
 const none: Saved = { epoch: 0, pipelines: [] };
 
 export class SavedPipelines {
-  readonly #file: string;
+  readonly #files: StateFiles;
   readonly #group: string;
   readonly #logger: Logger;
   /** What the file stands for. */
   #text: string;
 
   constructor(directory: string, group: string, logger: Logger) {
-    this.#file = path.join(directory, 'central-pipelines.json');
+    this.#files = stateFilesIn(directory);
     this.#group = group;
     this.#logger = logger;
     this.#text = this.#encode(none);
@@ -36,7 +37,9 @@ export class SavedPipelines {
   /** None if the file is missing, damaged or of another group: the server sends them again. */
   async read(): Promise<Saved> {
     try {
-      const found = JSON.parse(await readFile(this.#file, 'utf8')) as Saved & Record<string, unknown>;
+      const text = await this.#files.read(file);
+      if (text === undefined) return none;
+      const found = JSON.parse(text) as Saved & Record<string, unknown>;
       if (
         found['formatVersion'] !== formatVersion ||
         typeof found.epoch !== 'number' ||
@@ -47,8 +50,7 @@ export class SavedPipelines {
       this.#text = this.#encode(found);
       return found;
     } catch (error) {
-      const { code, message: cause } = error as NodeJS.ErrnoException;
-      if (code !== 'ENOENT') this.#logger.warn('the saved central pipelines are ignored', { file: this.#file, cause });
+      this.#logger.warn('the saved central pipelines are ignored', { file, cause: messageOf(error) });
       return none;
     }
   }
@@ -57,10 +59,7 @@ export class SavedPipelines {
   async write(saved: Saved): Promise<void> {
     const text = this.#encode(saved);
     if (text === this.#text) return;
-    await writeFile(`${this.#file}.new`, text, { flush: true });
-    await rename(`${this.#file}.new`, this.#file);
-    const directory = await open(path.dirname(this.#file));
-    await directory.sync().finally(() => directory.close());
+    await this.#files.replace(file, text);
     this.#text = text;
   }
 

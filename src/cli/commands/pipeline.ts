@@ -1,5 +1,4 @@
 /** `logboom pipeline`: the pipelines that agents get from the server. */
-import { buffer } from 'node:stream/consumers';
 import { Option, type Command } from 'commander';
 import { LogboomError } from '../../base/errors.js';
 import type { LogboomClient, PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
@@ -107,11 +106,22 @@ const apply: Action<string, { group?: string[] }> = async (client, context, file
   const { readSmallFile } = await import('../../pipelines/small-file.js');
   const { parseCentralFile } = await import('../../pipelines/central-file.js');
   const { io, signal } = context;
-  const bytes = await (file === '-' ? buffer(io.stdin) : readSmallFile(expandHome(file, io.env)));
+  const bytes = await (file === '-' ? readInput(io) : readSmallFile(expandHome(file, io.env)));
   const definitions = parseCentralFile(file === '-' ? 'standard input' : file, bytes, group) as PipelineDefinition[];
   for (const change of await client.pipelines.apply(definitions, { dryRun, signal }))
     await print(context, change, changeText(change, dryRun === true));
 };
+
+async function readInput({ stdin }: CommandIo): Promise<Buffer> {
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of stdin as AsyncIterable<Buffer>) {
+    chunks.push(chunk);
+    bytes += chunk.length;
+    if (bytes > 2 ** 20) throw new LogboomError('CONFIGURATION_INVALID', 'standard input is larger than 1MiB');
+  }
+  return Buffer.concat(chunks);
+}
 
 const list: Action<undefined, { group?: string }> = async (client, context, _, { group }) => {
   const pipelines = await client.pipelines.list({ group, signal: context.signal });

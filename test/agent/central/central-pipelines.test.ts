@@ -16,7 +16,12 @@ const pipeline = (group: string, name: string, topic: string) => ({ name, groups
 const answering = (heartbeat: () => Promise<object>) => ({ agents: { heartbeat } }) as unknown as LogboomClient;
 const noServer = answering(() => Promise.reject(new Error('no server answers')));
 
-async function startAgent(group: string, stateDirectory: string, more: Partial<CentralParts> = {}, refused = new Set(['refused'])) {
+async function startAgent(
+  group: string,
+  stateDirectory: string,
+  more: Partial<CentralParts> = {},
+  refused = new Set(['refused']),
+) {
   /** The topic of each pipeline that runs. */
   const running: Record<string, string> = {};
   const starts: string[] = [];
@@ -112,14 +117,23 @@ test('the agent itself refuses a module', async () => {
 });
 
 test('a restored cluster has its pipelines; a group that it has never heard of keeps what it runs', async () => {
-  const [directory, early, late] = await Promise.all([temporaryDirectory(), temporaryDirectory(), temporaryDirectory()]);
+  const [directory, early, late] = await Promise.all([
+    temporaryDirectory(),
+    temporaryDirectory(),
+    temporaryDirectory(),
+  ]);
   const repository = `${directory}/repository`;
   const flags = ['--partitions=1', `--snapshots-repository=${repository}`, '--snapshots-automatic=false'];
   const start = async (name: string) => {
     const { node, stop } = await startTestNode({ flags, directory: `${directory}/${name}` });
     const client = new LogboomClient({ address: node.addresses.grpc });
     onTestFinished(() => client.close());
-    return { client, stop, api: node.api, agents: [await startAgent('early', early, { client }), await startAgent('late', late, { client })] };
+    return {
+      client,
+      stop,
+      api: node.api,
+      agents: [await startAgent('early', early, { client }), await startAgent('late', late, { client })],
+    };
   };
   const lost = await start('lost');
   await lost.client.pipelines.apply([pipeline('early', 'e', 'e1')]);
@@ -128,7 +142,14 @@ test('a restored cluster has its pipelines; a group that it has never heard of k
   await soon(() => lost.agents.map(({ running }) => running)).toEqual([{ e: 'e2' }, { l: 'l1' }]);
   for (const { central } of lost.agents) await central.close();
   await lost.stop();
-  const restore = ['snapshot', 'restore', '--repository', repository, `--data-dir=${directory}/restored`, '--partitions=1'];
+  const restore = [
+    'snapshot',
+    'restore',
+    '--repository',
+    repository,
+    `--data-dir=${directory}/restored`,
+    '--partitions=1',
+  ];
   expect(await runHere(restore)).toMatchObject({ code: 0 });
 
   const { client, agents } = await start('restored');

@@ -28,11 +28,20 @@ test('no call on streams reaches or shows the system stream, whatever the token'
   expect(stored?.author).toBe('all');
   const name = systemStreams.pipelines;
   const append = { stream: name, batch: batchOf(['x']) };
-  const request = { ...append, name, topic: name, producerId: 'p', retentionBytes: 1, query: '{}', hits: {}, seqs: [0] };
+  const request = {
+    ...append,
+    name,
+    topic: name,
+    producerId: 'p',
+    retentionBytes: 1,
+    query: '{}',
+    hits: {},
+    seqs: [0],
+  };
   for (const method of [
     ...['CreateStream', 'GetStream', 'UpdateStream', 'DeleteStream', 'GetProducer', 'Append', 'Read', 'Tail'],
     ...['GetContext', 'CreateTopic', 'EnsureTopic', 'GetTopic', 'UpdateTopic', 'DeleteTopic', 'ReadTopic'],
-    ...['TailTopic', 'GetShardPlan', 'GetSourceContext', 'SearchShard'],
+    ...['TailTopic', 'GetShardPlan', 'GetSourceContext', 'SearchShard', 'FenceProducer', 'ReadCheckpoint'],
   ])
     expect.soft(await raw.reasonOf(method, request, 'all'), method).toMatch(/^STREAM_(NOT_FOUND|NAME_INVALID)$/);
   expect(await raw.reasonOf('AppendSession', { requestId: 1, append }, 'all')).toBe('STREAM_NOT_FOUND');
@@ -51,24 +60,39 @@ test('the token that `token create` makes for agents lets them do their work, an
   const create = async (...args: string[]): Promise<string> =>
     (await runHere(['token', 'create', '--add-to', tokens, '--name', ...args])).text.trim();
   const token = await create('agents', '--agent', 'web-*', '--agent-group', 'web,web-*');
-  expect((await runHere(['token', 'list', tokens])).text).toContain('append on web-*, logboom.losses; be an agent of web, web-*');
+  expect((await runHere(['token', 'list', tokens])).text).toContain(
+    'append on web-*, logboom.losses; be an agent of web, web-*',
+  );
   const flags = [`--security-tokens-file=${tokens}`, '--new-topics-shards=3', '--new-topics-retention-age-ms=1h'];
   const { node, stop } = await startTestNode({ flags });
   const client = clientOf(node.addresses.grpc, token);
-  expect(await client.topics.ensure('web-1')).toMatchObject({ created: true, shardCount: 3, retentionAgeMs: 3_600_000 });
+  expect(await client.topics.ensure('web-1')).toMatchObject({
+    created: true,
+    shardCount: 3,
+    retentionAgeMs: 3_600_000,
+  });
   expect(await client.topics.ensure('web-1')).toMatchObject({ created: false, shardCount: 3 });
   expect(await client.topics.ensure(ledgerTopic)).toMatchObject({ shardCount: 1, retentionAgeMs: 90 * 86_400_000 });
   const { tag } = await client.agents.heartbeat({ group: 'web-eu', id: 'a' });
   await expect(client.agents.heartbeat({ group: 'db', id: 'a' })).rejects.toThrow('does not have the group db');
-  for (const denied of [() => client.topics.ensure('db'), () => client.pipelines.apply([web]), () => client.topics.delete('web-1')])
+  for (const denied of [
+    () => client.topics.ensure('db'),
+    () => client.pipelines.apply([web]),
+    () => client.topics.delete('web-1'),
+  ])
     await expect(denied()).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
 
   // A node that stops does not wait for a heartbeat, which would then be cut off with an unknown outcome.
   const context = { authorization: `Bearer ${token}` };
-  const waiting = node.api.call('Heartbeat', { group: 'web', id: 'a', tag, waitMs: 30_000 }, context).catch((error: unknown) => error);
+  const waiting = node.api
+    .call('Heartbeat', { group: 'web', id: 'a', tag, waitMs: 30_000 }, context)
+    .catch((error: unknown) => error);
   await client.topics.ensure('web-1');
   await stop();
-  expect(await waiting).toMatchObject({ reason: 'SHUTTING_DOWN', facts: expect.not.objectContaining({ outcome: 'unknown' }) as unknown });
+  expect(await waiting).toMatchObject({
+    reason: 'SHUTTING_DOWN',
+    facts: expect.not.objectContaining({ outcome: 'unknown' }) as unknown,
+  });
 });
 
 test('with newTopics.right admin, a token that may only append finds topics and creates none', async () => {

@@ -50,7 +50,8 @@ test('equal tags stand for equal pipelines', () => {
       for (const { name, kind, topic, groups } of steps) {
         const [newest] = history.versionsOf(name);
         if (kind === 'delete' && !newest!.deleted) history = after(history, history.delete(name, stamp));
-        else if (kind === 'rollback' && newest!.version > 1) history = after(history, history.rollback(name, undefined, stamp));
+        else if (kind === 'rollback' && newest!.version > 1)
+          history = after(history, history.rollback(name, undefined, stamp));
         else history = applied(history, [name], topic, groups);
         const { tag, pipelines } = history.ofGroup('web');
         expect(meanings.get(tag) ?? JSON.stringify(pipelines)).toBe(JSON.stringify(pipelines));

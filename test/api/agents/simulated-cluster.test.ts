@@ -63,7 +63,7 @@ test.each(rounds([1], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))(
       const writing = [1, 2, 3].map(async (id) => {
         const own = client(id);
         for (let count = 0; !over.signal.aborted; count++) {
-          await world.sleep(300);
+          await world.sleep(rounds(1000, 200));
           const topic = `t-${id}-${count}`;
           const before = newest();
           const file = ['a', 'b'].map((name) => ({ name, groups: ['web'], topic, files: '/logs/*' }));
@@ -76,8 +76,9 @@ test.each(rounds([1], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))(
       });
       let running = 0;
       const agent = client(4);
+      const done = new AbortController();
       const beating = (async (): Promise<void> => {
-        for (let tag = ''; !over.signal.aborted;) {
+        for (let tag = ''; !done.signal.aborted;) {
           const heartbeat = { group: 'web', id: 'agent', tag, waitMs: 5000 };
           const answer = await agent.agents.heartbeat(heartbeat).catch(() => world.sleep(100));
           if (answer === undefined || answer.tag === tag) continue;
@@ -87,12 +88,14 @@ test.each(rounds([1], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))(
           running = version;
           // Both pipelines of a file, or neither.
           expect(answer.pipelines.map((each) => each.version)).toEqual(version === 0 ? [] : [version, version]);
-          for (const { definition } of answer.pipelines) tell(version, (JSON.parse(definition) as { topic: string }).topic);
+          for (const { definition } of answer.pipelines)
+            tell(version, (JSON.parse(definition) as { topic: string }).topic);
         }
       })();
       const faults = (async (): Promise<void> => {
         for (let fault = 0; fault < rounds(3, 12); fault++) {
-          for (const goal = newest() + 25; newest() < goal || !cluster.leaderOf(partition);) await world.sleep(37);
+          for (const goal = newest() + rounds(10, 25); newest() < goal || !cluster.leaderOf(partition);)
+            await world.sleep(37);
           const leader = cluster.leaderOf(partition)!;
           const others = cluster.nodes.filter((node) => node !== leader).map(({ id }) => id);
           if (fault % 3 === 0) leader.crash('power', 3000);
@@ -103,13 +106,17 @@ test.each(rounds([1], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10]))(
         for (const goal = newest() + 5; newest() < goal;) await world.sleep(100);
         over.abort();
       })();
-      await Promise.all([...writing, beating, faults]);
+      // The agent may still wait on a connection to a machine that has lost power.
+      const ending = Promise.all([...writing, faults]).then(() => world.sleep(20_000));
+      await Promise.all([beating, ending.then(() => done.abort())]);
 
       const history = await agent.pipelines.history('a');
       expect(history.map(({ version }) => version)).toEqual(Array.from({ length: 20 }, (_, at) => newest() - at));
       for (const info of history) tell(info.version, topicOf(info));
-      expect(running).toBeGreaterThan(newest() - 10);
-      const stream = router().replica(partition as never).machine.streamByName(systemStreams.pipelines)!;
+      expect(running).toBe(newest());
+      const stream = router()
+        .replica(partition as never)
+        .machine.streamByName(systemStreams.pipelines)!;
       expect(stream.firstSeq, 'the stream was compacted').toBeGreaterThan(0);
       expect(stream.nextSeq - stream.firstSeq).toBeLessThan(250);
     }),
