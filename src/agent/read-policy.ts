@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { Pipeline } from '../pipelines/pipeline.js';
 import { escapeGlob } from '../pipelines/values.js';
 import type { AgentSettings } from './config/settings.js';
-import { globMatcher, isWithin } from './files/globs.js';
+import { globMatcher, Globs, isWithin } from './files/globs.js';
 
 export interface ReadPolicy {
   /** Equal for policies that decide alike. */
@@ -55,9 +55,10 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
     for (const glob of source.paths) {
       const real = await realGlob(glob);
       const [base, rest] = splitGlob(real);
+      const globs = new Globs([real]);
       const mayOverlap = (allowed: string): boolean => {
         const [other] = splitGlob(allowed);
-        return isWithin(base, other) || isWithin(other, base);
+        return isWithin(base, other) || globs.leadsTo(other) || globs.matches(other);
       };
       if (rest === '' ? !mayRead(base) : !hostGlobs.some(mayOverlap)) return real;
     }

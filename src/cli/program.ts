@@ -1,22 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
 import { addAgentCommands } from './commands/agent.js';
-import { addAppendCommand } from './commands/append.js';
-import { addClusterCommands } from './commands/cluster.js';
-import { addCompletionCommands } from './commands/completion.js';
-import { addContextCommand } from './commands/context.js';
-import { addNodeCommands } from './commands/node.js';
-import { addPartitionCommands } from './commands/partition.js';
-import { addPipelineCommands } from './commands/pipeline.js';
-import { addReadCommand } from './commands/read.js';
-import { addSearchCommands } from './commands/search.js';
-import { addSnapshotCommands } from './commands/snapshot.js';
-import { addStatusCommand } from './commands/status.js';
-import { addStreamCommands } from './commands/stream.js';
-import { addTailCommand } from './commands/tail.js';
-import { addTokenCommands } from './commands/token.js';
-import { addTopicCommands } from './commands/topic.js';
-import { addTrimCommands } from './commands/trim.js';
 import {
   exitCode,
   failureJson,
@@ -57,25 +41,9 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
     // What stands behind a command is that command's: "trim" has options and commands of its own.
     .enablePositionalOptions()
     .showSuggestionAfterError();
-  // Loaded for the list in its help alone: client commands are to start without the server.
-  const settings = args[0] === 'server' ? (await import('../config/index.js')).settingEntries : undefined;
-  addNodeCommands(program, io, settings);
-  addStreamCommands(program, io);
-  addTopicCommands(program, io);
-  addAppendCommand(program, io);
-  addAgentCommands(program, io);
-  addReadCommand(program, io);
-  addTailCommand(program, io);
-  addContextCommand(program, io);
-  addSearchCommands(program, io);
-  addPipelineCommands(program, io);
-  addStatusCommand(program, io);
-  addPartitionCommands(program, io);
-  addSnapshotCommands(program, io);
-  addTrimCommands(program, io);
-  addClusterCommands(program, io);
-  addTokenCommands(program, io);
-  addCompletionCommands(program, io);
+  // An agent runs on every machine for months, and would hold the code of all other commands in memory.
+  if (args[0] === 'agent') addAgentCommands(program, io);
+  else await (await import('./all-commands.js')).addAllCommands(program, io, args[0]);
   for (const command of commandsOf(program)) configure(command, io);
   let chosen = program;
   program.hook('preAction', (_, command) => {

@@ -41,7 +41,7 @@ export function problemsOf({ problems, pipelines, lanes, ledger, sources }: Agen
     ...problems,
     ...pipelines.flatMap(({ name, problem }) => about(`pipeline ${name}`, problem)),
     ...lanes.flatMap(({ topic, problem }) => about(`topic ${topic}`, problem)),
-    ...about('loss ledger', ledger.problem),
+    ...about('loss ledger', lanes.some(({ problem }) => problem === ledger.problem) ? undefined : ledger.problem),
     ...sources.flatMap(({ id, problem }) => about(id, problem)),
   ];
 }
