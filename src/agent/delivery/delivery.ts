@@ -158,9 +158,9 @@ export class Delivery implements SourceRegistry {
       for (const lane of working()) lane.hurry();
       return !scheduler.isRunning && working().every(({ pendingBytes }) => pendingBytes === 0);
     };
-    const isAllRead = (): boolean =>
-      this.#waitingFeeds.size === 0 && !working().some((lane) => scheduler.isWanted(lane));
-    await this.#until(() => isAllStored() && (isAllRead() || working().length === 0), graceMs / 2);
+    const wantsTurn = (lane: Lane): boolean =>
+      scheduler.isWanted(lane) || [...this.#waitingFeeds].some((feed) => feed.lane === lane);
+    await this.#until(() => !working().some(wantsTurn) && isAllStored(), graceMs / 2);
     scheduler.stop();
     await this.#until(isAllStored, graceMs / 2);
     this.#stop();
@@ -263,5 +263,5 @@ export class Delivery implements SourceRegistry {
 
 const isInUse = ({ users, pendingBytes }: Lane): boolean => users > 0 || pendingBytes > 0;
 
-/** Also one that only has the checkpoints of sources that have moved on, while they wait for it. */
-const isShown = (lane: Lane): boolean => isInUse(lane) || !(lane.isRefused || lane.session !== undefined);
+/** Also one that nobody uses any more, while sources that have moved on may wait for its checkpoint. */
+const isShown = (lane: Lane): boolean => isInUse(lane) || (lane.problem !== undefined && !lane.isRefused);

@@ -67,7 +67,7 @@ const idleChecksMax = (60 * 60_000) / checkEveryMs;
  */
 export class Lane {
   readonly topic: string;
-  /** Sources and callers that need the topic. Without any it is not created, and is opened only on request. */
+  /** Sources and callers that need the topic. Without any it is not created, and a refusal is final. */
   users = 0;
   /** The topic is gone, or closed to this agent: what it has stored cannot be learned by waiting. */
   isRefused = false;
@@ -267,8 +267,7 @@ export class Lane {
     this.#failures += 1;
     this.#retryTimer = clock.setAwaitedTimer(withJitter(backoffMs(retryLimits, this.#failures), random()), () => {
       this.#retryTimer = undefined;
-      if (this.users > 0) this.open();
-      else onChange();
+      if (this.users > 0 || !this.isRefused) this.open();
     });
     onChange();
   }

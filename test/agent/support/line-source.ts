@@ -13,7 +13,8 @@ import type {
 export class LineLog {
   readonly id: string;
   readonly lines: string[] = [];
-  isComplete = false;
+  /** As a deleted file: it ends, and only a checkpoint leads to its lines. */
+  isDeleted = false;
   handle: SourceHandle | undefined;
 
   constructor(id: string) {
@@ -31,8 +32,8 @@ export class LineLog {
     return this.wake();
   }
 
-  complete(): this {
-    this.isComplete = true;
+  delete(): this {
+    this.isDeleted = true;
     return this.wake();
   }
 
@@ -71,7 +72,7 @@ export class LineSource implements Source {
 
   restore(saved: Checkpoint): Promise<void> {
     return this.#call(() => {
-      this.position = Number(saved.get('position')?.toString() ?? 0);
+      this.position = Number(saved.get('position')?.toString() ?? (this.#log.isDeleted ? this.#log.lines.length : 0));
       this.restoredAt.push(this.position);
     });
   }
@@ -86,7 +87,7 @@ export class LineSource implements Source {
         if (line.toString() !== 'lost') out.write(this.labels, line, 0, line.length);
         else out.loss({ labels: this.labels, cause: 'truncated', bytes: 100, file: this.id, offset: this.position });
       }
-      const outcome = this.position < lines.length ? 'more' : this.#log.isComplete ? 'ended' : 'idle';
+      const outcome = this.position < lines.length ? 'more' : this.#log.isDeleted ? 'ended' : 'idle';
       await this.afterRead?.();
       return outcome;
     });
