@@ -24,11 +24,16 @@ export interface Position {
   isClaimed?: boolean;
 }
 
+interface KnownTopic extends TopicLife {
+  /** All sources that came to it up to this generation are here, unless they have left or are forgotten. */
+  generation: number;
+}
+
 type EncodedCheckpoint = [name: string, base64: string][];
 
 interface FileContent {
   readonly formatVersion: number;
-  readonly topics: readonly ({ readonly name: string } & TopicLife)[];
+  readonly topics: readonly ({ readonly name: string } & KnownTopic)[];
   readonly sources: readonly {
     readonly id: string;
     readonly topic: string;
@@ -49,9 +54,7 @@ export class Positions {
   readonly #clock: Clock;
   readonly #problem: Problem;
   readonly #positions = new Map<string, Position>();
-  readonly #lives = new Map<string, TopicLife>();
-  /** Topics whose checkpoint this run has read. */
-  readonly #readTopics = new Set<string>();
+  readonly #topics = new Map<string, KnownTopic>();
   #generation = 0;
   #mustSave = false;
   #saving: Promise<void> = Promise.resolve();
@@ -72,14 +75,18 @@ export class Positions {
       if (text === undefined) return;
       const content = JSON.parse(text) as FileContent;
       if (content.formatVersion !== formatVersion) throw new Error(`it is not of format ${formatVersion}`);
-      for (const { name, createdMs, epoch } of content.topics) this.#lives.set(name, { createdMs, epoch });
+      for (const { name, createdMs, epoch, generation } of content.topics) {
+        if (!Number.isSafeInteger(generation)) throw new Error('a topic is malformed');
+        this.#topics.set(name, { createdMs, epoch, generation });
+        this.#generation = Math.max(this.#generation, generation);
+      }
       for (const { id, topic, generation, origin, acknowledged } of content.sources) {
-        if (!this.#lives.has(topic) || !Number.isSafeInteger(generation)) throw new Error('a source is malformed');
+        if (!this.#topics.has(topic) || !Number.isSafeInteger(generation)) throw new Error('a source is malformed');
         this.#set(id, { topic, generation, origin: decode(origin), acknowledged: decode(acknowledged) });
       }
     } catch (error) {
       this.#positions.clear();
-      this.#lives.clear();
+      this.#topics.clear();
       this.#problem.set(`${fileName} cannot be read: ${messageOf(error)}. It is rebuilt from the server`, 'read');
     }
   }
@@ -90,7 +97,7 @@ export class Positions {
 
   /** Whether any run has read the checkpoint of this topic. */
   knows(topic: string): boolean {
-    return this.#lives.has(topic);
+    return this.#topics.has(topic);
   }
 
   of(topic: string): Map<string, Checkpoint> {
@@ -100,7 +107,7 @@ export class Positions {
     return checkpoints;
   }
 
-  /** The source goes to `topic` from now on. Nothing of it may be under way to the topic that it had. */
+  /** The source goes to `topic`, which was reconciled, from now on. Nothing of it may be under way to the topic that it had. */
   claim(id: string, topic: string): Position {
     let position = this.#positions.get(id);
     if (position?.topic !== topic) {
@@ -108,6 +115,7 @@ export class Positions {
       // By the clock, so that it also rises over a lost state directory.
       const generation = Math.max(this.#generation + 1, Math.floor(this.#clock.wallMs()));
       position = this.#set(id, { topic, generation, origin, acknowledged: origin });
+      (this.#topics.get(topic) as KnownTopic).generation = generation;
       this.#saveBeforeSending();
     }
     position.isClaimed = true;
@@ -129,9 +137,10 @@ export class Positions {
    * @param stored undefined when the server has no checkpoint of this agent
    */
   reconcile(topic: string, life: TopicLife, stored: ReadonlyMap<string, StoredSource> | undefined): void {
-    const before = this.#lives.get(topic);
+    const before = this.#topics.get(topic);
     const wasRestored = before?.createdMs === life.createdMs && before.epoch !== life.epoch;
-    this.#lives.set(topic, life);
+    const known = { ...life, generation: before?.generation ?? 0 };
+    this.#topics.set(topic, known);
     for (const [id, position] of this.#positions) {
       if (position.topic !== topic) continue;
       // The records were deleted on purpose, with their topic or by retention, and are not sent again.
@@ -141,9 +150,7 @@ export class Positions {
       else if (source.hasEnded) this.#positions.delete(id);
       else position.acknowledged = source.checkpoint;
     }
-    // Later on, a source that only the server has is one that this run has forgotten.
-    if (stored !== undefined && !this.#readTopics.has(topic)) this.#adopt(topic, stored);
-    this.#readTopics.add(topic);
+    if (stored !== undefined) this.#adopt(topic, known, stored);
     this.#saveBeforeSending();
   }
 
@@ -160,10 +167,13 @@ export class Positions {
   }
 
   /** For when the file was lost, or could not be written. */
-  #adopt(topic: string, stored: ReadonlyMap<string, StoredSource>): void {
-    for (const [id, { generation, hasEnded, checkpoint }] of stored) {
-      const known = this.#positions.get(id);
-      if (known !== undefined && (known.isClaimed === true || known.generation >= generation)) continue;
+  #adopt(topic: string, known: KnownTopic, stored: ReadonlyMap<string, StoredSource>): void {
+    const unknown = [...stored].filter(([, { generation }]) => generation > known.generation);
+    for (const [id, { generation, hasEnded, checkpoint }] of unknown) {
+      known.generation = Math.max(known.generation, generation);
+      this.#generation = Math.max(this.#generation, generation);
+      const other = this.#positions.get(id);
+      if (other !== undefined && (other.isClaimed === true || other.generation >= generation)) continue;
       if (hasEnded) this.#positions.delete(id);
       else this.#set(id, { topic, generation, origin: noCheckpoint, acknowledged: checkpoint });
     }
@@ -192,7 +202,7 @@ export class Positions {
     this.#saveTimer = undefined;
     const content: FileContent = {
       formatVersion,
-      topics: Array.from(this.#lives, ([name, life]) => ({ name, ...life })),
+      topics: Array.from(this.#topics, ([name, known]) => ({ name, ...known })),
       sources: Array.from(this.#positions, ([id, { topic, generation, origin, acknowledged }]) => {
         return { id, topic, generation, origin: encode(origin), acknowledged: encode(acknowledged) };
       }),

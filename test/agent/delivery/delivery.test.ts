@@ -105,15 +105,18 @@ describe('checkpoints', () => {
     expect(world.texts('app')).toEqual(log.lines);
   });
 
-  test.each(['', '{"formatVersion":1,"topics":[],"sources":[{}]}', 'null'])('a copy that holds %j is rebuilt', async (text) => {
-    const { world, log } = await afterFirstRun();
-    world.files.set('checkpoints.json', text);
-    const delivery = await world.start();
-    log.addTo(delivery, 'logs');
-    await world.during(delivery.close());
-    expect(world.texts('app')).toEqual(log.lines);
-    expect(world.warnings).toHaveLength(1);
-  });
+  test.each(['', '{"formatVersion":1,"topics":[],"sources":[{}]}', 'null'])(
+    'a copy that holds %j is rebuilt',
+    async (text) => {
+      const { world, log } = await afterFirstRun();
+      world.files.set('checkpoints.json', text);
+      const delivery = await world.start();
+      log.addTo(delivery, 'logs');
+      await world.during(delivery.close());
+      expect(world.texts('app')).toEqual(log.lines);
+      expect(world.warnings).toHaveLength(1);
+    },
+  );
 
   test.each(['refused', 'deleted'])('a source leaves a topic that is %s', async (fate) => {
     const { world, log } = await afterFirstRun();
@@ -133,6 +136,18 @@ describe('checkpoints', () => {
     log.addTo(delivery, 'logs');
     await world.during(delivery.close());
     expect(world.texts('app')).toEqual(log.lines);
+  });
+
+  test('a source that a full disk kept out of the local copy is found on the server', async () => {
+    const { world } = await afterFirstRun();
+    const log = new LineLog('later');
+    for (const isDiskFull of [true, false]) {
+      world.isDiskFull = isDiskFull;
+      const delivery = await world.start();
+      log.write(2).addTo(delivery, 'logs');
+      await world.during(delivery.close());
+    }
+    expect(world.texts('later')).toEqual(log.lines);
   });
 
   test('an idle agent sends again what a restore to before its first line has lost', async () => {
@@ -211,7 +226,8 @@ describe('the ledger', () => {
     const world = new World();
     world.isAway = true;
     const delivery = await world.start();
-    for (let count = 0; count < 5000; count += 1) delivery.loss({ labels: {}, cause: 'unparsed', bytes: 7, detail: kibibyte });
+    for (let count = 0; count < 5000; count += 1)
+      delivery.loss({ labels: {}, cause: 'unparsed', bytes: 7, detail: kibibyte });
     delivery.loss({ labels: {}, cause: 'deleted', bytes: 1, file: '/gone' });
     await world.pass(200);
     const { spooledEntries, overflowedEntries } = delivery.status().ledger;

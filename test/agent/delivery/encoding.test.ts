@@ -9,7 +9,8 @@ import { rounds } from '../../support/rounds.js';
 import { decodeRecords } from './world.js';
 
 const pool = new BufferPool();
-const pairsOf = (list: readonly { key: string; value: string }[]): string[][] => list.map(({ key, value }) => [key, value]);
+const pairsOf = (list: readonly { key: string; value: string }[]): string[][] =>
+  list.map(({ key, value }) => [key, value]);
 
 const record = fc.record({
   source: fc.nat(200),
@@ -28,7 +29,11 @@ test('turns that are joined into a batch decode to the records that were written
     const [batch, ...rest] = [many, ...given, many.toReversed()].map((records) => {
       const out = new TurnOutput(pool, defaultLimits, Infinity);
       for (const { source, value, timeNanos, attributes } of records) {
-        const bytes = Buffer.concat([Buffer.from('<'), ...Array<Uint8Array>(value[1]).fill(value[0]), Buffer.from('>')]);
+        const bytes = Buffer.concat([
+          Buffer.from('<'),
+          ...Array<Uint8Array>(value[1]).fill(value[0]),
+          Buffer.from('>'),
+        ]);
         for (const [key, text] of attributes) out.attribute(key, Buffer.from(text), 0, text.length);
         out.write(labelsOf(source), bytes, 1, bytes.length - 1, timeNanos);
         const texts = attributes.map(([key, text]) => [key, Buffer.from(text).toString()]);
@@ -78,7 +83,11 @@ test('a checkpoint is stored in parts, of which only those that changed are sent
       if (value === undefined) stored.delete(key);
       else stored.set(key, value);
     const decoded = decodeEntries(stored).get('file:/var/log/app.log');
-    expect([decoded?.generation, decoded?.checkpoint.size, decoded?.checkpoint.get('a/b')?.equals(held)]).toEqual([7, 2, true]);
+    expect([decoded?.generation, decoded?.checkpoint.size, decoded?.checkpoint.get('a/b')?.equals(held)]).toEqual([
+      7,
+      2,
+      true,
+    ]);
     return [...edits.keys()];
   };
   // Agents of later versions must find these keys.

@@ -30,34 +30,51 @@ class Scenario {
     for (const [log, topic] of this.logs) {
       log.handle = undefined;
       if (!log.isDeleted) this.#add(log);
-      else void delivery.saved(topic).then((saved) => saved.has(log.id) && this.#delivery === delivery && this.#add(log));
+      else
+        void delivery.saved(topic).then((saved) => saved.has(log.id) && this.#delivery === delivery && this.#add(log));
     }
   }
 
   async step(): Promise<void> {
     const { world } = this;
-    const common = [this.#write, this.#write, this.#write, this.#write, this.#lose, this.#addLog, this.#reload, this.#move];
+    const common = [
+      this.#write,
+      this.#write,
+      this.#write,
+      this.#write,
+      this.#lose,
+      this.#addLog,
+      this.#reload,
+      this.#move,
+    ];
     const crashes = [this.restart, this.#moveWhileDown, this.#stopAndStart, this.#toggleServer];
     const rare = [this.#deleteLog, this.#deleteTopic, this.#loseState, this.#restoreCluster];
     await world.random.pick(world.random.below(8) === 0 ? rare : [...common, ...common, ...crashes]).call(this);
     await world.pass(world.random.pick([0, 10, 20, 50, 200]));
   }
 
-  /** Until the server has everything, and no topic has the checkpoint of a source that has left it. */
+  /** Until the server has everything, and each checkpoint is in its source's topic. */
   async settle(): Promise<void> {
     const { world, logs } = this;
     world.isAway = false;
     const isStored = (log: LineLog): boolean => world.texts(log.id).length >= recordsOf(log).length;
     const liveCount = [...logs.keys()].filter((log) => !log.isDeleted).length;
-    await world.until(() => {
-      const { lanes, sources } = this.#delivery.status();
-      const isIdle = lanes.every(({ pendingBytes, problem }) => pendingBytes === 0 && problem === undefined);
-      const hasNoLag = sources.length === liveCount && sources.every(({ lagBytes }) => lagBytes === 0);
-      return isIdle && hasNoLag && [...logs].every(([log, topic]) => isStored(log) && this.#isHome(log, topic));
-    }, 50).catch((cause: unknown) => {
-      const counts = Array.from(logs, ([log, topic]) => [log.id, topic, world.texts(log.id).length, recordsOf(log).length]);
-      throw new Error(`stuck at ${JSON.stringify({ counts, ...this.#delivery.status() })}`, { cause });
-    });
+    await world
+      .until(() => {
+        const { lanes, sources } = this.#delivery.status();
+        const isIdle = lanes.every(({ pendingBytes, problem }) => pendingBytes === 0 && problem === undefined);
+        const hasNoLag = sources.length === liveCount && sources.every(({ lagBytes }) => lagBytes === 0);
+        return isIdle && hasNoLag && [...logs].every(([log, topic]) => isStored(log) && this.#isHome(log, topic));
+      }, 50)
+      .catch((cause: unknown) => {
+        const counts = Array.from(logs, ([log, topic]) => [
+          log.id,
+          topic,
+          world.texts(log.id).length,
+          recordsOf(log).length,
+        ]);
+        throw new Error(`stuck at ${JSON.stringify({ counts, ...this.#delivery.status() })}`, { cause });
+      });
   }
 
   #isHome(log: LineLog, topic: string): boolean {
@@ -66,7 +83,8 @@ class Scenario {
       sources: { id: string; topic: string; generation: number }[];
     };
     const position = sources.find(({ id }) => id === log.id);
-    if (log.isDeleted) return position === undefined;
+    // After a lost state directory, a topic that it has left may still name it. A collector would forget that.
+    if (log.isDeleted) return position?.topic !== topic;
     const header = JSON.stringify({ id: log.id, generation: position?.generation });
     return position?.topic === topic && values.some((value) => value.toString() === header);
   }

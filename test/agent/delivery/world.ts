@@ -50,7 +50,6 @@ export class World {
   /** Their batches wait. */
   readonly stalledTopics = new Set<string>();
   limits = defaultLimits;
-  batchCount = 0;
   isAway = false;
   isDiskFull = false;
   /** Of a hundred requests, so many fail: some are carried out all the same, perhaps much later. */
@@ -159,7 +158,12 @@ export class World {
     };
   }
 
-  #writer(run: { readonly isAlive: boolean }, name: string, topic: Topic, onInterruption: (error: Error) => void): Writer {
+  #writer(
+    run: { readonly isAlive: boolean },
+    name: string,
+    topic: Topic,
+    onInterruption: (error: Error) => void,
+  ): Writer {
     const { producerEpoch, createdMs, epoch } = topic;
     const isCurrent = (): boolean => this.topics.get(name) === topic && topic.producerEpoch === producerEpoch;
     const carryOut = async (records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void> => {
@@ -193,13 +197,24 @@ export class World {
     };
   }
 
-  #store(name: string, topic: Topic, records: EncodedRecords | undefined, { set = [], remove = [] }: CheckpointEdit): void {
+  #store(
+    name: string,
+    topic: Topic,
+    records: EncodedRecords | undefined,
+    { set = [], remove = [] }: CheckpointEdit,
+  ): void {
     const { batchBytes, batchRecords, changeEntries } = this.limits;
     const [entries, keys] = [[...set], [...remove]];
-    const bytes = entries.reduce((sum, [key, value]) => sum + key.length + value.length + 16, records?.payload.length ?? 0);
-    if (bytes > batchBytes || (records?.recordCount ?? 0) > batchRecords || entries.length + keys.length > changeEntries)
+    const bytes = entries.reduce(
+      (sum, [key, value]) => sum + key.length + value.length + 16,
+      records?.payload.length ?? 0,
+    );
+    if (
+      bytes > batchBytes ||
+      (records?.recordCount ?? 0) > batchRecords ||
+      entries.length + keys.length > changeEntries
+    )
       throw new LogboomError('BATCH_TOO_LARGE', 'The batch is too large.');
-    this.batchCount += 1;
     topic.entries ??= new Map();
     for (const [key, value] of entries) topic.entries.set(key, Buffer.from(value));
     for (const key of keys) topic.entries.delete(key);
