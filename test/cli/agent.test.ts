@@ -68,7 +68,7 @@ describe('with a server', () => {
     const loaded = (await readFile(at('loaded'), 'utf8')).split('\n');
     expect(loaded.filter((url) => url.endsWith('/dist/agent/agent.js'))).toHaveLength(1);
     const server = /\/dist\/(wal|state-store|raft|partition|snapshot|object-store|node|cluster|metadata)\//;
-    const packages = /\/node_modules\/(classic-level|@aws-sdk|zod|yaml|prom-client|re2js)\//;
+    const packages = /\/node_modules\/(classic-level|@aws-sdk|zod|yaml|prom-client)\//;
     expect(loaded.filter((url) => server.test(url) || packages.test(url))).toEqual([]);
 
     expect(await served.run(['agent', ...args])).toMatchObject({

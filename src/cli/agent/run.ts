@@ -1,6 +1,9 @@
 import path from 'node:path';
 import type { Command } from 'commander';
 import { runAgent } from '../../agent/agent.js';
+import { collectDeadBuffers } from '../../agent/dead-buffers.js';
+import { InlineZstdCompressor } from '../../client/common/inline-zstd.js';
+import { nodePorts } from '../../client/common/ports.js';
 import { makeLogger } from '../../platform/pino-logger.js';
 import { completeAddresses } from '../common/address.js';
 import { withClient } from '../common/context.js';
@@ -24,6 +27,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
     isReloadWanted = false;
     return wasWanted;
   };
+  const stopCollecting = collectDeadBuffers();
   process.on('SIGHUP', onHangup);
   // An agent goes on when the reader of its log is gone.
   io.stderr.on('error', () => {});
@@ -49,9 +53,11 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
         signal: io.interrupted,
         takeReloadRequest,
       };
-      await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} });
+      const ports = { ...nodePorts, makeCompressor: () => new InlineZstdCompressor() };
+      await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} }, ports);
     });
   } finally {
+    stopCollecting();
     process.off('SIGHUP', onHangup);
   }
 }

@@ -2,6 +2,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { parseBytes, parseDurationMs } from '../../base/units.js';
 import type { Quantity } from '../../base/units.js';
+import type { ClientPorts } from '../../client/common/ports.js';
 import type { ClientOptions, CredentialOptions, LogboomClient } from '../../client/index.js';
 import { completeAddresses, defaultAddress } from './address.js';
 import { makePalette } from './format.js';
@@ -122,19 +123,23 @@ export async function withClient<Result>(
   options: CommonOptions,
   action: (client: LogboomClient) => Promise<Result>,
   more: ClientOptions = {},
+  ports?: ClientPorts,
 ): Promise<Result> {
   // Loaded late: a help text needs no gRPC.
   const { isLogboomError, LogboomClient } = await import('../../client/index.js');
   const open = (): LogboomClient => {
     try {
-      return new LogboomClient({
-        address: completeAddresses(options.address),
-        deadlineMs: options.deadline,
-        ...credentialOptions(options),
-        // Somebody is waiting: a server that is not there is told after a moment.
-        retry: { attemptsMax: 4 },
-        ...more,
-      });
+      return new LogboomClient(
+        {
+          address: completeAddresses(options.address),
+          deadlineMs: options.deadline,
+          ...credentialOptions(options),
+          // Somebody is waiting: a server that is not there is told after a moment.
+          retry: { attemptsMax: 4 },
+          ...more,
+        },
+        ports,
+      );
     } catch (error) {
       if (isLogboomError(error, 'INVALID_ARGUMENT'))
         throw new UsageError('address' in error.facts ? `--address, LOGBOOM_ADDRESS: ${error.message}` : error.message);

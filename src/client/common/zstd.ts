@@ -13,7 +13,7 @@ const inlineBytesMax = 16 * 1024;
 /** Above it the native decoder is the quicker one, and what it wastes (see {@link OneCallCodec}) is small beside the content. */
 const oneCallDecompressBytesMax = 64 * 1024;
 /** The quickest level: log text shrinks about as well as with the others. */
-const level = 1;
+export const level = 1;
 /** How much is decompressed before the size of the output is looked at. */
 const inputStepBytes = 64 * 1024;
 
@@ -24,7 +24,7 @@ type OnBytes = (bytes: Buffer) => void;
  * context for the whole process, so that two threads calling them at the same time damage each other's frames, or crash.
  * The contexts of these belong to their object.
  */
-interface StreamCodec {
+export interface StreamCodec {
   data(bytes: Uint8Array, onBytes: OnBytes): void;
   end(onBytes: OnBytes): void;
 }

@@ -1,0 +1,42 @@
+/**
+ * The agent reads and sends through buffers, and makes few other objects. V8 frees dead buffers only when it collects, and for
+ * their sake alone it waits until there are 32 MB of young ones, or 64 MB in all: more than the rest of the agent needs.
+ */
+import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+
+type Collect = (options?: { type: 'minor' }) => void;
+
+const busyMs = 25;
+const idleMs = 250;
+/** Growth after which the young generation is collected, which takes under a millisecond. */
+const youngBytesMax = 3 << 20;
+/** The same for all of the heap, which takes ten or more. */
+const oldBytesMax = 12 << 20;
+
+/** Collects earlier than V8 would, until the returned function is called. */
+export function collectDeadBuffers(): () => void {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as Collect;
+  const externalBytes = (): number => getHeapStatistics().external_memory;
+  /** The least since the last collection of each kind. V8 frees in the background, so the first reading after one is too high. */
+  let youngFloor = Infinity;
+  let oldFloor = Infinity;
+  let lastBytes = 0;
+  const look = (): void => {
+    const bytes = externalBytes();
+    youngFloor = Math.min(youngFloor, bytes);
+    oldFloor = Math.min(oldFloor, bytes);
+    if (bytes - youngFloor > youngBytesMax) {
+      const isFull = youngFloor - oldFloor > oldBytesMax;
+      if (isFull) collect();
+      else collect({ type: 'minor' });
+      youngFloor = externalBytes();
+      if (isFull) oldFloor = youngFloor;
+    }
+    timer = setTimeout(look, Math.abs(bytes - lastBytes) > 64 << 10 ? busyMs : idleMs).unref();
+    lastBytes = bytes;
+  };
+  let timer = setTimeout(look, idleMs).unref();
+  return () => clearTimeout(timer);
+}
