@@ -84,6 +84,8 @@ export class FileSource implements Source {
   #isReady: boolean;
   #isFinished = false;
   #isFlushDue = false;
+  /** The current turn takes the files as complete. */
+  #isAtRest = false;
   #hasEnded = false;
   #hasBacklog = false;
   #isClosed = false;
@@ -146,8 +148,7 @@ export class FileSource implements Source {
   /** The writer has stopped, but may come back: what is held back goes out. */
   flush(): void {
     this.#isFlushDue = true;
-    this.#follower.doubt();
-    this.#handle?.wake();
+    this.#follower.notice();
   }
 
   /** Nothing more will be written. The source ends when all is read. */
@@ -165,7 +166,7 @@ export class FileSource implements Source {
         skipsHoles: true,
         leavesTrail: true,
         halfLineMs: resources.timings.halfLineMs,
-        isComplete: (generation, file) => this.#isFlushDue || this.#patienceMs(generation, file) <= 0,
+        isComplete: (generation, file) => this.#isAtRest || this.#patienceMs(generation, file) <= 0,
         onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
       });
       const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
@@ -225,10 +226,11 @@ export class FileSource implements Source {
     const { labels, resources } = this.#options;
     if (run.saved) follower.restore(this.#startOf(run.saved));
     run.saved = undefined;
-    const isFlushDue = this.#isFlushDue;
+    const [isFlushDue, isFinished] = [this.#isFlushDue, this.#isFinished];
     const isOver = this.#goneAtMs !== undefined && this.#lingerMs() <= 0;
-    if (isOver) follower.doubt();
+    if (isOver || (isFlushDue && !this.#hasBacklog)) follower.doubt();
     if (!(await follower.look(this.#hasBacklog))) return 'idle';
+    this.#isAtRest = isFlushDue || (isOver && this.#isGone() && this.#lingerMs() <= 0);
     if (run.mayNeedHeader) await this.#readHeader(run);
 
     const consumer = new ProcessorFeed(processor, out, labels);
@@ -245,9 +247,9 @@ export class FileSource implements Source {
     if (outcome === 'end' && !hasMore) {
       this.#goneAtMs = this.#isGone() ? (this.#goneAtMs ?? performance.now()) : undefined;
       const isDrained = tracker.generations.every((generation) => run.reading.incompleteBytes(generation) === 0);
-      const hasLingered = isOver && this.#goneAtMs !== undefined && this.#lingerMs() <= 0;
-      this.#hasEnded = isDrained && !follower.problem && (hasLingered || (this.#isFinished && isFlushDue));
-      if (isFlushDue || this.#hasEnded) processor.flush(out, true);
+      const isLast = this.#isAtRest && (isFinished || !isFlushDue);
+      this.#hasEnded = isLast && isDrained && !follower.problem;
+      if (this.#isAtRest) processor.flush(out, true);
       else if (this.#silenceMs(processor) <= 0) processor.flush(out, false);
       if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
       waitMs = Math.min(this.#silenceMs(processor), await this.#renewTrail(), this.#halfLineMs(run));

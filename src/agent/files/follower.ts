@@ -216,7 +216,7 @@ export class Follower implements Holder, Polled {
     const act = (): void => {
       this.#timer = undefined;
       if (this.#needsScan()) void this.#lookInBackground();
-      else if (this.#change === 'growth') this.user.wake();
+      else this.user.wake();
     };
     this.#timer = setTimeout(act, Math.max(0, delayMs));
   }

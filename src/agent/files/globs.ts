@@ -13,7 +13,7 @@ interface Glob {
 
 /** Whether a text matches one of some globs, in which wildcards also match names that begin with a dot. */
 export function globMatcher(patterns: readonly string[]): Matcher {
-  return picomatch([...patterns], { dot: true, nonegate: true });
+  return picomatch(patterns.map(withPlainParentheses), { dot: true, nonegate: true });
 }
 
 /** Absolute globs and their exclusions. As in a shell, a wildcard does not match the dot of a hidden name. */
@@ -22,7 +22,7 @@ export class Globs {
   readonly #isExcluded: Matcher;
 
   constructor(patterns: readonly string[], exclusions: readonly string[] = []) {
-    this.#globs = patterns.map(compile);
+    this.#globs = patterns.map(withPlainParentheses).map(compile);
     this.#isExcluded = globMatcher(exclusions);
   }
 
@@ -48,11 +48,16 @@ export function isWithin(inner: string, outer: string): boolean {
   return inner === outer || inner.startsWith(outer.endsWith('/') ? outer : `${outer}/`);
 }
 
+/** The library takes parentheses and bars for those of a regular expression. In a file name they are more likely text. */
+function withPlainParentheses(pattern: string): string {
+  return pattern.replace(/\\.|[()|]/g, (found) => (found.length > 1 ? found : `\\${found}`));
+}
+
 function compile(pattern: string): Glob {
   const matcherOf = (glob: string): Matcher => picomatch(glob, { nonegate: true });
-  // A slash between braces or parentheses does not end a level.
-  const parts = pattern.match(/(?:\\.|\{[^}]*\}|\([^)]*\)|[^/])+/g) ?? [];
-  const firstWild = parts.findIndex((part) => /[*?[{(]/.test(part.replace(/\\./g, '')));
+  // A slash between braces does not end a level.
+  const parts = pattern.match(/(?:\\.|\{[^}]*\}|[^/])+/g) ?? [];
+  const firstWild = parts.findIndex((part) => /[*?[{]/.test(part.replace(/\\./g, '')));
   const literal = parts.slice(0, firstWild < 0 ? -1 : firstWild);
   return {
     base: `/${literal.join('/').replace(/\\(.)/g, '$1')}`,
