@@ -66,10 +66,11 @@ export function filesOf(checkpoint: Checkpoint, source: string): TrackedFiles {
   return { sources: found ? [source] : [], generations };
 }
 
-/** Whether the checkpoint has the generation at its present position. */
-export function hasPosition(checkpoint: Checkpoint, { id, position }: GenerationRecord): boolean {
+/** Whether the checkpoint has the generation as rotated, and at its present position. */
+export function hasRotated(checkpoint: Checkpoint, { id, position }: GenerationRecord): boolean {
   const entry = checkpoint.get(`g${id}`);
-  return entry !== undefined && (packr.unpack(entry) as Row)[6][0] >= position.offset;
+  const row = entry && (packr.unpack(entry) as Row);
+  return row !== undefined && states[row[0]] !== 'live' && row[6][0] >= position.offset;
 }
 
 /** Makes one checkpoint after another, which share the entries that have not changed. */

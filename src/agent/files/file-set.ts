@@ -250,7 +250,7 @@ export class FileSet {
   async #reassign(live: string, running: Running): Promise<void> {
     const { source, isInitial } = running;
     const rule = this.#ruleFor(live, source.livePath);
-    if (rule === running.rule) return;
+    if (rule === running.rule || source.hasEnded) return;
     const successor = rule && source.successor(this.#sourceOptions(live, rule, isInitial));
     await this.#stop(live, running);
     if (rule) this.#start(live, rule, isInitial, successor);

@@ -24,7 +24,7 @@ import type {
   SourceStatus,
   TurnOutcome,
 } from '../common/source.js';
-import { CheckpointWriter, filesOf, hasPosition, processorStateOf } from './checkpoint.js';
+import { CheckpointWriter, filesOf, hasRotated, processorStateOf } from './checkpoint.js';
 import { Follower } from './follower.js';
 import type { FollowerUser } from './follower.js';
 import type { Owners } from './owners.js';
@@ -101,7 +101,7 @@ export class FileSource implements Source {
     const { path, files = hostFiles, encoding, resources, logger, owners, isHistory, startsAtEnd, ready } = options;
     this.#user = {
       mayRead: options.mayRead ?? options.pipeline.mayRead,
-      isStored: (record) => hasPosition(this.#stored, record),
+      isStored: (record) => hasRotated(this.#stored, record),
       wake: () => this.#handle?.wake(),
     };
     const notesEnd = startsAtEnd !== undefined;
@@ -111,6 +111,7 @@ export class FileSource implements Source {
     this.#isReady = ready === undefined;
     void ready?.then(() => {
       this.#isReady = true;
+      void this.#follower.use(() => this.#resume());
       this.#user.wake();
     });
   }
@@ -123,6 +124,11 @@ export class FileSource implements Source {
   /** The real path of the live file. */
   get livePath(): string | undefined {
     return this.#follower.tracker.generations.find(({ entry }) => entry?.isLive)?.entry?.path;
+  }
+
+  /** Its last turn is over. It is closed when that is acknowledged. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   addTo(registry: SourceRegistry, topic: string): SourceHandle {
@@ -177,7 +183,7 @@ export class FileSource implements Source {
       this.#isFlushDue ||= this.#isFinished;
       this.#lineAtMs = performance.now();
       this.#trail = undefined;
-      return Promise.resolve();
+      return this.#resume();
     });
   }
 
@@ -264,6 +270,17 @@ export class FileSource implements Source {
     if (waitMs < Infinity && !this.#isClosed)
       this.#timer = setTimeout(() => this.#handle?.wake(), Math.max(waitMs, resources.timings.gatherMs));
     return hasMore ? 'more' : 'idle';
+  }
+
+  /** A known log goes to its positions without waiting for a turn, so that it holds, and shows as unread, only what is. */
+  #resume(): Promise<void> {
+    const run = this.#run;
+    if (this.#isReady && run?.saved?.sources.length && this.#follower.user === this.#user && !this.#isClosed) {
+      this.#follower.restore(run.saved);
+      run.saved = undefined;
+      this.#follower.notice();
+    }
+    return Promise.resolve();
   }
 
   #startOf(saved: TrackedFiles): TrackedFiles {

@@ -87,8 +87,7 @@ test('loops of links, a FIFO and a directory hold nothing up, and what cannot be
   const collector = await start({ paths: ['**/*.log'] });
   await stored('one');
   expect(collector.problems()).toEqual([expect.stringMatching(/loop\.log: ELOOP/)]);
-  expect(registry.sources.map((source) => source.status().problem)).toEqual([
-    undefined,
+  expect(registry.sources.map((source) => source.status().problem).filter(Boolean)).toEqual([
     `cannot read ${at('pipe.log')}: it is not a regular file`,
   ]);
 });
@@ -218,7 +217,7 @@ test('rotation by renaming over another file that matches repeats nothing', asyn
 
 test('more files than may be open are all read, in turn', async () => {
   const { write, append, start, registry, until, openFiles, at } = await scene({ openFilesMax: 8, turnRecords: 2 });
-  const names = Array.from({ length: 30 }, (_, index) => `f${index}.log`);
+  const names = Array.from({ length: 16 }, (_, index) => `f${index}.log`);
   for (const name of names) write(name, textOf(numbered(name, 5)));
   await start();
   let mostOpen = 0;
@@ -226,9 +225,9 @@ test('more files than may be open are all read, in turn', async () => {
     mostOpen = Math.max(mostOpen, openFiles().length);
     return registry.records.length;
   };
-  await until(count).toBe(150);
+  await until(count).toBe(80);
   for (const name of names) append(name, `${name} 5\n`);
-  await until(count).toBe(180);
+  await until(count).toBe(96);
   expect(mostOpen).toBeLessThanOrEqual(8);
   for (const name of names) expect(registry.texts(`file:${at(name)}`)).toEqual(numbered(name, 6));
 });

@@ -129,7 +129,7 @@ test('a file that is rotated before the checkpoints are known is not taken for a
 });
 
 test('what a truncation destroys during an outage is in the ledger once, with its size', async () => {
-  const { at, write, append, start, stop, stored, registry, until, unread } = await scene();
+  const { at, write, append, start, stop, stored, registry, until, unread } = await scene({ timings: { pollMs: 10 } });
   write('app.log', 'one\n');
   await start();
   await stored('one');
