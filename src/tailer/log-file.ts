@@ -1,3 +1,4 @@
+import { fstatSync, readSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { compressionOf, decompressed, headBytes, isSupported } from './content/compression.js';
 import { ContentError } from './content/content-error.js';
@@ -9,9 +10,12 @@ import { factsOf } from './paths.js';
 import type { FileFacts } from './paths.js';
 
 const chunkBytes = 512 * 1024;
+const directBytesMax = 128 * 1024;
 
 export interface LogFileOptions {
   readonly mayDecompress: boolean;
+  /** It is on a disk of this machine, so a call cannot hang. Small ones then skip the thread pool, which costs ten times the call. */
+  readonly isLocal?: boolean;
   /** NULs at the end of the file are no content. In UTF-16 one may be, so the encoding matters. */
   readonly padding?: { readonly encoding: string | undefined };
 }
@@ -63,7 +67,7 @@ export class LogFile {
     const before = this.facts as FileFacts | undefined;
     const formerEnd = this.isPadded ? before?.bytes : undefined;
     this.#growth = undefined;
-    this.#setFacts(factsOf(await this.#handle.stat({ bigint: true })));
+    this.#setFacts(await this.#stat());
     if (before?.stamp === this.facts.stamp && this.isCompressed) return;
     this.#archiveEdges.clear();
     const head = await this.#read(0, headBytes);
@@ -88,7 +92,7 @@ export class LogFile {
     const { seen } = this;
     if (this.isCompressed || this.isPadded || seen.offset < headBytes) return false;
     this.#growth = undefined;
-    const facts = factsOf(await this.#handle.stat({ bigint: true }));
+    const facts = await this.#stat();
     if (facts.isDeleted || facts.bytes < seen.offset || facts.bytes > seen.offset + chunkBytes) return false;
     const offset = Math.max(0, seen.offset - edgeBytes);
     const bytes = await this.#read(offset, facts.bytes - offset);
@@ -113,7 +117,7 @@ export class LogFile {
 
   /** Whether it was written since the last `refresh`. Writes into padding may leave no other sign than the bytes. */
   async hasChanged(): Promise<boolean> {
-    if (factsOf(await this.#handle.stat({ bigint: true })).stamp !== this.facts.stamp) return true;
+    if ((await this.#stat()).stamp !== this.facts.stamp) return true;
     return this.isPadded && lengthWithoutNuls(await this.#read(this.facts.bytes, 2)) > 0;
   }
 
@@ -192,6 +196,13 @@ export class LogFile {
     return this.#handle.close();
   }
 
+  async #stat(): Promise<FileFacts> {
+    const handle = this.#handle;
+    return factsOf(
+      this.#options.isLocal ? fstatSync(handle.fd, { bigint: true }) : await handle.stat({ bigint: true }),
+    );
+  }
+
   #setFacts(facts: FileFacts): void {
     if ((this.facts as FileFacts | undefined)?.changedNs !== facts.changedNs) this.#changeSeenAtMs = performance.now();
     this.facts = facts;
@@ -235,7 +246,10 @@ export class LogFile {
     if (growth && offset >= growth.offset && offset + length <= growth.offset + growth.bytes.length)
       return growth.bytes.subarray(offset - growth.offset, offset - growth.offset + length);
     if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
-    const { buffer, bytesRead } = await this.#handle.read(Buffer.allocUnsafe(length), 0, length, offset);
+    const buffer = Buffer.allocUnsafe(length);
+    if (this.#options.isLocal && length <= directBytesMax)
+      return buffer.subarray(0, readSync(this.#handle.fd, buffer, 0, length, offset));
+    const { bytesRead } = await this.#handle.read(buffer, 0, length, offset);
     return buffer.subarray(0, bytesRead);
   }
 }

@@ -67,6 +67,30 @@ describe('LineSplitter', () => {
     );
   });
 
+  test.each([1, 2])('a hole ends a line and belongs to none, in units of %i bytes', (unitBytes) => {
+    const encoding = unitBytes === 1 ? 'latin1' : 'utf16le';
+    const hole = '\0'.repeat(40);
+    const bytes = Buffer.from(`a\0b\n${hole}c\nhal${hole}d\n`, encoding);
+    // The cuts leave either none of a hole before them, or enough to tell it.
+    for (const cut of [0, 2, 4, 30, 44, 49, 70, 88, 89].map((units) => units * unitBytes)) {
+      const splitter = new LineSplitter(100, Buffer.from('\n', encoding), true);
+      const lines = [];
+      for (const chunk of [bytes.subarray(0, cut), bytes.subarray(cut)])
+        for (splitter.push(chunk); splitter.next();)
+          lines.push([
+            splitter.buffer.toString(encoding, splitter.start, splitter.end),
+            splitter.holeBytes / unitBytes,
+          ]);
+      expect(lines).toEqual([
+        ['a\0b', 0],
+        ['c', 40],
+        ['hal', 0],
+        ['d', 40],
+      ]);
+      expect(splitter.consumedBytes).toBe(bytes.length);
+    }
+  });
+
   test('a line over the limit is counted, not kept', () => {
     const splitter = new LineSplitter(10);
     for (let round = 0; round < 1000; round += 1) {

@@ -72,6 +72,9 @@ const buffered = { bytes: 4096, patience: 30 };
 /** A trail takes two kilobytes. With this gap between any two, many logs cost no more than few. */
 const trailGapMs = 200;
 
+/** The tailer keeps it, since `append` stores UTF-8 byte for byte. */
+const utf8Mark = Buffer.from('\ufeff');
+
 /** The lines of one log: its live file and what rotation has made of it. */
 export class FileSource implements Source {
   readonly id: string;
@@ -385,8 +388,10 @@ class ProcessorFeed implements LineConsumer {
   }
 
   take(line: LineReader, record: GenerationRecord): void {
-    if (record.lines === 0) this.#processor.beginFile();
-    else if (line.holeBytes > 0) {
+    if (record.lines === 0) {
+      this.#processor.beginFile();
+      if (line.buffer.subarray(line.start, line.end).indexOf(utf8Mark) === 0) line.start += utf8Mark.length;
+    } else if (line.holeBytes > 0) {
       const detail = 'the file has NUL bytes in place of lines, as after a power loss';
       const { path: file } = record;
       this.#out.loss({

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '../../base/ports/logger.js';
 import type { TailerEvent } from '../../tailer/events.js';
 import type { FileSystem } from '../../tailer/file-system.js';
@@ -156,8 +156,13 @@ export class Follower implements Holder, Polled {
     this.#change = 'none';
     this.#lookedAtMs = performance.now();
     try {
-      // The event of a copy comes before the lines that the copy lacks, and those must not be read before the copy is known.
-      if (change === 'growth' && (await this.tracker.scanGrowth()) && !this.#needsScan()) return true;
+      if (change === 'growth' && (await this.tracker.scanGrowth())) {
+        // Lines that a copy lacks must not be read before the copy is known. Its event is older than they are, and is heard by
+        // the second turn of the event loop from now.
+        await nextTurn().then(() => nextTurn());
+        if (!this.#needsScan()) return true;
+        this.#change = 'none';
+      }
       for (let attempt = 0; attempt < scanAttemptsMax; attempt += 1) {
         if (await this.#scan()) return true;
         await sleep(attempt);

@@ -138,7 +138,9 @@ test('files with dates in their names are logs of their own, also when they are 
   write('app-2026-12-25.log.gz', gzipSync('one\n'));
   remove('app-2026-12-25.log');
   expect(await drained()).toEqual(['one', 'two']);
-  expect(registry.records.map(({ labels }) => labels['file'])).toEqual(['25', '26'].map((day) => at(`app-2026-12-${day}.log`)));
+  expect(registry.records.map(({ labels }) => labels['file'])).toEqual(
+    ['25', '26'].map((day) => at(`app-2026-12-${day}.log`)),
+  );
 });
 
 test.each(['app.log', 'current.log'])('the link %s to the file of the day repeats nothing', async (link) => {

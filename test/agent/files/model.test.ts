@@ -58,5 +58,8 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
   const short = (lines: string[]): string[] => lines.map((line) => `${line.slice(0, 20)} ${line.length}`).sort();
   const told = `${story.join(', ')}; files: ${fs.readdirSync(directory).join(' ')}`;
   expect(short(await drained()), told).toEqual(short(logs.flatMap((log) => log.written)));
-  expect(registry.losses.filter(({ bytes }) => bytes > 0), told).toEqual([]);
+  expect(
+    registry.losses.filter(({ bytes }) => bytes > 0),
+    told,
+  ).toEqual([]);
 });

@@ -10,21 +10,33 @@ test.each([
   { name: 'UTF-16LE', pieces: ['\ufeff中文 one\r\n', 'two\r\n', 'three\r\n'].map(utf16) },
   { name: 'UTF-16BE', pieces: ['\ufeff中文 one\n', 'two\n', 'three\n'].map((text) => utf16(text).swap16()) },
   { name: 'UTF-16 without a mark', encoding: 'utf-16', pieces: ['中文 one\n', 'two\n', 'three\n'].map(utf16) },
-  { name: 'GBK', encoding: 'gbk', pieces: ['\xd6\xd0\xce\xc4 one\n', 'two\n', 'three\n'].map((text) => Buffer.from(text, 'latin1')) },
-  { name: 'Latin-1', encoding: 'latin-1', first: 'Grüße', pieces: ['Grüße\n', 'two\n', 'three\n'].map((text) => Buffer.from(text, 'latin1')) },
-])('$name is read, followed and resumed', async ({ encoding, first = '中文 one', pieces: [one = '', two = '', three = ''] }) => {
-  const { write, append, start, stop, stored, registry } = await scene();
-  write('app.log', one);
-  await start({ encoding });
-  await stored(first);
-  append('app.log', two);
-  await stored(first, 'two');
-  await stop();
-  append('app.log', three);
-  await start({ encoding });
-  await stored(first, 'two', 'three');
-  expect(registry.losses).toEqual([]);
-});
+  {
+    name: 'GBK',
+    encoding: 'gbk',
+    pieces: ['\xd6\xd0\xce\xc4 one\n', 'two\n', 'three\n'].map((text) => Buffer.from(text, 'latin1')),
+  },
+  {
+    name: 'Latin-1',
+    encoding: 'latin-1',
+    first: 'Grüße',
+    pieces: ['Grüße\n', 'two\n', 'three\n'].map((text) => Buffer.from(text, 'latin1')),
+  },
+])(
+  '$name is read, followed and resumed',
+  async ({ encoding, first = '中文 one', pieces: [one = '', two = '', three = ''] }) => {
+    const { write, append, start, stop, stored, registry } = await scene();
+    write('app.log', one);
+    await start({ encoding });
+    await stored(first);
+    append('app.log', two);
+    await stored(first, 'two');
+    await stop();
+    append('app.log', three);
+    await start({ encoding });
+    await stored(first, 'two', 'three');
+    expect(registry.losses).toEqual([]);
+  },
+);
 
 test('start: end passes over what is there at the first run, and nothing that comes later', async () => {
   const { write, append, start, stop, stored, registry, until, drained } = await scene();
@@ -137,6 +149,7 @@ test('what a truncation destroys during an outage is in the ledger once, with it
   append('app.log', 'never read\n');
   await registry.pause();
   await start();
+  await until(unread).toBe(11);
   write('app.log', 'new\n');
   await until(unread).toBe(4);
   registry.stopAcknowledging();
