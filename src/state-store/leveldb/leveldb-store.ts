@@ -168,6 +168,7 @@ class LevelDbStore implements OrderedStore {
   readonly #database: Database;
   readonly #path: string;
   readonly #onClose: (() => Promise<void>) | undefined;
+  readonly #scans = new Set<Promise<unknown>>();
   #lastWrite: Promise<void> | undefined;
   #failed: StoreFailure | undefined;
   #closing: Promise<void> | undefined;
@@ -228,7 +229,15 @@ class LevelDbStore implements OrderedStore {
     };
   }
 
-  async #scan(range: StoreRange, snapshot: DatabaseSnapshot | undefined): Promise<StoreEntry[]> {
+  /** Closing waits for it: a scan's last step bypasses classic-level's checks, and on a closed iterator it aborts the process. */
+  #scan(range: StoreRange, snapshot: DatabaseSnapshot | undefined): Promise<StoreEntry[]> {
+    if (this.#closing !== undefined) return Promise.reject(new StoreFailure(`cannot scan ${this.#path}: it is closed`));
+    const scan = this.#scanNow(range, snapshot);
+    this.#scans.add(scan);
+    return scan.finally(() => this.#scans.delete(scan));
+  }
+
+  async #scanNow(range: StoreRange, snapshot: DatabaseSnapshot | undefined): Promise<StoreEntry[]> {
     const maxBytes = range.maxBytes ?? Number.POSITIVE_INFINITY;
     const entries: StoreEntry[] = [];
     let bytes = 0;
@@ -331,7 +340,7 @@ class LevelDbStore implements OrderedStore {
   async #closeNow(): Promise<void> {
     this.#failed ??= new StoreFailure(`${this.#path} is closed`);
     try {
-      await this.#lastWrite?.catch(() => {});
+      await Promise.allSettled([this.#lastWrite, ...this.#scans]);
       await this.#database.close();
     } catch (error) {
       throw failure(`cannot close ${this.#path}`, error);

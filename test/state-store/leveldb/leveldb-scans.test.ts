@@ -23,3 +23,13 @@ test.each([{ limit: 2 }, { limit: 2, reverse: true }, { limit: 100, maxBytes: 3 
     await expect(store.scan({ from: bytes('a'), to: bytes('z'), ...bounds })).rejects.toThrow(StoreFailure);
   },
 );
+
+test('closing a store during a scan that ends at its limit does not abort the process', async () => {
+  const { provider, directory } = await onLevelDb();
+  const store = await provider.open(directory, smallSizes.index);
+  await store.write(['a', 'b', 'c'].map(bytes).map((key) => ({ type: 'put', key, value: key })));
+  const range = { from: bytes('a'), to: bytes('z'), limit: 2 };
+  const [entries] = await Promise.all([store.scan(range), store.close()]);
+  expect(entries).toHaveLength(2);
+  await expect(store.scan(range)).rejects.toThrow(StoreFailure);
+});
