@@ -38,9 +38,8 @@ async function killFetcher(running: WrittenCluster, random: SeededRandom): Promi
   await pause(random.below(400));
   await host.process.kill();
   await host.start();
-  await running.settled();
   // Its log begins behind what it had: only a snapshot leads over that gap.
-  for (const partition of await running.client.cluster.partitions()) {
+  for (const partition of await running.settled()) {
     expect(replicaOn(partition, away)!.firstLsn).toBeGreaterThan(had.get(partition.id)! + 1);
   }
 }

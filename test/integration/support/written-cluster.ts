@@ -117,11 +117,11 @@ export class WrittenCluster {
   }
 
   /** Resolves when every replica is up, has its log as far back as the group, and nothing to fetch. */
-  async settled(timeoutMs = patienceMs): Promise<void> {
+  async settled(timeoutMs = patienceMs): Promise<readonly PartitionInfo[]> {
     await this.cluster.ready(undefined, timeoutMs);
     const isSettled = ({ replicas }: PartitionInfo): boolean =>
       replicas.length === 3 && replicas.every((replica) => isThere(replica) && replica.bootstrap === undefined);
-    await this.during(until(this.client, 'all replicas are there', isSettled, timeoutMs));
+    return this.during(until(this.client, 'all replicas are there', isSettled, timeoutMs));
   }
 
   /** A node that leads nothing. */
