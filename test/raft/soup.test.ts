@@ -25,6 +25,7 @@ const uncaught = [
   'fencing-token-replaced-blindly',
   'labels-left-out-for-old-readers',
   'labels-of-the-first-record',
+  'repeat-changes-the-checkpoint',
   'other-content-is-a-repeat',
   'position-before-producer',
   'shards-counted-before-they-exist',
