@@ -1,7 +1,6 @@
-// A container engine with compose, from Debian's packages. It is not started here: the test of the containers starts it, where
-// none runs, and stops it again.
+// A container engine with compose, from Debian's packages. It is not started here: the test of the containers starts an engine
+// of its own, and stops it again.
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { installPackages } from './debian-packages.mjs';
 
 export const name = 'container engine';
@@ -11,14 +10,12 @@ const packages = ['docker.io', 'docker-compose', 'debootstrap', 'iptables'];
 
 const succeeds = (command, ...args) => spawnSync(command, args, { stdio: 'ignore' }).status === 0;
 
-/** What is missing of: a client, a compose command, an engine that runs or could be started. */
+/** What is missing of: a client, a compose command, an engine to start. */
 function missing() {
   const found = [];
   if (!succeeds('docker', '--version')) found.push('docker');
   if (composeCommand() === undefined) found.push('docker compose');
-  if (!succeeds('docker', 'info') && !existsSync('/usr/sbin/dockerd') && !existsSync('/usr/bin/dockerd')) {
-    found.push('dockerd');
-  }
+  if (!succeeds('dockerd', '--version')) found.push('dockerd');
   return found;
 }
 
