@@ -1,52 +1,61 @@
-/** The container engine: the one that runs, or one that is started for the test and stopped after it. */
+/** A container engine that is started for the test and stopped after it, with a socket and directories of its own. */
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
-import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { once } from 'node:events';
+import { homedir } from 'node:os';
 import path from 'node:path';
 import { finish, pause, run, text } from './commands.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
+const cache = process.env['LOGBOOM_CACHE'] ?? path.join(homedir(), '.cache', 'logboom');
 const startTimeoutMs = 60_000;
 const stopTimeoutMs = 60_000;
 
 export class Engine {
   /** `docker compose`, or the older `docker-compose`. */
   readonly compose: readonly string[];
-  readonly #daemon: ChildProcess | undefined;
+  readonly socket: string;
+  /** In the cache, so that the base image and the layers of the last build are kept. */
+  readonly dataDirectory = path.join(cache, 'container-engine');
+  readonly #daemons: ChildProcess[] = [];
 
-  private constructor(compose: readonly string[], daemon: ChildProcess | undefined) {
+  private constructor(compose: readonly string[], socket: string) {
     this.compose = compose;
-    this.#daemon = daemon;
+    this.socket = socket;
   }
 
-  /** Of what is installed; why not, where that is not enough. `directory` takes the log of an engine that is started. */
+  /** Answers why not, where it cannot be started. From here on, every `docker` command of this process goes to it. */
   static async open(directory: string): Promise<Engine | string> {
+    const at = (name: string): string => path.join(directory, name);
+    const socket = at('docker.sock');
+    process.env['DOCKER_HOST'] = `unix://${socket}`;
+    delete process.env['DOCKER_CONTEXT'];
     const where = await text([process.execPath, path.join(root, 'scripts/ci-services.mjs'), '--where', 'containers']);
     if (where === '') return 'no container engine is installed (node scripts/ci-services.mjs)';
-    const compose = where.split(' ');
-    if (await answers()) return new Engine(compose, undefined);
-    if (process.getuid?.() !== 0) return 'no container engine runs, and only root could start one';
-    const log = path.join(directory, 'dockerd.log');
-    const output = openSync(log, 'a');
-    // A process group of its own: Ctrl-C is for the test, which stops the engine after its containers.
-    const daemon = spawn('dockerd', [], { stdio: ['ignore', output, output], detached: true });
-    daemon.on('error', () => {});
-    closeSync(output);
-    const untilMs = performance.now() + startTimeoutMs;
-    while (!(await answers())) {
-      if (daemon.exitCode !== null || performance.now() > untilMs) {
-        await stopDaemon(daemon);
-        const said = existsSync(log) ? readFileSync(log, 'utf8').trim().split('\n').slice(-5).join('\n') : '';
-        return `the container engine does not start here:\n${said}`;
-      }
-      await pause(200);
-    }
-    return new Engine(compose, daemon);
-  }
+    if (process.getuid?.() !== 0) return 'only root can start a container engine';
+    if ((await finish(['pgrep', '-x', 'dockerd'])).code === 0)
+      return 'another Docker engine runs, and a second one would overwrite its firewall rules: stop it for this test';
 
-  get isOwn(): boolean {
-    return this.#daemon !== undefined;
+    const engine = new Engine(where.split(' '), socket);
+    writeFileSync(at('containerd.toml'), 'version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n');
+    writeFileSync(at('daemon.json'), '{}');
+    const containerd = [
+      ...['containerd', '--config', at('containerd.toml'), '--address', at('containerd.sock')],
+      ...['--root', at('containerd'), '--state', at('containerd-state')],
+    ];
+    const dockerd = [
+      ...['dockerd', '--config-file', at('daemon.json'), '--host', `unix://${socket}`, '--pidfile', at('dockerd.pid')],
+      ...['--containerd', at('containerd.sock'), '--data-root', engine.dataDirectory, '--exec-root', at('run')],
+    ];
+    const log = at('engine.log');
+    const isUp =
+      (await engine.#start(containerd, log, async () => existsSync(at('containerd.sock')))) &&
+      (await engine.#start(dockerd, log, answers));
+    if (isUp) return engine;
+    await engine.stop();
+    const said = readFileSync(log, 'utf8').trim().split('\n').slice(-5).join('\n');
+    return `the container engine does not start here:\n${said}`;
   }
 
   /** The image that the Dockerfile begins with: the one that is there, a stand-in where a script makes one, or the official one. */
@@ -60,7 +69,22 @@ export class Engine {
   }
 
   async stop(): Promise<void> {
-    if (this.#daemon !== undefined) await stopDaemon(this.#daemon);
+    for (const daemon of this.#daemons.toReversed()) await stopDaemon(daemon);
+  }
+
+  async #start([program = '', ...args]: string[], log: string, isUp: () => Promise<boolean>): Promise<boolean> {
+    const output = openSync(log, 'a');
+    // A process group of its own: Ctrl-C is for the test, which stops the engine after its containers.
+    const daemon = spawn(program, args, { stdio: ['ignore', output, output], detached: true });
+    daemon.on('error', () => {});
+    closeSync(output);
+    this.#daemons.push(daemon);
+    const untilMs = performance.now() + startTimeoutMs;
+    while (!(await isUp())) {
+      if (daemon.exitCode !== null || performance.now() > untilMs) return false;
+      await pause(200);
+    }
+    return true;
   }
 }
 

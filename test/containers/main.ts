@@ -1,6 +1,6 @@
 /**
  * The image and the compose files, as a user runs them: built, started, cut off, killed, stopped, and read back byte for byte.
- * `npm run containers`; needs a container engine (`node scripts/ci-services.mjs`), which is started and stopped where none runs.
+ * `npm run containers`; needs a container engine (`node scripts/ci-services.mjs`), which it starts and stops itself.
  *
  *   LOGBOOM_CI_CONTAINERS=required   fails where there is no engine, in place of saying so
  */
@@ -229,7 +229,6 @@ async function main(): Promise<void> {
       if (process.env['LOGBOOM_CI_CONTAINERS'] === 'required') process.exitCode = 1;
       return;
     }
-    console.log(engine.isOwn ? 'the container engine was started' : 'the container engine runs already');
     const logs = provideLogFiles(directory);
     console.log(`${logs.files.length} log files, of ${logs.origin}`);
     await buildImage(engine);
