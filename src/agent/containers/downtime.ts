@@ -1,0 +1,55 @@
+import type { Checkpoint, Loss, RecordOutput, Source, SourceStatus, TurnOutcome } from '../common/source.js';
+
+const downtimeId = 'containers:docker';
+
+export interface DowntimeOptions {
+  readonly pipeline: string;
+  readonly labels: SourceStatus['labels'];
+  /** The containers that came and went between that time and the start of this run. Undefined while it cannot be told. */
+  readonly missedSince: (timeMs: number) => Promise<Loss[] | undefined>;
+  /** Whether every container that has been seen so far has a checkpoint, or needs none. */
+  readonly isCaughtUp: () => boolean;
+}
+
+/**
+ * Accounts for the Docker containers that left no trace but their events, because they were started and removed while the agent was
+ * down. It has no records. Its checkpoint is the time before which every container has a checkpoint, is read, or is in the ledger.
+ */
+export class Downtime implements Source {
+  readonly id = downtimeId;
+  readonly #options: DowntimeOptions;
+  #checkpoint: Checkpoint = new Map();
+  #unsettledSinceMs: number | undefined;
+
+  constructor(options: DowntimeOptions) {
+    this.#options = options;
+  }
+
+  async restore(saved: Checkpoint): Promise<void> {
+    const time = saved.get('t');
+    this.#checkpoint = saved;
+    this.#unsettledSinceMs = time && Number(time.toString());
+  }
+
+  async read(out: RecordOutput): Promise<TurnOutcome> {
+    if (this.#unsettledSinceMs !== undefined) {
+      const losses = await this.#options.missedSince(this.#unsettledSinceMs);
+      if (!losses) return 'idle';
+      for (const loss of losses) out.loss(loss);
+      this.#unsettledSinceMs = undefined;
+    }
+    if (this.#checkpoint.size === 0 || this.#options.isCaughtUp())
+      this.#checkpoint = new Map([['t', Buffer.from(String(Date.now()))]]);
+    return 'idle';
+  }
+
+  checkpoint(): Checkpoint {
+    return this.#checkpoint;
+  }
+
+  status(): SourceStatus {
+    return { pipeline: this.#options.pipeline, labels: this.#options.labels, unreadBytes: 0 };
+  }
+
+  async close(): Promise<void> {}
+}

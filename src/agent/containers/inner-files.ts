@@ -1,0 +1,198 @@
+/** The log files inside one container. */
+import { stat } from 'node:fs/promises';
+import path from 'node:path';
+import type { ContainersSource } from '../../pipelines/pipeline.js';
+import { encodingNamed } from '../../tailer/content/encoding.js';
+import { isAbsence } from '../../tailer/paths.js';
+import type { PreparedPipeline } from '../common/parts.js';
+import type { Checkpoint, Labels, Source, SourceHandle, SourceRegistry } from '../common/source.js';
+import { FileSet } from '../files/file-set.js';
+import type { FileRule } from '../files/file-set.js';
+import { Globs } from '../files/globs.js';
+import { ContainerFiles } from './container-files.js';
+import type { ContainerParts } from './container-output.js';
+import type { Container } from './container.js';
+import { encodeOrigin, withOrigin } from './origin.js';
+
+export type ContainersPipeline = PreparedPipeline<ContainersSource>;
+
+/** Followed by the container's key, a space, and the path in the container. */
+export const ownFilePrefix = 'container-file:';
+/** Followed by the path on the host. Such a file outlives its container, and other containers may have it too. */
+export const mountedFilePrefix = 'mounted-file:';
+
+export const isGoneFromHost = (hostRoot: string, id: string): Promise<boolean> =>
+  stat(path.join(hostRoot, id.slice(mountedFilePrefix.length))).then(() => false, isAbsence);
+
+const delegateTo = (source: Source): Source => ({
+  id: source.id,
+  restore: (saved, limits) => source.restore(saved, limits),
+  read: (out) => source.read(out),
+  checkpoint: () => source.checkpoint(),
+  stored: (checkpoint) => source.stored?.(checkpoint),
+  status: () => source.status(),
+  finish: () => source.finish?.(),
+  close: () => source.close(),
+});
+
+/** Runs one source of each id at a time. The others wait, so a file that several containers have mounted is read once. */
+export class SourceQueues {
+  readonly #registry: SourceRegistry;
+  readonly #queues = new Map<string, (() => void)[]>();
+
+  constructor(registry: SourceRegistry) {
+    this.#registry = registry;
+  }
+
+  has(id: string): boolean {
+    return this.#queues.has(id);
+  }
+
+  add(source: Source, topic: string): SourceHandle & { readonly isWaiting: boolean } {
+    const { id } = source;
+    const queue = this.#queues.get(id) ?? [];
+    this.#queues.set(id, queue);
+    let handle: SourceHandle | undefined;
+    const close = async (): Promise<void> => {
+      const index = queue.indexOf(start);
+      if (index < 0) return;
+      queue.splice(index, 1);
+      if (queue.length === 0) this.#queues.delete(id);
+      else if (index === 0) queue[0]?.();
+      await source.close();
+    };
+    const start = (): void => void (handle = this.#registry.add({ ...delegateTo(source), close }, topic));
+    if (queue.push(start) === 1) start();
+    return {
+      get isWaiting() {
+        return handle === undefined;
+      },
+      wake: () => handle?.wake(),
+      remove: () => (handle ? handle.remove() : close()),
+    };
+  }
+}
+
+export class InnerFiles {
+  readonly #parts: ContainerParts;
+  readonly #queues: SourceQueues;
+  readonly #labels: Labels;
+  readonly #prefix: string;
+  readonly #files: ContainerFiles;
+  readonly #set: FileSet;
+  readonly #rules = new WeakMap<ContainersPipeline, FileRule>();
+  readonly #handles = new Set<ReturnType<SourceQueues['add']>>();
+  #layout = '';
+  #mayWrite = true;
+  #work = Promise.resolve();
+  #onDrained: (() => void) | undefined;
+
+  constructor(container: Container, parts: ContainerParts, queues: SourceQueues) {
+    const { registry, resources, logger, hostRoot } = parts;
+    this.#parts = parts;
+    this.#queues = queues;
+    this.#labels = container.recordLabels;
+    this.#prefix = `${ownFilePrefix}${container.key} `;
+    this.#files = new ContainerFiles(hostRoot);
+    this.#set = new FileSet({
+      idPrefix: this.#prefix,
+      registry: {
+        add: (source, topic) => this.#add(source, topic),
+        saved: (topic) => registry.saved(topic),
+        forget: (id) => registry.forget(id),
+        loss: (loss) => registry.loss({ ...loss, labels: { ...parts.labels, ...this.#labels, ...loss.labels } }),
+      },
+      resources,
+      logger: logger.child({ container: container.name }),
+      files: this.#files,
+    });
+  }
+
+  problems(): string[] {
+    return this.#mayWrite ? this.#set.problems() : [];
+  }
+
+  update({ layout, mayWrite }: Container, pipelines: readonly ContainersPipeline[]): Promise<void> {
+    return this.#inOrder(async () => {
+      const hasMoved = JSON.stringify(layout) !== this.#layout;
+      this.#layout = JSON.stringify(layout);
+      this.#mayWrite = mayWrite;
+      if (hasMoved) await this.#files.update(layout);
+      await this.#set.apply(pipelines.map((pipeline) => this.#ruleOf(pipeline)));
+      if (hasMoved) await this.#set.search();
+      for (const source of this.#set.sources) {
+        if (hasMoved) source.notice();
+        if (!mayWrite) source.flush();
+      }
+    });
+  }
+
+  /** The container is gone. Resolves when its files are read, or `close` was called. */
+  async finish(): Promise<void> {
+    this.#files.isRemoved = true;
+    await this.#inOrder(() => this.#set.finish());
+    for (const handle of this.#handles) if (handle.isWaiting) await handle.remove();
+    if (this.#handles.size > 0) await new Promise<void>((resolve) => (this.#onDrained = resolve));
+    await this.close();
+  }
+
+  close(): Promise<void> {
+    return this.#inOrder(async () => {
+      await this.#set.close();
+      await this.#files.close();
+    });
+  }
+
+  #inOrder(work: () => Promise<void>): Promise<void> {
+    return (this.#work = this.#work.then(work).catch((error: Error) => {
+      this.#parts.logger.error("A container's files could not be taken up", { ...this.#labels, cause: error.message });
+    }));
+  }
+
+  #ruleOf(pipeline: ContainersPipeline): FileRule {
+    const { paths, excludePaths, encoding } = pipeline.source;
+    const rule = this.#rules.get(pipeline) ?? {
+      pipeline,
+      globs: new Globs(paths, excludePaths),
+      labels: { ...this.#parts.labels, ...pipeline.labels, ...this.#labels },
+      encoding: encoding === undefined ? undefined : encodingNamed(encoding),
+      mayRead: (real: string): boolean => {
+        const mounted = this.#files.mounted(real);
+        return pipeline.mayRead(mounted?.isOfHost ? mounted.hostPath : `container:${real}`);
+      },
+    };
+    this.#rules.set(pipeline, rule);
+    return rule;
+  }
+
+  /** Gives a source its origin and, if its file is mounted, the id that all containers have for it. */
+  #add(source: Source, topic: string): SourceHandle {
+    const file = source.id.slice(this.#prefix.length);
+    const hostPath = this.#files.mounted(file)?.hostPath;
+    const id = hostPath === undefined ? source.id : mountedFilePrefix + hostPath;
+    const origin = encodeOrigin({ labels: { ...this.#labels, file }, path: file, format: 'plain' });
+    const handle = this.#queues.add(
+      {
+        ...delegateTo(source),
+        id,
+        read: async (out) => {
+          const outcome = await source.read(out);
+          if (outcome !== 'ended' || hostPath === undefined || !this.#files.isRemoved) return outcome;
+          if (await isGoneFromHost(this.#parts.hostRoot, id)) return outcome;
+          // The next container that mounts the file goes on from this checkpoint.
+          setImmediate(() => void handle.remove());
+          return 'idle';
+        },
+        checkpoint: (): Checkpoint => withOrigin(source.checkpoint(), origin),
+        close: async () => {
+          await source.close();
+          this.#handles.delete(handle);
+          if (this.#handles.size === 0) this.#onDrained?.();
+        },
+      },
+      topic,
+    );
+    this.#handles.add(handle);
+    return handle;
+  }
+}

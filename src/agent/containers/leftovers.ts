@@ -1,0 +1,67 @@
+import type { Checkpoint, SourceHandle } from '../common/source.js';
+import { FileSource } from '../files/file-source.js';
+import { outputIdOf } from './container-output.js';
+import type { ContainerParts } from './container-output.js';
+import { isGoneFromHost, mountedFilePrefix, ownFilePrefix } from './inner-files.js';
+import type { ContainersPipeline, SourceQueues } from './inner-files.js';
+import { noFiles, originOf } from './origin.js';
+
+/**
+ * Settles the checkpoints of containers that vanished while the agent was down: what they held back is written, what may be lost
+ * goes to the ledger, and they are forgotten.
+ */
+export class Leftovers {
+  readonly #parts: ContainerParts;
+  readonly #queues: SourceQueues;
+  readonly #handles = new Set<SourceHandle>();
+  readonly #askedTopics = new Set<string>();
+  #isClosed = false;
+
+  constructor(parts: ContainerParts, queues: SourceQueues) {
+    this.#parts = parts;
+    this.#queues = queues;
+  }
+
+  /** It waits for the checkpoints, perhaps for as long as the server is away. */
+  async settle(pipeline: ContainersPipeline, isGone: (containerKey: string) => boolean): Promise<void> {
+    const { registry, hostRoot } = this.#parts;
+    if (this.#askedTopics.has(pipeline.topic)) return;
+    this.#askedTopics.add(pipeline.topic);
+    const saved = await registry.saved(pipeline.topic).catch(() => []);
+    this.#askedTopics.delete(pipeline.topic);
+    for (const [id, checkpoint] of saved) {
+      const key = containerKeyOf(id);
+      const isLeft = id.startsWith(mountedFilePrefix) ? await isGoneFromHost(hostRoot, id) : key && isGone(key);
+      if (isLeft && !this.#queues.has(id) && !this.#isClosed) this.#finish(id, checkpoint, pipeline);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await Promise.all([...this.#handles].map((handle) => handle.remove()));
+  }
+
+  #finish(id: string, checkpoint: Checkpoint, pipeline: ContainersPipeline): void {
+    const { registry, resources, logger } = this.#parts;
+    const origin = originOf(checkpoint);
+    if (!origin) return registry.forget(id);
+    const source = new FileSource({
+      ...origin,
+      id,
+      labels: { ...this.#parts.labels, ...pipeline.labels, ...origin.labels },
+      pipeline,
+      resources,
+      logger,
+      files: noFiles,
+      onClosed: () => this.#handles.delete(handle),
+    });
+    source.finish();
+    const handle = source.addTo(this.#queues, pipeline.topic);
+    this.#handles.add(handle);
+  }
+}
+
+function containerKeyOf(id: string): string | undefined {
+  const prefix = [outputIdOf(''), ownFilePrefix].find((each) => id.startsWith(each));
+  return prefix && id.slice(prefix.length).split(' ')[0];
+}

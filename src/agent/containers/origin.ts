@@ -1,0 +1,30 @@
+/** What a container's source adds to the checkpoint of its file, so that it can be settled when the container has gone. */
+import type { FileSystem } from '../../tailer/file-system.js';
+import type { LineProcessorOptions } from '../common/line-processor.js';
+import type { Checkpoint, Labels } from '../common/source.js';
+
+export interface Origin {
+  /** Those that come from the container. */
+  readonly labels: Labels;
+  readonly path: string;
+  readonly format: LineProcessorOptions['format'];
+  /** The number of the kubelet's log that the checkpoint is in. */
+  readonly restart?: number;
+}
+
+/** A `FileSource` passes over it. */
+const key = 'c';
+
+export const encodeOrigin = (origin: Origin): Buffer => Buffer.from(JSON.stringify(origin));
+
+export const withOrigin = (checkpoint: Checkpoint, origin: Buffer): Checkpoint => new Map(checkpoint).set(key, origin);
+
+export function originOf(checkpoint: Checkpoint): Origin | undefined {
+  const bytes = checkpoint.get(key);
+  return bytes && (JSON.parse(bytes.toString()) as Origin);
+}
+
+const gone = (): Promise<never> => Promise.reject(Object.assign(new Error('the container is gone'), { code: 'ENOENT' }));
+
+/** The files of a container that has gone. */
+export const noFiles: FileSystem = { realpath: gone, readlink: gone, stat: gone, readdir: gone, open: gone };
