@@ -198,7 +198,12 @@ async function linkedPaths(source: string, files: FileSystem): Promise<string[]>
   return paths;
 }
 
+/** As the kubelet names them. It compresses a file only when it rotates the next, so the times of writing mislead. */
+const stampedName = /\.(\d{8}-\d{6})(\.gz)?$/;
+
 function oldestFirst(a: Entry, b: Entry): number {
+  const [stampA, stampB] = [a, b].map((entry) => stampedName.exec(entry.path)?.[1]);
+  if (stampA && stampB && stampA !== stampB) return stampA < stampB ? -1 : 1;
   if (a.modifiedNs !== b.modifiedNs) return a.modifiedNs < b.modifiedNs ? -1 : 1;
   // Within one tick of the clock the names decide: counters grow with age, dates do not.
   const order = a.path.localeCompare(b.path, 'en', { numeric: true });

@@ -7,7 +7,7 @@ import type { ContainerParts } from './container-output.js';
 import type { Container, ContainerEvents, ContainerFacts, Runtime } from './container.js';
 import { describeActor, Docker, dockerKeyPrefix } from './docker.js';
 import { Downtime } from './downtime.js';
-import { InnerFiles, SourceQueues } from './inner-files.js';
+import { InnerFiles } from './inner-files.js';
 import type { ContainersPipeline } from './inner-files.js';
 import { Kubelet } from './kubelet.js';
 import { Leftovers } from './leftovers.js';
@@ -38,7 +38,6 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   readonly #parts: ContainerParts;
   readonly #options: ContainerOptions;
   readonly #timings: typeof defaultTimings;
-  readonly #queues: SourceQueues;
   readonly #leftovers: Leftovers;
   readonly #tracked = new Map<string, Tracked>();
   /** Removed containers whose open files are still being read. */
@@ -52,11 +51,10 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   #applying: Promise<unknown> = Promise.resolve();
 
   constructor(parts: CollectorParts, options: ContainerOptions, resources: FileResources, timings = defaultTimings) {
-    this.#parts = { ...parts, resources, hostRoot: options.hostRoot ?? '/' };
+    this.#parts = { ...parts, resources, hostRoot: options.hostRoot ?? '/', claims: new Set() };
     this.#options = options;
     this.#timings = timings;
-    this.#queues = new SourceQueues(parts.registry);
-    this.#leftovers = new Leftovers(this.#parts, this.#queues);
+    this.#leftovers = new Leftovers(this.#parts);
   }
 
   /** Resolves when the runtimes have been asked once. One that does not answer is asked again, and shows in `problems`. */
@@ -154,6 +152,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       tracked.output?.finish();
       void tracked.files?.finish().then(() => {
         tracked.files = undefined;
+        for (const { files } of this.#tracked.values()) files?.retry();
         this.#onSourceChange(tracked);
       });
       this.#onSourceChange(tracked);
@@ -171,7 +170,11 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     const isFirst = !this.#lists.has(prefix);
     this.#lists.set(prefix, keys);
     if (isFirst) this.#downtime?.handle.wake();
-    for (const [key, { output }] of this.#tracked) if (key.startsWith(prefix)) void output?.search();
+    for (const [key, { output, files }] of this.#tracked) {
+      if (!key.startsWith(prefix)) continue;
+      void output?.search();
+      files?.retry();
+    }
     if (!isFirst && performance.now() - this.#settledAtMs < this.#timings.settleEveryMs) return;
     this.#settledAtMs = performance.now();
     for (const pipeline of this.#pipelines) void this.#leftovers.settle(pipeline, (key) => this.#isGone(key));
@@ -196,7 +199,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       tracked.output?.update(container);
       if (isNewConfiguration || tracked.filePipelines.length === 0)
         tracked.filePipelines = this.#pipelines.filter(({ source }) => source.paths.length > 0 && selects(source, container));
-      if (tracked.filePipelines.length > 0) tracked.files ??= new InnerFiles(container, this.#parts, this.#queues);
+      if (tracked.filePipelines.length > 0) tracked.files ??= new InnerFiles(container, this.#parts);
       await tracked.files?.update(container, tracked.filePipelines);
     });
   }

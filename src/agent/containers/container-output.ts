@@ -24,6 +24,8 @@ import type { Origin } from './origin.js';
 export interface ContainerParts extends CollectorParts {
   readonly resources: FileResources;
   readonly hostRoot: string;
+  /** The ids of the running sources of files inside containers. */
+  readonly claims: Set<string>;
 }
 
 export interface OutputOptions {

@@ -5,7 +5,7 @@ import type { ContainersSource } from '../../pipelines/pipeline.js';
 import { encodingNamed } from '../../tailer/content/encoding.js';
 import { isAbsence } from '../../tailer/paths.js';
 import type { PreparedPipeline } from '../common/parts.js';
-import type { Checkpoint, Labels, Source, SourceHandle, SourceRegistry } from '../common/source.js';
+import type { Checkpoint, Labels, Source, SourceHandle } from '../common/source.js';
 import { FileSet } from '../files/file-set.js';
 import type { FileRule } from '../files/file-set.js';
 import { Globs } from '../files/globs.js';
@@ -24,73 +24,24 @@ export const mountedFilePrefix = 'mounted-file:';
 export const isGoneFromHost = (hostRoot: string, id: string): Promise<boolean> =>
   stat(path.join(hostRoot, id.slice(mountedFilePrefix.length))).then(() => false, isAbsence);
 
-const delegateTo = (source: Source): Source => ({
-  id: source.id,
-  restore: (saved, limits) => source.restore(saved, limits),
-  read: (out) => source.read(out),
-  checkpoint: () => source.checkpoint(),
-  stored: (checkpoint) => source.stored?.(checkpoint),
-  status: () => source.status(),
-  finish: () => source.finish?.(),
-  close: () => source.close(),
-});
-
-/** Runs one source of each id at a time. The others wait, so a file that several containers have mounted is read once. */
-export class SourceQueues {
-  readonly #registry: SourceRegistry;
-  readonly #queues = new Map<string, (() => void)[]>();
-
-  constructor(registry: SourceRegistry) {
-    this.#registry = registry;
-  }
-
-  has(id: string): boolean {
-    return this.#queues.has(id);
-  }
-
-  add(source: Source, topic: string): SourceHandle & { readonly isWaiting: boolean } {
-    const { id } = source;
-    const queue = this.#queues.get(id) ?? [];
-    this.#queues.set(id, queue);
-    let handle: SourceHandle | undefined;
-    const close = async (): Promise<void> => {
-      const index = queue.indexOf(start);
-      if (index < 0) return;
-      queue.splice(index, 1);
-      if (queue.length === 0) this.#queues.delete(id);
-      else if (index === 0) queue[0]?.();
-      await source.close();
-    };
-    const start = (): void => void (handle = this.#registry.add({ ...delegateTo(source), close }, topic));
-    if (queue.push(start) === 1) start();
-    return {
-      get isWaiting() {
-        return handle === undefined;
-      },
-      wake: () => handle?.wake(),
-      remove: () => (handle ? handle.remove() : close()),
-    };
-  }
-}
-
 export class InnerFiles {
   readonly #parts: ContainerParts;
-  readonly #queues: SourceQueues;
   readonly #labels: Labels;
   readonly #prefix: string;
   readonly #files: ContainerFiles;
   readonly #set: FileSet;
-  readonly #rules = new WeakMap<ContainersPipeline, FileRule>();
-  readonly #handles = new Set<ReturnType<SourceQueues['add']>>();
+  /** The ids of its files that another container reads. */
+  readonly #yielded = new Set<string>();
+  #rules = new Map<ContainersPipeline, FileRule>();
+  #running = 0;
   #layout = '';
   #mayWrite = true;
   #work = Promise.resolve();
   #onDrained: (() => void) | undefined;
 
-  constructor(container: Container, parts: ContainerParts, queues: SourceQueues) {
+  constructor(container: Container, parts: ContainerParts) {
     const { registry, resources, logger, hostRoot } = parts;
     this.#parts = parts;
-    this.#queues = queues;
     this.#labels = container.recordLabels;
     this.#prefix = `${ownFilePrefix}${container.key} `;
     this.#files = new ContainerFiles(hostRoot);
@@ -118,7 +69,8 @@ export class InnerFiles {
       this.#layout = JSON.stringify(layout);
       this.#mayWrite = mayWrite;
       if (hasMoved) await this.#files.update(layout);
-      await this.#set.apply(pipelines.map((pipeline) => this.#ruleOf(pipeline)));
+      this.#rules = new Map(pipelines.map((pipeline) => [pipeline, this.#rules.get(pipeline) ?? this.#ruleOf(pipeline)]));
+      await this.#set.apply([...this.#rules.values()]);
       if (hasMoved) await this.#set.search();
       for (const source of this.#set.sources) {
         if (hasMoved) source.notice();
@@ -127,12 +79,22 @@ export class InnerFiles {
     });
   }
 
+  /** Takes up the files that another container has stopped reading. */
+  retry(): void {
+    if ([...this.#yielded].every((id) => this.#parts.claims.has(id))) return;
+    this.#yielded.clear();
+    void this.#inOrder(async () => {
+      // Under new rules the set starts its sources again.
+      for (const [pipeline, rule] of this.#rules) this.#rules.set(pipeline, { ...rule });
+      await this.#set.apply([...this.#rules.values()]);
+    });
+  }
+
   /** The container is gone. Resolves when its files are read, or `close` was called. */
   async finish(): Promise<void> {
     this.#files.isRemoved = true;
     await this.#inOrder(() => this.#set.finish());
-    for (const handle of this.#handles) if (handle.isWaiting) await handle.remove();
-    if (this.#handles.size > 0) await new Promise<void>((resolve) => (this.#onDrained = resolve));
+    if (this.#running > 0) await new Promise<void>((resolve) => (this.#onDrained = resolve));
     await this.close();
   }
 
@@ -151,7 +113,7 @@ export class InnerFiles {
 
   #ruleOf(pipeline: ContainersPipeline): FileRule {
     const { paths, excludePaths, encoding } = pipeline.source;
-    const rule = this.#rules.get(pipeline) ?? {
+    return {
       pipeline,
       globs: new Globs(paths, excludePaths),
       labels: { ...this.#parts.labels, ...pipeline.labels, ...this.#labels },
@@ -161,38 +123,46 @@ export class InnerFiles {
         return pipeline.mayRead(mounted?.isOfHost ? mounted.hostPath : `container:${real}`);
       },
     };
-    this.#rules.set(pipeline, rule);
-    return rule;
   }
 
   /** Gives a source its origin and, if its file is mounted, the id that all containers have for it. */
   #add(source: Source, topic: string): SourceHandle {
+    const { registry, claims, hostRoot } = this.#parts;
     const file = source.id.slice(this.#prefix.length);
     const hostPath = this.#files.mounted(file)?.hostPath;
     const id = hostPath === undefined ? source.id : mountedFilePrefix + hostPath;
+    if (claims.has(id)) {
+      this.#yielded.add(id);
+      const closed = source.close().catch(() => {});
+      return { wake: () => {}, remove: () => closed };
+    }
+    claims.add(id);
+    this.#running += 1;
     const origin = encodeOrigin({ labels: { ...this.#labels, file }, path: file, format: 'plain' });
-    const handle = this.#queues.add(
+    const handle = registry.add(
       {
-        ...delegateTo(source),
         id,
+        restore: (saved, limits) => source.restore(saved, limits),
         read: async (out) => {
           const outcome = await source.read(out);
           if (outcome !== 'ended' || hostPath === undefined || !this.#files.isRemoved) return outcome;
-          if (await isGoneFromHost(this.#parts.hostRoot, id)) return outcome;
+          if (await isGoneFromHost(hostRoot, id)) return outcome;
           // The next container that mounts the file goes on from this checkpoint.
           setImmediate(() => void handle.remove());
           return 'idle';
         },
         checkpoint: (): Checkpoint => withOrigin(source.checkpoint(), origin),
+        stored: (checkpoint) => source.stored?.(checkpoint),
+        status: () => source.status(),
+        finish: () => source.finish?.(),
         close: async () => {
+          claims.delete(id);
           await source.close();
-          this.#handles.delete(handle);
-          if (this.#handles.size === 0) this.#onDrained?.();
+          if (--this.#running === 0) this.#onDrained?.();
         },
       },
       topic,
     );
-    this.#handles.add(handle);
     return handle;
   }
 }

@@ -3,7 +3,7 @@ import { FileSource } from '../files/file-source.js';
 import { outputIdOf } from './container-output.js';
 import type { ContainerParts } from './container-output.js';
 import { isGoneFromHost, mountedFilePrefix, ownFilePrefix } from './inner-files.js';
-import type { ContainersPipeline, SourceQueues } from './inner-files.js';
+import type { ContainersPipeline } from './inner-files.js';
 import { noFiles, originOf } from './origin.js';
 
 /**
@@ -12,19 +12,17 @@ import { noFiles, originOf } from './origin.js';
  */
 export class Leftovers {
   readonly #parts: ContainerParts;
-  readonly #queues: SourceQueues;
   readonly #handles = new Set<SourceHandle>();
   readonly #askedTopics = new Set<string>();
   #isClosed = false;
 
-  constructor(parts: ContainerParts, queues: SourceQueues) {
+  constructor(parts: ContainerParts) {
     this.#parts = parts;
-    this.#queues = queues;
   }
 
   /** It waits for the checkpoints, perhaps for as long as the server is away. */
   async settle(pipeline: ContainersPipeline, isGone: (containerKey: string) => boolean): Promise<void> {
-    const { registry, hostRoot } = this.#parts;
+    const { registry, hostRoot, claims } = this.#parts;
     if (this.#askedTopics.has(pipeline.topic)) return;
     this.#askedTopics.add(pipeline.topic);
     const saved = await registry.saved(pipeline.topic).catch(() => []);
@@ -32,7 +30,7 @@ export class Leftovers {
     for (const [id, checkpoint] of saved) {
       const key = containerKeyOf(id);
       const isLeft = id.startsWith(mountedFilePrefix) ? await isGoneFromHost(hostRoot, id) : key && isGone(key);
-      if (isLeft && !this.#queues.has(id) && !this.#isClosed) this.#finish(id, checkpoint, pipeline);
+      if (isLeft && !claims.has(id) && !this.#isClosed) this.#finish(id, checkpoint, pipeline);
     }
   }
 
@@ -42,7 +40,7 @@ export class Leftovers {
   }
 
   #finish(id: string, checkpoint: Checkpoint, pipeline: ContainersPipeline): void {
-    const { registry, resources, logger } = this.#parts;
+    const { registry, resources, logger, claims } = this.#parts;
     const origin = originOf(checkpoint);
     if (!origin) return registry.forget(id);
     const source = new FileSource({
@@ -53,10 +51,14 @@ export class Leftovers {
       resources,
       logger,
       files: noFiles,
-      onClosed: () => this.#handles.delete(handle),
+      onClosed: () => {
+        claims.delete(id);
+        this.#handles.delete(handle);
+      },
     });
+    claims.add(id);
     source.finish();
-    const handle = source.addTo(this.#queues, pipeline.topic);
+    const handle = source.addTo(registry, pipeline.topic);
     this.#handles.add(handle);
   }
 }

@@ -134,7 +134,7 @@ export class FileSource implements Source {
     return this.#hasEnded;
   }
 
-  addTo(registry: SourceRegistry, topic: string): SourceHandle {
+  addTo(registry: Pick<SourceRegistry, 'add'>, topic: string): SourceHandle {
     return (this.#handle = registry.add(this, topic));
   }
 
