@@ -26,6 +26,11 @@ services:
   n3:
     environment: *settings
     volumes: ['${SECRETS:-./secrets}/n3:/secrets:ro']
+  agent:
+    environment:
+      LOGBOOM_TLS_CA: /secrets/ca.pem
+      LOGBOOM_TOKEN_FILE: /secrets/agent.token
+    volumes: ['${SECRETS:-./secrets}/agent:/secrets:ro']
   client:
     environment:
       LOGBOOM_TLS_CA: /secrets/ca.pem

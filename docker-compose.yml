@@ -9,6 +9,8 @@ x-node: &node
   image: ${IMAGE:-logboom}
   build: .
   restart: unless-stopped
+  # The agent selects by it.
+  labels: { logboom.role: node }
   # A stop hands leaderships over, answers what is under way, and flushes.
   stop_grace_period: 1m
   read_only: true
@@ -56,6 +58,28 @@ services:
     ports: ['127.0.0.1:${N3_PORT:-7420}:7400', '127.0.0.1:${N3_API_PORT:-7423}:7403']
     volumes: ['n3:/var/lib/logboom', 'snapshots:/snapshots']
 
+  # Collects the nodes' own logs into the topic `cluster`. Whoever has Docker's socket is root on the host; to do without the
+  # agent, start only n1, n2 and n3.
+  agent:
+    image: ${IMAGE:-logboom}
+    build: .
+    restart: unless-stopped
+    # Docker's socket and logs belong to root.
+    user: root
+    working_dir: /
+    read_only: true
+    cap_drop: [ALL]
+    cap_add: [DAC_READ_SEARCH]
+    security_opt: ['no-new-privileges:true']
+    environment:
+      LOGBOOM_ADDRESS: n1:7400,n2:7400,n3:7400
+    command: [agent, --config, /etc/logboom/agent.yaml]
+    volumes:
+      - ./docker/agent.yaml:/etc/logboom/agent.yaml:ro
+      - ${DOCKER_SOCKET:-/var/run/docker.sock}:/run/engine.sock
+      - ${DOCKER_DATA:-/var/lib/docker}/containers:/host${DOCKER_DATA:-/var/lib/docker}/containers:ro
+      - agent:/state
+
   # The command line: `docker compose run --rm client COMMAND`. It depends on no node: running it starts none.
   client:
     image: ${IMAGE:-logboom}
@@ -75,3 +99,4 @@ volumes:
   n2:
   n3:
   snapshots:
+  agent:

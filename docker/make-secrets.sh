@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What compose.secure.yml mounts: an authority, a certificate for each of the nodes n1, n2 and n3, and a token that may do
-# everything. Needs OpenSSL 3 and the image.
+# What compose.secure.yml mounts: an authority, a certificate for each of the nodes n1, n2 and n3, a token that may do
+# everything, and one for the agent. Needs OpenSSL 3 and the image.
 #
 #   docker/make-secrets.sh DIRECTORY
 #
@@ -20,8 +20,12 @@ cd "$directory"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 3650 -subj '/CN=Logboom CA' \
   -keyout authority/ca.key -out authority/ca.pem 2>authority/log
 
-docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$PWD/authority:/out" "${IMAGE:-logboom}" \
-  token create --name ops --grant 'append,read,admin:*' --cluster read,admin --add-to /out/tokens.yaml >authority/ops.token
+token() {
+  docker run --rm --network none --user "$(id -u):$(id -g)" --volume "$PWD/authority:/out" "${IMAGE:-logboom}" \
+    token create --add-to /out/tokens.yaml --name "$@" >"authority/$1.token"
+}
+token ops --grant 'append,read,admin:*' --cluster read,admin
+token agent --agent cluster
 
 for node in n1 n2 n3; do
   mkdir "$node"
@@ -31,7 +35,8 @@ for node in n1 n2 n3; do
     -copy_extensions copy -out "$node/node.pem" 2>>authority/log
   cp authority/ca.pem authority/tokens.yaml "$node/"
 done
-mkdir client
+mkdir client agent
+cp authority/ca.pem authority/agent.token agent/
 cp authority/ca.pem authority/ops.token client/
 
 # Who is neither root nor that user has to give the files away by other means.

@@ -2,6 +2,7 @@
 import type { ContainersSource, FilesSource, ListenerSource, Pipeline } from '../pipelines/pipeline.js';
 import type { CollectorParts, PreparedPipeline } from './common/parts.js';
 import type { AgentSettings } from './config/settings.js';
+import type { ContainerCollector } from './containers/container-collector.js';
 import { FileCollector } from './files/file-collector.js';
 import { Globs } from './files/globs.js';
 import { FileResources } from './files/resources.js';
@@ -12,6 +13,7 @@ export class Collectors {
   readonly #settings: AgentSettings;
   readonly #resources: FileResources;
   readonly #files: FileCollector;
+  #containers: ContainerCollector | undefined;
   #listeners: ListenerCollector | undefined;
 
   constructor(parts: CollectorParts, settings: AgentSettings) {
@@ -27,13 +29,17 @@ export class Collectors {
       pipelines.filter((pipeline): pipeline is PreparedPipeline<Source> => types.includes(pipeline.source.type));
     const containers = having<ContainersSource>('containers');
     const listeners = having<ListenerSource>('syslog', 'lumberjack');
+    if (containers.length > 0 && !this.#containers) {
+      const { ContainerCollector } = await import('./containers/container-collector.js');
+      this.#containers = new ContainerCollector(this.#parts, this.#settings.containers, this.#resources);
+    }
     if (listeners.length > 0 && !this.#listeners) {
       const { ListenerCollector } = await import('./listeners/listener-collector.js');
       this.#listeners = new ListenerCollector(this.#parts, this.#settings.listeners);
     }
     const failures = await Promise.all([
       this.#files.apply(having<FilesSource>('files')),
-      new Map(containers.map(({ name }) => [name, new Error('this build does not collect containers')])),
+      this.#containers?.apply(containers),
       this.#listeners?.apply(listeners),
     ]);
     return new Map(failures.flatMap((byName) => [...(byName ?? [])]));
@@ -53,7 +59,7 @@ export class Collectors {
   }
 
   problems(): string[] {
-    return [...this.#files.problems()];
+    return [...this.#files.problems(), ...(this.#containers?.problems() ?? [])];
   }
 
   /** Before delivery closes: listeners wait for what they have received to be stored. */
@@ -64,7 +70,7 @@ export class Collectors {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.closeListeners(), this.#files.close()]);
+    await Promise.all([this.closeListeners(), this.#files.close(), this.#containers?.close()]);
     this.#resources.close();
   }
 }

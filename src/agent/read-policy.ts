@@ -49,7 +49,7 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
     if ('listen' in source) return mayRead(`listen:${source.listen}`) ? undefined : `listen:${source.listen}`;
     if (source.type === 'containers') {
       if (source.paths.length === 0) return mayRead('container:stdout') ? undefined : 'container:stdout';
-      // A file in a volume is judged by its path on the host, which is not known yet.
+      // A file in a bind mount is judged by its path on the host, which is not known yet.
       return containerGlobs.length + hostGlobs.length > 0 ? undefined : `container:${source.paths[0]}`;
     }
     for (const glob of source.paths) {

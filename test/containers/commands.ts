@@ -85,3 +85,14 @@ export async function until<Answer>(
     await pause(250);
   }
 }
+
+export let stepsDone = 0;
+
+/** `what` with what the step found out. */
+export async function step(what: string, work: () => Promise<string | void>): Promise<void> {
+  const startedMs = performance.now();
+  const found = await work();
+  stepsDone += 1;
+  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+  console.log(`ok  ${what}${found === undefined ? '' : `: ${found}`} (${seconds} s)`);
+}

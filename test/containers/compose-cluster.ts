@@ -93,6 +93,10 @@ export class ComposeCluster {
     return lines.map((line) => JSON.parse(line) as Record<string, unknown>);
   }
 
+  agentLog(): Promise<string> {
+    return this.#composed('logs', '--no-color', '--tail', '15', 'agent');
+  }
+
   async network(node: NodeName): Promise<string> {
     return text([
       'docker',

@@ -9,6 +9,7 @@ import { finish, pause, run, text } from './commands.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const cache = process.env['LOGBOOM_CACHE'] ?? path.join(homedir(), '.cache', 'logboom');
+export const baseImage = /^FROM (\S+)/m.exec(readFileSync(path.join(root, 'Dockerfile'), 'utf8'))?.[1] ?? '';
 const startTimeoutMs = 60_000;
 const stopTimeoutMs = 60_000;
 
@@ -60,7 +61,7 @@ export class Engine {
 
   /** The image that the Dockerfile begins with: the one that is there, a stand-in where a script makes one, or the official one. */
   async provideBaseImage(): Promise<string> {
-    const [, image = ''] = /^FROM (\S+)/m.exec(readFileSync(path.join(root, 'Dockerfile'), 'utf8')) ?? [];
+    const image = baseImage;
     if ((await finish(['docker', 'image', 'inspect', image])).code === 0) return `${image}, which was there`;
     const standIn = path.resolve(root, '../shared/tools/node-base-image.sh');
     if (existsSync(standIn)) return text(['bash', standIn, image], { timeoutMs: 15 * 60_000 });

@@ -9,7 +9,8 @@ import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { freePorts } from '../integration/support/free-ports.js';
-import { finish, run, text, until } from './commands.js';
+import { recordsOf, tryOutAgent } from './agent.js';
+import { finish, run, step, stepsDone, text, until } from './commands.js';
 import { ComposeCluster, image, nodeNames, root } from './compose-cluster.js';
 import type { NodeName } from './compose-cluster.js';
 import { Engine } from './engine.js';
@@ -20,19 +21,7 @@ import type { LogFiles } from './log-files.js';
 /** Of what the image adds to its base: the program and its packages, and no tools. */
 const imageAddsBytesMax = 60_000_000;
 
-let stepsDone = 0;
-
-/** `what` with what the step found out. */
-async function step(what: string, work: () => Promise<string | void>): Promise<void> {
-  const startedMs = performance.now();
-  const found = await work();
-  stepsDone += 1;
-  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-  console.log(`ok  ${what}${found === undefined ? '' : `: ${found}`} (${seconds} s)`);
-}
-
-async function buildImage(engine: Engine): Promise<void> {
-  await step('a base image', () => engine.provideBaseImage());
+async function buildImage(): Promise<void> {
   await step('the image is built', async () => {
     await run(['docker', 'build', '--network=host', '-t', image, root], { timeoutMs: 20 * 60_000 });
     const layers = await text(['docker', 'history', '--format', '{{.Size}} {{.CreatedBy}}', '--human=false', image]);
@@ -177,6 +166,7 @@ async function tryOut(cluster: ComposeCluster, { directory: logs, files }: LogFi
       await cluster.client(['partition', 'verify', '--all', '--address', `${node}:7400`]);
     }
   });
+  await step("the agent has stored the nodes' own logs, each line once", () => expectOwnLogs(cluster));
   await step('the command line of the host reaches the ports of the host', async () => {
     const { ports } = cluster;
     const address = ports.map((port) => `127.0.0.1:${port}`).join(',');
@@ -195,6 +185,27 @@ async function tryOut(cluster: ComposeCluster, { directory: logs, files }: LogFi
   });
 }
 
+async function expectOwnLogs(cluster: ComposeCluster): Promise<string> {
+  let lineCount = 0;
+  for (const node of nodeNames) {
+    const id = cluster.id(node);
+    const { stdout, stderr } = await finish(['docker', 'logs', id]);
+    for (const [stream, printed] of Object.entries({ stdout: stdout.toString(), stderr })) {
+      const lines = printed.split('\n').slice(0, -1);
+      if (lines.length === 0) continue;
+      const stored = async (): Promise<string[]> =>
+        recordsOf((await cluster.tryClient(['read', 'cluster', '--output', 'json'])).stdout)
+          .filter(({ labels }) => labels['container_id'] === id.slice(0, 12) && labels['stream'] === stream)
+          .map(({ value }) => value);
+      const found = await until(`the ${stream} of ${node}`, stored, ({ length }) => length >= lines.length);
+      assert.deepEqual(found.slice(0, lines.length), lines);
+      lineCount += lines.length;
+    }
+  }
+  assert.ok(lineCount > 0);
+  return `${lineCount} lines`;
+}
+
 async function tryOutSecured(cluster: ComposeCluster): Promise<void> {
   await step('secured by the second compose file, three nodes form a cluster', () => cluster.up());
   await step('who has the token may append and read, who has none may not', async () => {
@@ -210,6 +221,7 @@ async function tryOutSecured(cluster: ComposeCluster): Promise<void> {
     assert.match(await refused('LOGBOOM_TOKEN_FILE'), /TOKEN_MISSING/);
     await refused('LOGBOOM_TOKEN_FILE', 'LOGBOOM_TLS_CA');
   });
+  await step('the agent collects with a token of its own', () => expectOwnLogs(cluster));
   await step('no node warns that its links are open', async () => {
     for (const node of nodeNames) {
       const warnings = (await cluster.logOf(node)).filter(({ msg }) => /certificate|token/.test(String(msg)));
@@ -231,7 +243,9 @@ async function main(): Promise<void> {
     }
     const logs = provideLogFiles(directory);
     console.log(`${logs.files.length} log files, of ${logs.origin}`);
-    await buildImage(engine);
+    await step('a base image', () => engine.provideBaseImage());
+    await tryOutAgent(engine, directory);
+    await buildImage();
     await withCluster(engine, [], {}, (cluster) => tryOut(cluster, logs));
     const secrets = path.join(directory, 'secrets');
     await step('an authority, certificates and a token are made', async () => {
@@ -256,7 +270,11 @@ async function withCluster(
   const first = await freePorts(2 * nodeNames.length);
   const project = `logboom-test-${process.pid}-${overrides.length}`;
   const files = ['docker-compose.yml', ...overrides];
-  const cluster = new ComposeCluster(engine.compose, project, [first, first + 1, first + 2], files, variables);
+  const ofEngine = { DOCKER_SOCKET: engine.socket, DOCKER_DATA: engine.dataDirectory };
+  const cluster = new ComposeCluster(engine.compose, project, [first, first + 1, first + 2], files, {
+    ...ofEngine,
+    ...variables,
+  });
   try {
     await work(cluster);
   } catch (error) {
@@ -266,6 +284,7 @@ async function withCluster(
       const log = await cluster.logOf(node).catch(() => []);
       console.log(`-- the last of ${node}`, ...log.slice(-15).map((line) => `\n${JSON.stringify(line)}`));
     }
+    console.log(`-- the last of the agent\n${await cluster.agentLog().catch(String)}`);
     throw error;
   } finally {
     await cluster.remove();

@@ -198,7 +198,9 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       if (isNewConfiguration || !tracked.output) await this.#routeOutput(tracked);
       tracked.output?.update(container);
       if (isNewConfiguration || tracked.filePipelines.length === 0)
-        tracked.filePipelines = this.#pipelines.filter(({ source }) => source.paths.length > 0 && selects(source, container));
+        tracked.filePipelines = this.#pipelines.filter(
+          ({ source }) => source.paths.length > 0 && selects(source, container),
+        );
       if (tracked.filePipelines.length > 0) tracked.files ??= new InnerFiles(container, this.#parts);
       await tracked.files?.update(container, tracked.filePipelines);
     });
@@ -206,7 +208,9 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
 
   /** Those that take the container's output or might, up to the first that certainly does. */
   #candidatesFor(facts: ContainerFacts): ContainersPipeline[] {
-    const possible = this.#pipelines.filter(({ source }) => source.paths.length === 0 && selects(source, facts) !== false);
+    const possible = this.#pipelines.filter(
+      ({ source }) => source.paths.length === 0 && selects(source, facts) !== false,
+    );
     const certain = possible.findIndex(({ source }) => selects(source, facts));
     return certain < 0 ? possible : possible.slice(0, certain + 1);
   }
@@ -286,7 +290,11 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     const untilMs = docker.followedSinceMs;
     if (untilMs === undefined || !this.#lists.has(dockerKeyPrefix)) return undefined;
     const events = timeMs < untilMs ? await docker.eventsBetween(timeMs, untilMs) : [];
-    const started = new Map(events.filter(({ Action: action }) => action === 'start').map(({ Actor: actor }) => [dockerKeyPrefix + actor.ID, actor]));
+    const started = new Map(
+      events
+        .filter(({ Action: action }) => action === 'start')
+        .map(({ Actor: actor }) => [dockerKeyPrefix + actor.ID, actor]),
+    );
     return [...started]
       .filter(([key]) => this.#isGone(key))
       .flatMap(([, actor]) => this.#lossesOfMissed(...describeActor(actor)));

@@ -56,12 +56,15 @@ export class ContainerFiles implements FileSystem {
     const root = (process && (await openRoot(this.#hostRoot, process))) ?? former.root;
     const bare: View = { layers, mounts: [], root, calls: new Set() };
     const hostRoot = await realpath(this.#hostRoot);
+    // The runtime follows the links in a destination, and makes the directories that are missing.
+    const mountPointOf = (at: string): Promise<string> =>
+      this.#resolve(bare, at).catch(async () => path.join(await mountPointOf(path.dirname(at)), path.basename(at)));
     const placed = await Promise.all(
       mounts.map(async (mount) => {
         // A container that can write above a mount's source can put a link there.
         const source = mount.source === undefined ? undefined : path.resolve(hostRoot, `./${mount.source}`);
         const isDirect = source !== undefined && source === (await realpath(source).catch(() => undefined));
-        const destination = await this.#resolve(bare, mount.destination).catch(() => path.resolve(mount.destination));
+        const destination = await mountPointOf(path.resolve('/', mount.destination));
         return { ...mount, destination, isDirect };
       }),
     );
@@ -100,8 +103,10 @@ export class ContainerFiles implements FileSystem {
 
   readdir(at: string): Promise<string[]> {
     return this.#call(async (view) => {
-      const names = new Set<string>();
-      for (const place of this.#placesOf(view, await this.#resolve(view, at)))
+      const real = await this.#resolve(view, at);
+      const mountPoints = view.mounts.filter(({ destination }) => path.dirname(destination) === real);
+      const names = new Set(mountPoints.map(({ destination }) => path.basename(destination)));
+      for (const place of this.#placesOf(view, real))
         try {
           const directory = await openBeneath(place, O_DIRECTORY);
           for (const name of await readdir(pathOf(directory)).finally(() => directory.close())) names.add(name);

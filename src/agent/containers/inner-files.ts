@@ -69,7 +69,9 @@ export class InnerFiles {
       this.#layout = JSON.stringify(layout);
       this.#mayWrite = mayWrite;
       if (hasMoved) await this.#files.update(layout);
-      this.#rules = new Map(pipelines.map((pipeline) => [pipeline, this.#rules.get(pipeline) ?? this.#ruleOf(pipeline)]));
+      this.#rules = new Map(
+        pipelines.map((pipeline) => [pipeline, this.#rules.get(pipeline) ?? this.#ruleOf(pipeline)]),
+      );
       await this.#set.apply([...this.#rules.values()]);
       if (hasMoved) await this.#set.search();
       for (const source of this.#set.sources) {

@@ -67,7 +67,8 @@ async function* documentsOf<Document>(chunks: AsyncIterable<Buffer>): AsyncGener
   const lines = new LineSplitter(documentBytesMax);
   for await (const chunk of chunks) {
     lines.push(chunk);
-    while (lines.next()) if (lines.end > lines.start) yield parse(lines.buffer.toString('utf8', lines.start, lines.end));
+    while (lines.next())
+      if (lines.end > lines.start) yield parse(lines.buffer.toString('utf8', lines.start, lines.end));
   }
 }
 
@@ -87,7 +88,7 @@ export async function keepConnected(
   session: (signal: AbortSignal) => Promise<void>,
   onFailure: (error: Error) => void,
 ): Promise<void> {
-  for (let shortSessions = 0; !signal.aborted; ) {
+  for (let shortSessions = 0; !signal.aborted;) {
     const controller = new AbortController();
     const unlink = linkAbort(controller, signal);
     const startedMs = performance.now();

@@ -90,7 +90,11 @@ export class Kubelet implements Runtime {
       const at = path.join(hostRoot, directory);
       watched.add(at);
       if (this.#watches.has(at)) this.#watches.get(at)?.renew();
-      else this.#watches.set(at, this.#options.watcher.watch(at, undefined, () => void this.#scanSoon()));
+      else
+        this.#watches.set(
+          at,
+          this.#options.watcher.watch(at, undefined, () => void this.#scanSoon()),
+        );
       return (await readdir(at, { withFileTypes: true })).filter((entry) => !entry.isFile()).map(({ name }) => name);
     };
     const keys = new Set<string>();

@@ -24,7 +24,8 @@ export function originOf(checkpoint: Checkpoint): Origin | undefined {
   return bytes && (JSON.parse(bytes.toString()) as Origin);
 }
 
-const gone = (): Promise<never> => Promise.reject(Object.assign(new Error('the container is gone'), { code: 'ENOENT' }));
+const gone = (): Promise<never> =>
+  Promise.reject(Object.assign(new Error('the container is gone'), { code: 'ENOENT' }));
 
 /** The files of a container that has gone. */
 export const noFiles: FileSystem = { realpath: gone, readlink: gone, stat: gone, readdir: gone, open: gone };

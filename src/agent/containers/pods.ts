@@ -214,7 +214,9 @@ function podOf({ metadata, spec, status = {} }: PodObject, uid: string): Pod {
     env: new Map(env.filter(({ valueFrom }) => !valueFrom).map(({ name, value = '' }) => [name, value])),
     mounts: volumeMounts.map(({ name, mountPath, subPath = '', subPathExpr }): Mount => {
       const { emptyDir, hostPath } = spec.volumes?.find((volume) => volume.name === name) ?? {};
-      const directory = emptyDir ? `/var/lib/kubelet/pods/${uid}/volumes/kubernetes.io~empty-dir/${name}` : hostPath?.path;
+      const directory = emptyDir
+        ? `/var/lib/kubelet/pods/${uid}/volumes/kubernetes.io~empty-dir/${name}`
+        : hostPath?.path;
       const source = directory === undefined || subPathExpr ? undefined : path.join(directory, subPath);
       return { destination: mountPath, source, isOfHost: hostPath !== undefined };
     }),

@@ -45,11 +45,14 @@ export function findRuntimes(
   const { nodeName, apiServer, tokenFile, caFile } = options;
   const ofCluster = host ? `https://${host.includes(':') ? `[${host}]` : host}:${port}` : undefined;
   const url = apiServer ?? ofCluster;
-  if (podLogDirectory === undefined || url === undefined) return { dockerSocket, podLogDirectory, apiServer: undefined };
+  if (podLogDirectory === undefined || url === undefined)
+    return { dockerSocket, podLogDirectory, apiServer: undefined };
   if (!/^https?:\/\//.test(url) || !URL.canParse(url))
     throw new Error('containers.apiServer must be a URL such as https://HOST:6443');
   if (nodeName === undefined)
-    throw new Error("the API server is asked for one node's pods; set containers.nodeName, or NODE_NAME from spec.nodeName");
+    throw new Error(
+      "the API server is asked for one node's pods; set containers.nodeName, or NODE_NAME from spec.nodeName",
+    );
   // The pod's own token goes only to its own cluster.
   const ofAccount = (name: string): string | undefined => (apiServer ? undefined : path.join(serviceAccount, name));
   return {

@@ -56,7 +56,9 @@ describe("Docker containers' output", () => {
     engine.remove(engine.run('unwanted'));
     engine.remove(engine.create('never-started'));
     engine.remove(engine.run('flash'));
-    await expect.poll(() => agent.registry.losses).toMatchObject([{ cause: 'deleted', labels: { container: 'flash' } }]);
+    await expect
+      .poll(() => agent.registry.losses)
+      .toMatchObject([{ cause: 'deleted', labels: { container: 'flash' } }]);
   });
 
   test('of a stopped container is read to its last piece, and goes on after a restart under the same labels', async () => {
@@ -176,7 +178,10 @@ describe("Docker containers' output", () => {
   test('is refused to a pipeline that the agent does not allow it', async () => {
     const { engine, agent } = await withEngine();
     engine.print(engine.run('app'), 'line');
-    const failures = await agent.start(await pipelineTo('central', 'all', { mayRead: () => false }), await pipelineTo('own'));
+    const failures = await agent.start(
+      await pipelineTo('central', 'all', { mayRead: () => false }),
+      await pipelineTo('own'),
+    );
     expect([...failures].map(([name, { message }]) => [name, message])).toEqual([
       ['central', expect.stringContaining('container:stdout')],
     ]);

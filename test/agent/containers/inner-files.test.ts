@@ -42,7 +42,9 @@ describe('files inside a container', () => {
     put(next.upper, 'logs/own.log', 'own\n');
     await expect.poll(agent.routed).toEqual(['t 1', 't own']);
     engine.remove(old);
-    await expect.poll(() => agent.registry.sources.map((source) => source.status().labels['file'])).toContain('/other/app.log');
+    await expect
+      .poll(() => agent.registry.sources.map((source) => source.status().labels['file']))
+      .toContain('/other/app.log');
     put(host, 'volume/app.log', '2\n');
     await expect.poll(agent.routed).toEqual(['t 1', 't 2', 't own']);
   });
@@ -113,7 +115,11 @@ describe('a link in a container', () => {
     const { host, layer, read } = await withLayer();
     symlinkSync(`${host}/secret`, `${layer}/other`);
     const swap = (): void => {
-      for (const [from, to] of [['logs', 'aside'], ['other', 'logs'], ['aside', 'other']])
+      for (const [from, to] of [
+        ['logs', 'aside'],
+        ['other', 'logs'],
+        ['aside', 'other'],
+      ])
         renameSync(`${layer}/${from}`, `${layer}/${to}`);
     };
     const seen = new Set<string>();

@@ -1,4 +1,13 @@
-import { appendFileSync, mkdirSync, readFileSync, renameSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -41,7 +50,9 @@ describe("pods' output", () => {
   test('is held until its metadata has come, and keeps its route and labels when that changes or goes', async () => {
     const { api, agent, write } = await withNode();
     api.put(podOf('a'));
-    api.put(podOf('mirror', {}, { labels: { tier: 'control' }, annotations: { 'kubernetes.io/config.mirror': 'hash' } }));
+    api.put(
+      podOf('mirror', {}, { labels: { tier: 'control' }, annotations: { 'kubernetes.io/config.mirror': 'hash' } }),
+    );
     await agent.start(
       await pipelineTo('nginx', byEnv),
       await pipelineTo('control', { include: { labels: { tier: 'control' } } }),
@@ -60,7 +71,14 @@ describe("pods' output", () => {
     await expect.poll(agent.texts).toContain('after the deletion');
     write('late', '1.log', cri('2'));
     await expect.poll(agent.routed).toContain('nginx 2');
-    const labels = { host: 'h', namespace: 'shop', pod: 'pod-late', container: 'app', image: 'app:1', stream: 'stdout' };
+    const labels = {
+      host: 'h',
+      namespace: 'shop',
+      pod: 'pod-late',
+      container: 'app',
+      image: 'app:1',
+      stream: 'stdout',
+    };
     expect(agent.registry.records.filter(({ topic }) => topic === 'nginx')).toMatchObject([{ labels }, { labels }]);
   });
 
@@ -82,7 +100,10 @@ describe("pods' output", () => {
 
   test('of a pod that was deleted while the agent was down goes on in its topic; an unknown pod goes by its path', async () => {
     const { api, agent, write } = await withNode(100);
-    const pipelines = [await pipelineTo('nginx', byEnv), await pipelineTo('rest', { include: { namespaces: ['sh*'] } })];
+    const pipelines = [
+      await pipelineTo('nginx', byEnv),
+      await pipelineTo('rest', { include: { namespaces: ['sh*'] } }),
+    ];
     api.put(podOf('a', nginxEnv));
     write('a', '0.log', cri('1'));
     await agent.start(...pipelines);
@@ -100,7 +121,9 @@ describe("pods' output", () => {
     const { agent, write } = await withNode(0, false);
     write('a', '0.log', cri('perhaps secret'));
     await agent.start(await pipelineTo('all', { exclude: { labels: { secret: 'true' } } }));
-    await expect.poll(() => agent.collector.problems()).toEqual([expect.stringContaining('shop/pod-a/app: pipeline all')]);
+    await expect
+      .poll(() => agent.collector.problems())
+      .toEqual([expect.stringContaining('shop/pod-a/app: pipeline all')]);
     expect(agent.registry.losses).toMatchObject([{ cause: 'unreadable', labels: { pod: 'pod-a' } }]);
     expect(agent.registry.sources).toEqual([]);
   });
@@ -147,7 +170,10 @@ describe("pods' output", () => {
     write('a', '3.log', cri('3'));
     await agent.start(pipeline);
     await expect.poll(agent.texts).toEqual(['0', '3']);
-    expect(agent.registry.losses).toMatchObject([{ file: first }, { detail: expect.stringContaining('number 3') as string }]);
+    expect(agent.registry.losses).toMatchObject([
+      { file: first },
+      { detail: expect.stringContaining('number 3') as string },
+    ]);
   });
 
   test("behind a link to Docker's log is read to the end of the old file when that rotates (report 14)", async () => {

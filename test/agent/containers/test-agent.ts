@@ -20,7 +20,12 @@ export async function pipelineTo(
   { mayRead = () => true, ...more }: { mayRead?: (what: string) => boolean; multiline?: unknown } = {},
 ): Promise<ContainersPipeline> {
   const pipeline = parsePipeline({ name: topic, topic, containers, ...more });
-  return { ...pipeline, source: pipeline.source as ContainersSource, processor: await loadProcessor(pipeline), mayRead };
+  return {
+    ...pipeline,
+    source: pipeline.source as ContainersSource,
+    processor: await loadProcessor(pipeline),
+    mayRead,
+  };
 }
 
 export const temporaryHost = async (): Promise<string> => realpath(await temporaryDirectory());
@@ -61,8 +66,10 @@ export class TestAgent {
   readonly routed = (): string[] => this.registry.records.map(({ topic, text }) => `${topic} ${text}`).sort();
   readonly texts = (): string[] => this.registry.texts();
   /** The sources of containers that have a checkpoint. */
-  readonly remembered = (): string[] => [...this.registry.checkpoints.keys()].filter((id) => id !== 'containers:docker');
-  readonly unreadBytes = (): number => this.registry.sources.reduce((sum, source) => sum + source.status().unreadBytes, 0);
+  readonly remembered = (): string[] =>
+    [...this.registry.checkpoints.keys()].filter((id) => id !== 'containers:docker');
+  readonly unreadBytes = (): number =>
+    this.registry.sources.reduce((sum, source) => sum + source.status().unreadBytes, 0);
 }
 
 export async function withEngine(listEveryMs = 100): Promise<{ host: string; engine: MockEngine; agent: TestAgent }> {
