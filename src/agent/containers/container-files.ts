@@ -32,6 +32,7 @@ interface View {
 
 const { O_RDONLY, O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK } = constants;
 const linksMax = 40;
+const directoriesMax = 1000;
 
 const failure = (code: string, message: string): Error => Object.assign(new Error(message), { code });
 const absent = (at: string): Error => failure('ENOENT', `there is no ${at} in the container`);
@@ -44,6 +45,7 @@ export class ContainerFiles implements FileSystem {
   /** The container has been removed: what cannot be reached now is gone. */
   isRemoved = false;
   readonly #hostRoot: string;
+  readonly #realDirectories = new Map<string, string>();
   #view: View = { layers: [], mounts: [], root: undefined, calls: new Set() };
 
   constructor(hostRoot: string) {
@@ -86,8 +88,20 @@ export class ContainerFiles implements FileSystem {
     return { hostPath: path.join(mount.source, path.relative(mount.destination, at)), isOfHost: mount.isOfHost };
   }
 
+  /** The path with the links above its last name resolved, as `realpath` has last found them. */
+  inRealDirectory(at: string): string {
+    return path.join(this.#realDirectories.get(path.dirname(at)) ?? path.dirname(at), path.basename(at));
+  }
+
   realpath(at: string): Promise<string> {
-    return this.#call((view) => this.#resolve(view, at));
+    return this.#call(async (view) => {
+      const real = await this.#resolve(view, at);
+      const directory = path.dirname(at);
+      if (this.#realDirectories.size >= directoriesMax) this.#realDirectories.clear();
+      if (real === at) this.#realDirectories.delete(directory);
+      else this.#realDirectories.set(directory, await this.#resolve(view, directory));
+      return real;
+    });
   }
 
   readlink(at: string): Promise<string> {

@@ -131,7 +131,7 @@ export class InnerFiles {
   #add(source: Source, topic: string): SourceHandle {
     const { registry, claims, hostRoot } = this.#parts;
     const file = source.id.slice(this.#prefix.length);
-    const hostPath = this.#files.mounted(file)?.hostPath;
+    const hostPath = this.#files.mounted(this.#files.inRealDirectory(file))?.hostPath;
     const id = hostPath === undefined ? source.id : mountedFilePrefix + hostPath;
     if (claims.has(id)) {
       this.#yielded.add(id);
