@@ -12,6 +12,7 @@ import type { AgentSettings } from './config/settings.js';
 import type { Configuration } from './config/configuration.js';
 import { Delivery } from './delivery/delivery.js';
 import { serverOf } from './delivery/server.js';
+import type { DeliveryStatus } from './delivery/status.js';
 import { keepIdentity, loadIdentity } from './identity.js';
 import { RunningPipelines } from './running-pipelines.js';
 import { StatusSocket } from './status/status-socket.js';
@@ -129,7 +130,7 @@ class Agent {
       ...about,
       pipelines: pipelines.status(),
       problems: [...this.#problems(), ...collectors.problems()],
-      ...delivery.status(),
+      ...withoutBookkeeping(delivery.status()),
     });
     this.#status = status;
     if (settings.metrics !== undefined) {
@@ -234,4 +235,9 @@ class Agent {
     if (!this.#status) throw new Error('the agent is starting');
     return { ...this.#status(), server: { address, problem } };
   }
+}
+
+/** A collector keeps state of its own on the server through sources that have no labels and no records. */
+function withoutBookkeeping(status: DeliveryStatus): DeliveryStatus {
+  return { ...status, sources: status.sources.filter(({ labels }) => Object.keys(labels).length > 0) };
 }

@@ -177,6 +177,7 @@ pipelines:
 
 test.each([
   [[], /nothing to collect/],
+  [['stauts'], /did you mean status/],
   [['a.log'], /a.log needs a topic/],
   [['--topic', 'a'], /--topic needs files/],
   [['--topic', 'a b', 'a.log'], /--topic: is not the name of a topic/],

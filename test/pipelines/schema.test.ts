@@ -6,9 +6,9 @@ const { files: _, ...named } = base;
 const place = { directory: '/etc/a[1]', home: '/home/me' };
 
 test('short forms mean the same as long ones', () => {
-  const short = parsePipeline({ ...base, labels: { b: '2', a: 1 }, multiline: 'Java', parser: 'nginx', time: 'msec' });
+  const short = parsePipeline({ ...base, labels: { b: '2', a: 1 }, multiline: 'Java', parser: 'nginx', time: 'time_local' });
   const long = parsePipeline({
-    time: { field: 'msec' },
+    time: { field: 'time_local' },
     parser: { nginx: 'combined' },
     multiline: { timeout: '1000ms', preset: 'java' },
     labels: { a: '1', b: '2' },
@@ -21,7 +21,7 @@ test('short forms mean the same as long ones', () => {
     source: { type: 'files', paths: ['/var/log/*.log'], exclude: [], start: 'beginning' },
     multiline: { preset: 'java', timeoutMs: 1000 },
     parser: { type: 'nginx', format: 'combined' },
-    time: { field: 'msec' },
+    time: { field: 'time_local' },
   });
   expect(canonicalJson(long)).toBe(canonicalJson(short));
   expect(canonicalJson(parsePipeline({ ...base, topic: 'other' }))).not.toBe(canonicalJson(parsePipeline(base)));

@@ -7,6 +7,7 @@ import { Configuration } from '../../agent/config/configuration.js';
 import { readSettings } from '../../agent/config/settings.js';
 import type { AgentSettings } from '../../agent/config/settings.js';
 import { isLogboomError } from '../../base/errors.js';
+import { nearestName } from '../../config/suggest.js';
 import { Field, FieldError } from '../../pipelines/field.js';
 import { escapeGlob } from '../../pipelines/values.js';
 import type { CommonOptions } from '../common/context.js';
@@ -127,6 +128,8 @@ function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string 
     if (unused) throw new UsageError(`--${unused} needs files: give a glob, such as '/var/log/app/*.log'`);
     if (!containers) return [];
   }
+  const meant = topic === undefined ? nearestName(globs[0] ?? '', ['status', 'list']) : undefined;
+  if (meant !== undefined) throw new UsageError(`unknown command ${globs[0]}; did you mean ${meant}?`);
   if (topic === undefined) throw new UsageError(`${globs[0] ?? '--containers'} needs a topic: give --topic NAME`);
   const multiline = /^(java|python|go)?$/i.test(flags.multiline ?? '') ? flags.multiline : { start: flags.multiline };
   const files = { paths: globs.map(globOf), exclude, encoding };
