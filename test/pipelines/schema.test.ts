@@ -6,7 +6,13 @@ const { files: _, ...named } = base;
 const place = { directory: '/etc/a[1]', home: '/home/me' };
 
 test('short forms mean the same as long ones', () => {
-  const short = parsePipeline({ ...base, labels: { b: '2', a: 1 }, multiline: 'Java', parser: 'nginx', time: 'time_local' });
+  const short = parsePipeline({
+    ...base,
+    labels: { b: '2', a: 1 },
+    multiline: 'Java',
+    parser: 'nginx',
+    time: 'time_local',
+  });
   const long = parsePipeline({
     time: { field: 'time_local' },
     parser: { nginx: 'combined' },

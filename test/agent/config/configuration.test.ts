@@ -32,10 +32,17 @@ test('the example loads, however it was saved', async () => {
   expect(await load(text.replaceAll(/^ +/gm, (indent) => '\u00a0'.repeat(indent.length)))).toEqual(settings);
 });
 
-test('the configuration in docs/agent.md loads', async () => {
-  const [, text = ''] = /```yaml\n(.*?)```/s.exec(await readFile(path.join(root, 'docs/agent.md'), 'utf8')) ?? [];
-  expect((await load(text)).pipelines).toHaveLength(1);
-});
+test.each(['agent', 'agent-files', 'agent-containers', 'agent-listeners'])(
+  'the configurations in docs/%s.md load',
+  async (page) => {
+    const text = await readFile(path.join(root, 'docs', `${page}.md`), 'utf8');
+    const blocks = [...text.matchAll(/```yaml\n(.*?)```/gs)]
+      .map(([, block = '']) => block)
+      .filter((block) => /^pipelines:/m.test(block));
+    expect(blocks).not.toEqual([]);
+    for (const block of blocks) expect((await load(block)).pipelines).not.toEqual([]);
+  },
+);
 
 test('numbers and words in labels stay as they are written', async () => {
   const { labels } = await load('group: g\nlabels: {version: 1.10, rack: 007, canary: True, id: 12345678901234567890}');
