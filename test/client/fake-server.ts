@@ -16,7 +16,13 @@ import { encodeStatus, statusTrailer } from '../../src/proto/status.js';
 
 const protoDirectory = path.join(import.meta.dirname, '..', '..', 'proto');
 export const definition = loadSync(
-  ['logboom/v1/streams.proto', 'logboom/v1/topics.proto', 'logboom/v1/query.proto', 'logboom/v1/cluster.proto'],
+  [
+    'logboom/v1/streams.proto',
+    'logboom/v1/topics.proto',
+    'logboom/v1/query.proto',
+    'logboom/v1/agents.proto',
+    'logboom/v1/cluster.proto',
+  ],
   {
     includeDirs: [protoDirectory],
     keepCase: false,
