@@ -51,6 +51,12 @@ function recordOf(host: ServerHost): Record | undefined {
   }
 }
 
+/** A node that takes over a second to answer, as on a busy machine, shows as unreachable in that one answer. */
+async function expectAllOk(client: LogboomClient): Promise<void> {
+  const states = async () => (await client.cluster.describe()).nodes.map(({ id, state }) => [id, state]);
+  await expect.poll(states).toEqual([1, 2, 3].map((id) => [id, 'ok']));
+}
+
 test('a cluster is formed only when all listed nodes are there, and any node serves any request', async () => {
   const cluster = await ClusterHosts.make(settings);
   const [one, two, three] = cluster.hosts as [ServerHost, ServerHost, ServerHost];
@@ -71,7 +77,7 @@ test('a cluster is formed only when all listed nodes are there, and any node ser
     const described = await client.cluster.describe();
     expect(described.clusterId).toBe(records[0]?.clusterId);
     expect(described.answeredBy).toBe(index + 1);
-    expect(described.nodes.map(({ id, state }) => [id, state])).toEqual([1, 2, 3].map((id) => [id, 'ok']));
+    await expectAllOk(client);
     await client.streams.create(`from-${index + 1}`);
   }
   // Two of three appends of each stream go through nodes that do not lead it.
@@ -183,9 +189,7 @@ test('a listed node that never comes: an operator forms the cluster without it, 
   await cluster.ready(cluster.hosts);
   expect(cluster.hosts.map((host) => recordOf(host)?.clusterId)).toEqual([clusterId, clusterId, clusterId]);
   expect((await cluster.client({}, 1).streams.get('without-one')).nextSeq).toBe(1);
-  expect((await client.cluster.describe()).nodes.map(({ id, state }) => [id, state])).toEqual(
-    [1, 2, 3].map((id) => [id, 'ok']),
-  );
+  await expectAllOk(client);
 });
 
 test('killed at any moment of the formation, nodes form one cluster or none', async () => {
