@@ -138,7 +138,7 @@ export const listenerSettings = {
   },
   newTopics: {
     right: oneOf(['append', 'admin'], {
-      default: 'append',
+      default: 'admin',
       description: 'The right on its name that a sender or agent needs to have a missing topic created automatically.',
     }),
     shards: integer({

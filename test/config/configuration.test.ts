@@ -68,7 +68,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'lumberjack.tokenFile': ['/etc/lumberjack.token', '/etc/lumberjack.token'],
   'otlp.grpc': ['true', true],
   'ingest.topic': ['all', 'all'],
-  'newTopics.right': ['admin', 'admin'],
+  'newTopics.right': ['append', 'append'],
   'newTopics.shards': ['4', 4],
   'newTopics.retentionAgeMs': ['1h', 3_600_000],
   'newTopics.retentionBytes': ['1GiB', 2 ** 30],

@@ -32,7 +32,9 @@ export class NewTopics {
     } catch (error) {
       if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     }
-    if (!context.caller.mayOn(name, [this.#settings.right, 'admin'])) throw mayNotCreate(name, 'newTopics.right');
+    // The ledger is one topic of bounded size, and no loss should go unrecorded for lack of it.
+    const right = name === ledgerTopic ? 'append' : this.#settings.right;
+    if (!context.caller.mayOn(name, [right, 'admin'])) throw mayNotCreate(name, 'newTopics.right');
     const { shards, retentionAgeMs, retentionBytes } = name === ledgerTopic ? ledger : this.#settings;
     const config = { retentionAgeMs, retentionBytes, indexDisabled: false };
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {

@@ -63,7 +63,8 @@ test('the token that `token create` makes for agents lets them do their work, an
   expect((await runHere(['token', 'list', tokens])).text).toContain(
     'append on web-*, logboom.losses; be an agent of web, web-*',
   );
-  const flags = [`--security-tokens-file=${tokens}`, '--new-topics-shards=3', '--new-topics-retention-age-ms=1h'];
+  const newTopics = ['--new-topics-right=append', '--new-topics-shards=3', '--new-topics-retention-age-ms=1h'];
+  const flags = [`--security-tokens-file=${tokens}`, ...newTopics];
   const { node, stop } = await startTestNode({ flags });
   const client = clientOf(node.addresses.grpc, token);
   expect(await client.topics.ensure('web-1')).toMatchObject({
@@ -95,14 +96,15 @@ test('the token that `token create` makes for agents lets them do their work, an
   });
 });
 
-test('with newTopics.right admin, a token that may only append finds topics and creates none', async () => {
+test('by default, a token that may only append finds topics and creates none but the ledger', async () => {
   const tokenOf = (right: 'append' | 'admin') => ({ token: right, grants: [{ streams: '*', rights: [right] }] });
   const tokens = { append: tokenOf('append'), admin: tokenOf('admin') };
-  const { node } = await startSecuredNode(tokens, ['--new-topics-right=admin']);
+  const { node } = await startSecuredNode(tokens);
   const { topics } = clientOf(node.addresses.grpc, 'append');
   await expect(topics.ensure('web')).rejects.toThrow(/right admin \(newTopics.right\).*`logboom topic create web`/);
   await clientOf(node.addresses.grpc, 'admin').topics.ensure('web');
   expect(await topics.ensure('web')).toMatchObject({ created: false });
+  expect(await topics.ensure(ledgerTopic)).toMatchObject({ created: true });
 });
 
 test('a sender creates a topic of one shard while the feature level allows no more', async () => {
