@@ -31,6 +31,8 @@ const integration = ['test/{integration,released}/**/*.test.ts'];
 const long = ['test/integration/**/*.long.test.ts'];
 /** Apart from the other long tests, because in the soak it alone takes as long as they do. */
 const steps = ['test/integration/snapshots/snapshot-steps.long.test.ts'];
+/** Also a part of the soak of its own. */
+const agent = ['test/integration/agent/agent-faults.long.test.ts'];
 const thirdParty = ['test/integration/third-party/*.test.ts'];
 /** Only in the soak: the program takes minutes to build. */
 const collector = ['test/integration/third-party/otel-collector.test.ts'];
@@ -70,8 +72,9 @@ export default defineConfig({
       project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
       project('mocked', mocked, sameAsInCi),
       project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
-      project('long', long, [...steps, ...sameAsInCi], bundled),
+      project('long', long, [...steps, ...agent, ...sameAsInCi], bundled),
       project('steps', steps, [], bundled),
+      project('agent', agent, [], bundled),
       project('third-party', thirdParty, [...collector, ...sameAsInCi], bundled),
       project('collector', collector, [], bundled),
       project('upgrade', upgrade, []),

@@ -7,9 +7,10 @@
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
-//                   ripgrep, victoria-logs, containers or faults
+//                   nginx, ripgrep, victoria-logs, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
+import { nginx, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
@@ -21,7 +22,6 @@ import * as pythonSenders from './services/python-senders.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as ripgrep from './services/ripgrep.mjs';
 import * as s3Server from './services/s3-server.mjs';
-import { rsyslog, syslogNg } from './services/syslog-daemons.mjs';
 import * as victoriaLogs from './services/victoria-logs.mjs';
 
 const services = new Map([
@@ -37,6 +37,7 @@ const services = new Map([
   ['ripgrep', ripgrep],
   ['rsyslog', rsyslog],
   ['syslogng', syslogNg],
+  ['nginx', nginx],
   ['lumber', goLumber],
   ['containers', containerEngine],
   ['faults', faultTools],

@@ -78,8 +78,14 @@ const parts = {
       'rsyslog',
       'syslogng',
       'lumber',
+      'nginx',
     ],
     commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
+  },
+  agent: {
+    about: 'the agent on 1,000 files that rotate, with kills, reloads and a lost state directory',
+    lane: 'rest',
+    commands: [`${fullRounds} --project agent`],
   },
   collector: {
     about: 'the OpenTelemetry Collector sends a file while the leader is killed',

@@ -36,7 +36,7 @@ export function makePayloads(): Payloads {
   };
 }
 
-function readText(): { readonly source: string; readonly bytes: Buffer } {
+export function readText(): { readonly source: string; readonly bytes: Buffer } {
   if (existsSync(logDirectory)) {
     const files = readdirSync(logDirectory).filter((name) => name.endsWith('.log'));
     const bytes = Buffer.concat(files.map((name) => readFileSync(path.join(logDirectory, name))));

@@ -1,5 +1,5 @@
-// rsyslog and syslog-ng from Debian's packages. They are unpacked into the cache, not installed: the two packages exclude each
-// other, and either would become the system's log service.
+// rsyslog, syslog-ng and nginx from Debian's packages. They are unpacked into the cache, not installed: each would become a
+// service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -7,7 +7,7 @@ import { cache } from './cache.mjs';
 import { cachedProgram } from './cached-program.mjs';
 
 /** The program is a script that runs `command` with the unpacked libraries; `$root` is their directory. */
-function unpackedDaemon(name, packages, command) {
+function unpackedDaemon(name, what, packages, command) {
   const program = cachedProgram(name, 'debian', (run, directory) => {
     // A fresh machine has no package lists yet. One that may not update them can have good ones.
     spawnSync('apt-get', ['update', '-qq'], { stdio: 'ignore', timeout: 120_000 });
@@ -31,17 +31,21 @@ function unpackedDaemon(name, packages, command) {
     writeFileSync(script, `${lines.join('\n')}\n`, { mode: 0o755 });
     return script;
   });
-  return { name, consequence: `syslog is not tested with ${name}`, ...program };
+  return { name, consequence: `${what} is not tested with ${name}`, ...program };
 }
 
 export const rsyslog = unpackedDaemon(
   'rsyslog',
+  'syslog',
   ['rsyslog', 'rsyslog-openssl'],
   '"$root/usr/sbin/rsyslogd" -M "$root/usr/lib/$lib/rsyslog"',
 );
 
 export const syslogNg = unpackedDaemon(
   'syslog-ng',
+  'syslog',
   ['syslog-ng-core'],
   '"$root/usr/sbin/syslog-ng" --module-path="$(echo "$root"/usr/lib/syslog-ng/[0-9]*)"',
 );
+
+export const nginx = unpackedDaemon('nginx', 'the agent', ['nginx'], '"$root/usr/sbin/nginx"');
