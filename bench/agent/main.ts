@@ -106,7 +106,10 @@ async function throughput(input: Input, { pid, logs, stored }: Run): Promise<Fig
   const value = bytes / 1e6 / (cpuSecondsOf(pid) - cpuBefore);
   const perSecond = bytes / 1000 / (performance.now() - startedMs);
   const memory = megabytes(peakResidentBytesOf(pid));
-  return { value, text: `${value.toFixed(1)} MB a CPU second, ${perSecond.toFixed(1)} MB/s, at most ${memory} resident` };
+  return {
+    value,
+    text: `${value.toFixed(1)} MB a CPU second, ${perSecond.toFixed(1)} MB/s, at most ${memory} resident`,
+  };
 }
 
 /** Peak memory while a file grows by 10 MB/s. */
@@ -142,7 +145,11 @@ const own = logboomAgent(values.profile === undefined ? [] : ['--cpu-prof', `--c
 const peer = values['no-peer'] ? undefined : collector();
 
 /** Answers the ratio of Logboom's figure to the Collector's. */
-async function compare(title: string, input: Input, measure: (run: Run) => Promise<Figure>): Promise<number | undefined> {
+async function compare(
+  title: string,
+  input: Input,
+  measure: (run: Run) => Promise<Figure>,
+): Promise<number | undefined> {
   console.log(title);
   const ours = await withAgent(own, input, measure);
   console.log(`  Logboom    ${ours.text}`);

@@ -226,6 +226,7 @@ export class Tracker {
       if (!placed.has(generation) && !predecessors.has(generation)) this.#lose(generation, added);
     this.generations = this.generations.filter((generation) => placed.has(generation) || !predecessors.has(generation));
     this.generations.push(...added);
+    this.#putUnreadLast(placed.keys(), added);
     for (const entry of unreadable)
       if (this.#isHistory(entry))
         this.generations.push(
@@ -238,6 +239,23 @@ export class Tracker {
     this.#forget();
     for (const source of this.#sources) this.#seenSources.add(source);
     return true;
+  }
+
+  /**
+   * An empty live file is known by its inode alone, so it may have been filled, copied and truncated since. What it holds now is
+   * newer than those copies. It also gets a new id, because ids give the order of saved generations.
+   */
+  #putUnreadLast(known: Iterable<Generation>, added: readonly Generation[]): void {
+    for (const generation of known) {
+      const { id, source, state, position } = generation.record;
+      const isOlder = ({ record }: Generation): boolean =>
+        record.source === source && record.state === 'rotated' && record.copyOf === undefined;
+      if (state !== 'live' || position.offset > 0 || !added.some(isOlder)) continue;
+      const newId = this.#nextId++;
+      for (const { record } of this.generations) if (record.copyOf === id) Object.assign(record, { copyOf: newId });
+      Object.assign(generation.record, { id: newId });
+      this.generations = [...this.generations.filter((other) => other !== generation), generation];
+    }
   }
 
   /** Finished generations whose files have not changed. */

@@ -248,3 +248,24 @@ test('a reload repeated lines after an inode had been used again', async () => {
   append('app.log', 'three\n');
   expect(await drained()).toEqual(['one', 'two', 'three']);
 });
+
+test('copies made by copytruncate were read out of order, when the file had last been seen empty', async () => {
+  const { at, write, start, stop, stored, registry, until, openFiles } = await scene();
+  const copyTruncate = (day: number, next: string): void => {
+    fs.copyFileSync(at('app.log'), at(`app.log-2024010${day}`));
+    write('app.log', next);
+  };
+  write('app.log', '');
+  await start();
+  await until(() => registry.checkpoints.has(`file:${at('app.log')}`)).toBe(true);
+  await stop();
+  write('app.log', 'one\n');
+  copyTruncate(1, 'two\n');
+  await registry.pause();
+  await start();
+  await registry.idle();
+  copyTruncate(2, 'three\n');
+  await until(openFiles).toContain('app.log-20240102');
+  registry.resume();
+  await stored('one', 'two', 'three');
+});

@@ -67,13 +67,16 @@ class Machine {
 
   /** Checks the records that were stored since the last call. */
   async check(): Promise<void> {
+    const faults: string[] = [];
     for (const record of await recordsOf(this.#client, topic, this.records)) {
       const { file = '', version } = fieldsOf(record);
       const log = this.#byPath.get(file) ?? expect.unreachable(`${record.text} has the label file=${file}`);
-      log.check(record.text);
+      const fault = log.check(record.text);
+      if (fault !== undefined) faults.push(fault);
       this.#storedVersion = Number(version);
       this.records += 1;
     }
+    if (faults.length > 0) throw new Error(faults.slice(0, 10).join('\n'));
   }
 
   /** Waits until the agent runs its latest configuration, and has stored a line that is written now. */
@@ -139,7 +142,10 @@ const stateFilesOf = ({ stateDirectory }: AgentProcess): string[] =>
 /** What a power loss leaves of files that were not synced: nothing, a part, or zeros. */
 function damage(file: string, random: SeededRandom): void {
   const bytes = fs.readFileSync(file);
-  fs.writeFileSync(file, random.pick([Buffer.alloc(0), bytes.subarray(0, bytes.length / 2), Buffer.alloc(bytes.length)]));
+  fs.writeFileSync(
+    file,
+    random.pick([Buffer.alloc(0), bytes.subarray(0, bytes.length / 2), Buffer.alloc(bytes.length)]),
+  );
 }
 
 test('every line is stored once and in order, or is in the ledger', { timeout: 30 * 60_000 }, async () => {
@@ -174,7 +180,11 @@ test('every line is stored once and in order, or is in the ledger', { timeout: 3
     'power loss': async () => {
       await cluster.killAll();
       const unsynced = (file: string): boolean => !path.basename(file).startsWith('ledger');
-      await restart('SIGKILL', () => stateFilesOf(agent).filter(unsynced).forEach((file) => damage(file, random)));
+      await restart('SIGKILL', () =>
+        stateFilesOf(agent)
+          .filter(unsynced)
+          .forEach((file) => damage(file, random)),
+      );
       await machine.work();
       await cluster.start();
     },
@@ -204,13 +214,17 @@ test('every line is stored once and in order, or is in the ledger', { timeout: 3
       await fault();
       await machine.work();
       await machine.progress();
+      if (isSoak) console.log(`round ${round}, ${name}: ${machine.records} records stored`);
     }
     await sendLedger();
     const gaps = machine.logs.flatMap((log) => log.gaps).length;
-    if (isSoak) console.log(`round ${round}: ${machine.records} records stored, ${gaps} gaps in the ledger`);
+    if (isSoak) console.log(`round ${round}: ${gaps} gaps in the ledger`);
   }
   expect(await agent.stop('SIGTERM')).toBe(0);
   await machine.check();
   expect(machine.logs.filter((log) => log.stored !== log.written).map((log) => log.describe())).toEqual([]);
-  expect(machine.logs.flatMap((log) => log.gaps).length, 'gaps, without which the ledger is not tested').toBeGreaterThan(0);
+  expect(
+    machine.logs.flatMap((log) => log.gaps).length,
+    'gaps, without which the ledger is not tested',
+  ).toBeGreaterThan(0);
 });

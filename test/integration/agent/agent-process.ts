@@ -12,6 +12,8 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import type { ChildProcess } from 'node:child_process';
 import type { LogboomClient, LogRecord } from '../../../src/client/index.js';
 
+const tellAfterMs = 30_000;
+
 export class AgentProcess {
   /** Of all its runs. */
   log = '';
@@ -57,10 +59,14 @@ export class AgentProcess {
   /** Waits until nothing is missing. Fails at once when the agent ends by itself, or when `missing` throws. */
   async until(missing: () => Promise<string | false> | string | false): Promise<void> {
     const untilMs = performance.now() + patienceMs;
+    let tellAtMs = performance.now() + tellAfterMs;
     for (let what; (what = await missing()) !== false; await pause(50)) {
       const { exitCode = null, signalCode = null } = this.#run?.child ?? {};
       if ((exitCode ?? signalCode) !== null) throw new Error(`the agent has ended with ${exitCode ?? signalCode}`);
       if (performance.now() > untilMs) throw new Error(`still missing: ${what}`);
+      if (performance.now() < tellAtMs) continue;
+      tellAtMs += tellAfterMs;
+      console.warn(`waiting for ${what}`);
     }
   }
 }

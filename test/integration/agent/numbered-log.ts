@@ -103,26 +103,27 @@ export class NumberedLog {
     this.#firstOfFile = this.written;
   }
 
-  /** Takes the next stored record. @throws Error when it is repeated, changed or split, or follows a needless gap */
-  check(record: string): void {
+  /** Takes the next stored record. Answers what is wrong, if it is repeated, changed or split, or follows a needless gap. */
+  check(record: string): string | undefined {
     const first = Number.parseInt(record);
     const end = first + record.split('\n').length;
-    const fail = (what: string): never => {
-      throw new Error(`${this.describe()}: ${JSON.stringify(record.slice(0, 200))} ${what}`);
-    };
-    if (first < this.stored) fail('is repeated or out of order');
-    if (`${record}\n` !== this.#text(first, end)) fail('was never written');
-    if (this.#isMultiline && (first % 3 !== 0 || end - first > 3)) fail('is not one record');
-    if (first > this.stored) {
-      const gap = { first: this.stored, end: first };
-      if (!this.destroyed.some((range) => range.first <= gap.first && gap.end <= range.end)) fail('follows a gap');
-      this.gaps.push(gap);
-    }
+    const fault = this.#faultOf(record, { first, end });
+    const message = fault && `${JSON.stringify(record.slice(0, 200))} ${fault}: ${this.describe()}`;
+    if (first > this.stored) this.gaps.push({ first: this.stored, end: first });
     this.stored = end;
+    return message;
   }
 
   describe(): string {
     return `${this.#name} (${this.rotation}; ${this.stored} of ${this.written} lines stored; ${this.history.slice(-12).join(', ')})`;
+  }
+
+  #faultOf(record: string, { first, end }: Range): string | undefined {
+    if (first < this.stored) return 'is repeated or out of order';
+    if (`${record}\n` !== this.#text(first, end)) return 'was never written';
+    if (this.#isMultiline && (first % 3 !== 0 || end - first > 3)) return 'is not one record';
+    const destroyed = this.destroyed.find((range) => range.first <= this.stored && this.stored < range.end);
+    return first > (destroyed?.end ?? this.stored) ? 'follows a gap' : undefined;
   }
 
   #text(first: number, end: number): string {
