@@ -16,13 +16,14 @@ export function splitCsv(
   end: number,
   delimiter: number,
   keys: readonly FieldKey[],
+  skipsSpaces: boolean,
   fields: Fields,
 ): string | undefined {
   for (let at = start, cell = 0; at <= end; at += 1, cell += 1) {
     const key = keys[cell] ?? unnamed;
     const opening = skipSpaces(bytes, at, end, delimiter);
     if (opening === end || bytes[opening] !== quote) {
-      const cellStart = at;
+      const cellStart = skipsSpaces ? opening : at;
       while (at < end && bytes[at] !== delimiter) at += 1;
       fields.add(key, bytes, cellStart, at);
       continue;

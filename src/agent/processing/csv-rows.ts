@@ -39,12 +39,17 @@ export class CsvRows implements Joiner {
   #keys: readonly FieldKey[] | undefined;
   /** As it was written. */
   #header: Buffer | undefined;
+  /** Columns up to the last that has a name. Spreadsheets fill rows up with empty cells. */
+  #namedCount: number;
+  /** The header has a space behind each delimiter, so one in a row is no part of its cell. */
+  #isSpaced = false;
 
   constructor(writer: RecordWriter, options: CsvOptions, isContainer: boolean) {
     this.#writer = writer;
     this.#options = options;
     this.#isContainer = isContainer;
     this.#keys = options.columns;
+    this.#namedCount = options.columns?.length ?? 0;
     this.#delimiters = this.#possibleDelimiters();
   }
 
@@ -53,7 +58,7 @@ export class CsvRows implements Joiner {
   }
 
   get needsHeader(): boolean {
-    return this.#keys === undefined || (this.#phase & mayBeTitle) !== 0;
+    return !this.#row.isOpen && (this.#keys === undefined || (this.#phase & mayBeTitle) !== 0);
   }
 
   beginFile(): void {
@@ -103,11 +108,10 @@ export class CsvRows implements Joiner {
   readonly #parse: FieldParser = (bytes, start, end, fields) => {
     const keys = this.#keys;
     if (keys === undefined) return "the file's header was not read; name the columns";
-    let problem = splitCsv(bytes, start, end, this.#delimiters[0] as number, keys, fields);
-    // Spreadsheets fill rows up with empty cells.
-    while (fields.count > keys.length && fields.starts[fields.count - 1] === fields.ends[fields.count - 1])
+    let problem = splitCsv(bytes, start, end, this.#delimiters[0] as number, keys, this.#isSpaced, fields);
+    while (fields.count > this.#namedCount && fields.starts[fields.count - 1] === fields.ends[fields.count - 1])
       fields.count -= 1;
-    if (fields.count !== keys.length)
+    if (fields.count < this.#namedCount || fields.count > keys.length)
       problem ??= `the row has ${plural(fields.count, 'cell')} for ${plural(keys.length, 'column')}`;
     if (problem === undefined) return undefined;
     fields.clear();
@@ -150,19 +154,20 @@ export class CsvRows implements Joiner {
       this.#setHeader(line, delimiter);
       return 'header';
     }
+    const isFirst = (this.#phase & awaitsHeader) !== 0;
     const hasValues = filled.some((name) => /^[-+]?\d[\d\s.,:/TZ+-]*$/.test(name));
     const fitsKnown = names.length === known.length && delimiter === this.#delimiters[0];
-    const sharesNames = filled.some((name) => known.includes(name));
     // After copytruncate a program goes on without a new header.
-    const isRow = this.#phase & awaitsHeader ? fitsKnown && hasValues : filled.length < 2 || hasValues;
-    if (isRow) {
-      if (this.#phase & awaitsHeader || hasValues) this.#phase = 0;
+    if (isFirst ? fitsKnown && hasValues : filled.length < 2 || hasValues) {
+      if (hasValues) this.#phase = 0;
       return 'row';
     }
-    const isDoubtful = hasValues || (fitsKnown && !sharesNames && (this.#phase & awaitsHeader) !== 0);
+    const isUnlikeKnown = 2 * filled.filter((name) => known.includes(name)).length < filled.length;
     this.#setHeader(line, delimiter);
     this.#phase = filled.length < 2 ? mayBeTitle : 0;
-    return filled.length < 2 ? 'title' : isDoubtful ? 'doubtful' : 'header';
+    // What seemed to be a title may have been the header of a single column, and this line a row of it.
+    if (filled.length < 2 || !isFirst) return 'title';
+    return hasValues || (fitsKnown && isUnlikeKnown) ? 'doubtful' : 'header';
   }
 
   /** At the delimiter that gives as many cells as there are named columns, or else the most. */
@@ -175,7 +180,11 @@ export class CsvRows implements Joiner {
   #setHeader(line: Buffer, delimiter: number): void {
     this.#header = Buffer.from(line);
     this.#delimiters = [delimiter];
-    this.#keys = this.#options.columns ?? keysOf(namesOf(line, delimiter));
+    const names = namesOf(line, delimiter);
+    const [, ...others] = line.toString().split(String.fromCharCode(delimiter));
+    this.#keys = this.#options.columns ?? keysOf(names);
+    this.#namedCount = this.#options.columns?.length ?? names.findLastIndex((name) => name !== '') + 1;
+    this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
   }
 
   #possibleDelimiters(): readonly number[] {
@@ -185,7 +194,7 @@ export class CsvRows implements Joiner {
 
 function namesOf(line: Buffer, delimiter: number): string[] {
   cells.clear();
-  if (splitCsv(line, 0, line.length, delimiter, [], cells) !== undefined) return [line.toString()];
+  if (splitCsv(line, 0, line.length, delimiter, [], false, cells) !== undefined) return [line.toString()];
   return Array.from({ length: cells.count }, (_, index) => cells.text(index).trim());
 }
 

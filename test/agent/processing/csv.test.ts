@@ -62,8 +62,10 @@ test.each([
   [
     'lines above the header',
     ['\nsep=;\n# by the shop\nOrders;\n;\na;b\n1;2'],
-    [{}, {}, {}, {}, {}, { a: '1', b: '2' }],
+    [{}, {}, {}, {}, {}, {}, { a: '1', b: '2' }],
   ],
+  ['a space behind each delimiter', ['a, b\n1, x y'], [{ a: '1', b: 'x y' }]],
+  ['a delimiter at the end', ['a,b,\n1,,\n1,2,3'], [{ a: '1', b: '' }, { a: '1', b: '2', column_3: '3' }]],
   ['one column', ['name\nx\ny'], [{}, { name: 'x' }, { name: 'y' }]],
   ['missing and repeated names', [' a ,,a\n1,2,3,,'], [{ a: '1', column_2: '2', a_3: '3' }]],
   ['quotes inside and spaces around', ['a,b\n5" disk, "x,y" '], [{ a: '5" disk', b: 'x,y' }]],
@@ -97,4 +99,10 @@ test('reading that begins in the middle of a file takes no row for the header', 
   processor.readHeader(lines);
   push(processor, lines[3]!, out);
   expect([out.fields, processor.needsHeader]).toEqual([[marked('header was not read'), { a: 'z', b: 'w' }], false]);
+});
+
+test('a header is not read again over an open row, which would lose it', async () => {
+  const processor = (await loadProcessor(csv))(defaults);
+  push(processor, linesOf('1,"x')[0]!, new Collected());
+  expect(processor.needsHeader).toBe(false);
 });
