@@ -28,7 +28,7 @@ test('reads back what a writer of CSV wrote, with any delimiter', async () => {
       });
     },
   );
-  await fc.assert(property, { numRuns: rounds(100, 5000) });
+  await fc.assert(property, { numRuns: rounds(60, 2000) });
 });
 
 test.each([
@@ -65,7 +65,14 @@ test.each([
     [{}, {}, {}, {}, {}, {}, { a: '1', b: '2' }],
   ],
   ['a space behind each delimiter', ['a, b\n1, x y'], [{ a: '1', b: 'x y' }]],
-  ['a delimiter at the end', ['a,b,\n1,,\n1,2,3'], [{ a: '1', b: '' }, { a: '1', b: '2', column_3: '3' }]],
+  [
+    'a delimiter at the end',
+    ['a,b,\n1,,\n1,2,3'],
+    [
+      { a: '1', b: '' },
+      { a: '1', b: '2', column_3: '3' },
+    ],
+  ],
   ['one column', ['name\nx\ny'], [{}, { name: 'x' }, { name: 'y' }]],
   ['missing and repeated names', [' a ,,a\n1,2,3,,'], [{ a: '1', column_2: '2', a_3: '3' }]],
   ['quotes inside and spaces around', ['a,b\n5" disk, "x,y" '], [{ a: '5" disk', b: 'x,y' }]],

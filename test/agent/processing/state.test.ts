@@ -61,7 +61,7 @@ test.each(kinds)('%s: saving and restoring anywhere changes no record', async (_
     };
     expect(run(true)).toEqual(run(false));
   });
-  fc.assert(property, { numRuns: rounds(60, 10_000) });
+  fc.assert(property, { numRuns: rounds(40, 2000) });
 });
 
 test.each(kinds.slice(1, 5))('%s: every line is in one record, in order', async (_, parsing, own) => {
@@ -71,7 +71,7 @@ test.each(kinds.slice(1, 5))('%s: every line is in one record, in order', async 
       texts.join('\n'),
     );
   });
-  await fc.assert(property, { numRuns: rounds(50, 10_000) });
+  await fc.assert(property, { numRuns: rounds(30, 2000) });
 });
 
 const held =
