@@ -226,7 +226,7 @@ export class Tracker {
       if (!placed.has(generation) && !predecessors.has(generation)) this.#lose(generation, added);
     this.generations = this.generations.filter((generation) => placed.has(generation) || !predecessors.has(generation));
     this.generations.push(...added);
-    this.#putUnreadLast(placed.keys(), added);
+    this.#putLiveLast(added);
     for (const entry of unreadable)
       if (this.#isHistory(entry))
         this.generations.push(
@@ -242,15 +242,15 @@ export class Tracker {
   }
 
   /**
-   * An empty live file is known by its inode alone, so it may have been filled, copied and truncated since. What it holds now is
-   * newer than those copies. It also gets a new id, because ids give the order of saved generations.
+   * Puts a live generation that is new or unread behind the rotated ones that were just found, also by id, which gives the order of
+   * saved generations. An empty live file is known by its inode alone, so it may have been filled, copied and truncated since.
    */
-  #putUnreadLast(known: Iterable<Generation>, added: readonly Generation[]): void {
-    for (const generation of known) {
+  #putLiveLast(added: readonly Generation[]): void {
+    for (const generation of added.length > 0 ? this.generations : []) {
       const { id, source, state, position } = generation.record;
       const isOlder = ({ record }: Generation): boolean =>
         record.source === source && record.state === 'rotated' && record.copyOf === undefined;
-      if (state !== 'live' || position.offset > 0 || !added.some(isOlder)) continue;
+      if (state !== 'live' || (position.offset > 0 && !added.includes(generation)) || !added.some(isOlder)) continue;
       const newId = this.#nextId++;
       for (const { record } of this.generations) if (record.copyOf === id) Object.assign(record, { copyOf: newId });
       Object.assign(generation.record, { id: newId });

@@ -269,3 +269,26 @@ test('copies made by copytruncate were read out of order, when the file had last
   registry.resume();
   await stored('one', 'two', 'three');
 });
+
+test('after a restart a newer file was read before an older one that had been found together with it', async () => {
+  const { write, append, rename, start, stop, stored, registry, until } = await scene({ turnRecords: 1 });
+  const first = numbered('first', 200);
+  write('app.log', textOf(first.slice(0, 1)));
+  await start();
+  await stored('first 0');
+  await stop();
+  append('app.log', textOf(first.slice(1)));
+  rename('app.log', 'app.log-20240101');
+  write('app.log-20240102', 'second\n');
+  write('app.log', 'third\n');
+  const restarted = start();
+  while (registry.records.length < 2) await new Promise(setImmediate);
+  registry.stopAcknowledging();
+  await restarted;
+  await until(() => registry.records.length).toBe(first.length + 2);
+  await stop();
+  rename('app.log', 'app.log-20240103');
+  write('app.log', 'fourth\n');
+  await start();
+  await stored(...first, 'second', 'third', 'fourth');
+});
