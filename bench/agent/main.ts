@@ -40,7 +40,7 @@ interface Run {
   /** The agent reads the files in it whose names end in `.log`. */
   readonly logs: string;
   /** Waits until so many more records are stored. */
-  stored(records: number): Promise<void>;
+  readonly stored: (records: number) => Promise<void>;
 }
 
 interface Figure {
