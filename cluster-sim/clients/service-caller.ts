@@ -114,7 +114,14 @@ class ServedNode implements NodeCalls {
   async append(stream: StreamPlan, batch: Batch, conditions: AppendConditions): Promise<Appended> {
     if (this.#operation !== undefined) this.#operation.content = batch.values[0];
     const codec = batch.isCompressed ? Codec.zstd : Codec.none;
-    const setup = { connection: this.#connection, compressor: this.#compressor, codec, takesLabels: async () => true };
+    const takes = async (): Promise<boolean> => true;
+    const setup = {
+      connection: this.#connection,
+      compressor: this.#compressor,
+      codec,
+      takesLabels: takes,
+      takesCheckpoints: takes,
+    };
     const records = batch.values.map((value) => (batch.isLabelled ? { value, labels: labelsOf(value) } : { value }));
     return appendBatch(setup, stream.name, records, conditions);
   }

@@ -13,7 +13,7 @@ import { chooseShard } from './append/shard-choice.js';
 import type { ChosenShard, RecordSource, ShardLookup } from './append/shard-choice.js';
 import { TopicAppender } from './append/topic-appender.js';
 import { shardName } from '../base/shards.js';
-import { checkpointingLimits, Checkpoints } from './admin/checkpoints.js';
+import { checkpointingLimits, Checkpoints } from './append/checkpoints.js';
 import type { CheckpointWriter } from './append/checkpoint-writer.js';
 import { Cluster } from './admin/cluster.js';
 import type { Limits } from './admin/cluster.js';

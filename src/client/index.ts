@@ -8,14 +8,14 @@ export type { RecordFields, RecordInput } from './append/batch-buffer.js';
 export { TopicAppender } from './append/topic-appender.js';
 export type { TopicAppendResult, TopicRecordFields, TopicRecordInput } from './append/topic-appender.js';
 export type { ChosenShard, RecordSource } from './append/shard-choice.js';
-export type { CheckpointWriter, CheckpointWriterOptions, EncodedRecords } from './append/checkpoint-writer.js';
 export type {
+  CheckpointWriter,
+  CheckpointWriterOptions,
+  EncodedRecords,
   CheckpointingLimits,
-  CheckpointOptions,
-  Checkpoints,
   ProducerCheckpoint,
-  UpdateCheckpointOptions,
-} from './admin/checkpoints.js';
+} from './append/checkpoint-writer.js';
+export type { CheckpointOptions, Checkpoints, UpdateCheckpointOptions } from './append/checkpoints.js';
 export type { CheckpointChange, CheckpointEdit } from './wire/checkpoint-change.js';
 export type { Labels } from './append/labels.js';
 export type {

@@ -2,7 +2,7 @@ import { Codec } from '../../base/ports/compressor.js';
 import { storedZstdFrame } from '../../base/zstd-frame.js';
 import { sessionAppend } from '../../proto/hot-messages.js';
 import type { RecordBatchMessage } from '../../proto/hot-messages.js';
-import type { CheckpointingLimits, ProducerCheckpoint } from '../admin/checkpoints.js';
+import type { Limits } from '../admin/cluster.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';
 import { abortError } from '../common/retry.js';
@@ -11,6 +11,21 @@ import type { CheckpointEdit } from '../wire/checkpoint-change.js';
 import { AppendSession } from './append-session.js';
 import type { OutgoingBatch } from './append-session.js';
 import type { SessionCalls } from './session-calls.js';
+
+/** Where a producer stands, and what it has stored about that. */
+export interface ProducerCheckpoint {
+  readonly entries: Map<string, Buffer>;
+  /** Counts the changes; 0 before the first. */
+  readonly version: number;
+  /** Whether the stream knows the producer. */
+  readonly known: boolean;
+  readonly epoch: number;
+  readonly nextRecordNumber: number;
+  readonly streamEpoch: number;
+}
+
+/** Of a cluster that keeps checkpoints. */
+export type CheckpointingLimits = Limits & { readonly [Name in 'labels' | 'checkpoints']-?: NonNullable<Limits[Name]> };
 
 export interface CheckpointWriterOptions {
   /** 4 by default. */

@@ -1,28 +1,16 @@
 import { LogboomError } from '../../base/errors.js';
 import { methods } from '../../proto/methods.js';
-import { CheckpointWriter } from '../append/checkpoint-writer.js';
-import type { CheckpointWriterOptions } from '../append/checkpoint-writer.js';
-import type { SessionCalls } from '../append/session-calls.js';
+import { CheckpointWriter } from './checkpoint-writer.js';
+import type { CheckpointingLimits, CheckpointWriterOptions, ProducerCheckpoint } from './checkpoint-writer.js';
+import type { SessionCalls } from './session-calls.js';
 import { ClientError } from '../common/errors.js';
 import type { ClientCompressor } from '../common/ports.js';
 import { abortError, expectListeners } from '../common/retry.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange } from '../wire/checkpoint-change.js';
-import type { Cluster, Limits } from './cluster.js';
-import { bounds } from './streams.js';
-
-/** Where a producer stands, and what it has stored about that. */
-export interface ProducerCheckpoint {
-  readonly entries: Map<string, Buffer>;
-  /** Counts the changes; 0 before the first. */
-  readonly version: number;
-  /** Whether the stream knows the producer. */
-  readonly known: boolean;
-  readonly epoch: number;
-  readonly nextRecordNumber: number;
-  readonly streamEpoch: number;
-}
+import type { Cluster, Limits } from '../admin/cluster.js';
+import { bounds } from '../admin/streams.js';
 
 export interface CheckpointOptions extends CallOptions {
   /** Needed when the stream carries a fencing token. */
@@ -36,9 +24,6 @@ export interface UpdateCheckpointOptions extends CheckpointOptions {
   readonly producer: { readonly id: string; readonly epoch?: number; readonly firstRecordNumber: number };
   readonly checkpoint: CheckpointChange;
 }
-
-/** Of a cluster that keeps checkpoints. */
-export type CheckpointingLimits = Limits & { readonly [Name in 'labels' | 'checkpoints']-?: NonNullable<Limits[Name]> };
 
 interface CheckpointsSetup {
   readonly calls: SessionCalls;
