@@ -2,7 +2,7 @@
 
 type Read = (offset: number, length: number) => Promise<Buffer>;
 
-const blockBytes = 64 * 1024;
+const blockBytes = 256 * 1024;
 const nuls = Buffer.alloc(blockBytes);
 
 /** The length of `bytes` without the NULs at their end. */

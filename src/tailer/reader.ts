@@ -10,6 +10,8 @@ export interface LineConsumer {
   readonly isFull: boolean;
   /** When this throws, the position stays before the line. */
   take(line: LineReader, record: GenerationRecord): void;
+  /** Told of each chunk, before its lines. */
+  onChunk?(bytes: number): void;
 }
 
 export interface ReaderOptions extends LineReaderOptions {
@@ -79,6 +81,7 @@ export class GenerationReader {
         if (!(await this.#isUnchanged())) return 'stale';
         if (!chunk) break;
         this.#push(chunk);
+        consumer.onChunk?.(chunk.length);
       }
       this.#chunks = undefined;
       // A reader may wait long for the end of a line, and must not keep a whole chunk meanwhile.

@@ -148,7 +148,8 @@ export class Tracker {
   /** A cheap `scan`, for a caller who knows that only the live file was written. False when a scan is needed after all. */
   async scanGrowth(): Promise<boolean> {
     const live = this.generations.find(({ entry }) => entry?.isLive);
-    if (!live?.entry || !live.file || this.generations.some(({ file, entry }) => file && !entry)) return false;
+    if (!live?.entry || !live.file || live.record.owner) return false;
+    if (this.generations.some(({ file, entry }) => file && !entry)) return false;
     if (!(await live.file.grow())) return false;
     live.entry = { ...live.entry, ...live.file.facts };
     live.activeAtMs = performance.now();

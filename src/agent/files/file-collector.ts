@@ -81,15 +81,15 @@ export class FileCollector implements Collector<FilesPipeline> {
     if (source.encoding !== undefined && encoding === undefined)
       throw new Error(`the encoding ${JSON.stringify(source.encoding)} is unknown; try utf-8, utf-16le, gbk or latin1`);
     const globs = new Globs(source.paths, source.exclude);
-    if (source.start === 'end' && !this.#firstRuns.has(name))
-      this.#firstRuns.set(name, new FirstRun(this.#parts.registry, name, topic));
+    const isNew = !this.#firstRuns.has(name);
+    if (source.start === 'end' && isNew) this.#firstRuns.set(name, new FirstRun(this.#parts.registry, name, topic));
     const firstRun = this.#firstRuns.get(name);
     const rule: FileRule = {
       pipeline,
       globs,
       labels: { ...this.#parts.labels, ...pipeline.labels },
       encoding,
-      startsAtEnd: firstRun && ((live) => firstRun.wasThere(live)),
+      startsAtEnd: firstRun && ((live) => (isNew && firstRun.isNow) || firstRun.wasThere(live)),
       ready: firstRun?.ready,
     };
     this.#rules.set(pipeline, rule);

@@ -69,7 +69,8 @@ export class FileSet {
   #rules: readonly FileRule[] = [];
   #finder: FileFinder | undefined;
   #appliedAtMs = 0;
-  #isApplying = false;
+  /** The rules whose first search is under way. */
+  #newRules: readonly FileRule[] = [];
   #work: Promise<unknown> = Promise.resolve();
   #isFinished = false;
   #isClosed = false;
@@ -102,16 +103,16 @@ export class FileSet {
       this.#inOrder(() => this.#consider(paths, isAll));
     this.#finder = new FileFinder({ globs: rules.map(({ globs }) => globs), files, resources, onFound });
     await this.#inOrder(async () => {
+      this.#newRules = rules.filter((rule) => !this.#rules.includes(rule));
       this.#rules = rules;
       this.#appliedAtMs = Date.now();
-      this.#isApplying = true;
       const topics = new Set(rules.map(({ pipeline }) => pipeline.topic));
       for (const topic of this.#topics.keys()) if (!topics.has(topic)) this.#topics.delete(topic);
       for (const topic of topics) this.#topic(topic);
       await Promise.all([...this.#running].map(([live, running]) => this.#reassign(live, running)));
     });
     await this.#finder.search();
-    this.#isApplying = false;
+    this.#newRules = [];
     await former?.close();
     await Promise.all(this.sources.map(({ opened }) => opened));
   }
@@ -179,7 +180,7 @@ export class FileSet {
         livePaths.add(real);
       }
       const rule = this.#ruleFor(live, real);
-      if (rule) this.#start(live, rule, this.#isApplying);
+      if (rule) this.#start(live, rule, this.#newRules.includes(rule));
       else if (this.#ruleFor(live, undefined)) refuse(file, notAllowed);
     }
     for (const [name, topic] of isAll ? this.#topics : [])

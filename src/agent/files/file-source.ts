@@ -72,6 +72,8 @@ const buffered = { bytes: 4096, patience: 30 };
 /** A trail takes two kilobytes. With this gap between any two, many logs cost no more than few. */
 const trailGapMs = 200;
 
+/** Bytes that become no record do not fill the output, and must not make a turn endless. */
+const turnBytes = 4 * 1024 * 1024;
 /** The tailer keeps it, since `append` stores UTF-8 byte for byte. */
 const utf8Mark = Buffer.from('\ufeff');
 
@@ -91,6 +93,7 @@ export class FileSource implements Source {
   #isAtRest = false;
   #hasEnded = false;
   #hasBacklog = false;
+  #turnBytes = turnBytes;
   #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
   #lineAtMs = performance.now();
@@ -242,9 +245,11 @@ export class FileSource implements Source {
     this.#isAtRest = isFlushDue || (isOver && this.#isGone() && this.#lingerMs() <= 0);
     if (run.mayNeedHeader) await this.#readHeader(run);
 
-    const consumer = new ProcessorFeed(processor, out, labels);
+    const consumer = new ProcessorFeed(processor, out, labels, this.#turnBytes);
     const outcome = await run.reading.readAll(tracker, consumer);
     if (consumer.hasTaken) this.#lineAtMs = performance.now();
+    // The reader may be gone by the next turn, which must then get further into a very long line.
+    this.#turnBytes = outcome === 'full' && !consumer.hasTaken ? 2 * this.#turnBytes : turnBytes;
     for (const loss of follower.losses.take()) out.loss({ ...loss, labels });
     if (outcome === 'stale') follower.notice();
     const hasMore =
@@ -291,6 +296,7 @@ export class FileSource implements Source {
     const { endRecords = [] } = this.#follower;
     const live = endRecords.find(({ state }) => state === 'live');
     if (saved.sources.length > 0 || this.#isFinished || !live || !startsAtEnd?.(live)) return saved;
+    if (this.#options.owners?.isOwnedByOther(path, live)) return saved;
     return { sources: [path], generations: endRecords };
   }
 
@@ -374,10 +380,10 @@ class ProcessorFeed implements LineConsumer {
   readonly #processor: LineProcessor;
   readonly #out: RecordOutput;
   readonly #labels: Labels;
-  /** Lines that become no record yet do not fill the output, and must not make a turn endless. */
-  #bytesLeft = 4 * 1024 * 1024;
+  #bytesLeft: number;
 
-  constructor(processor: LineProcessor, out: RecordOutput, labels: Labels) {
+  constructor(processor: LineProcessor, out: RecordOutput, labels: Labels, bytesMax: number) {
+    this.#bytesLeft = bytesMax;
     this.#processor = processor;
     this.#out = out;
     this.#labels = labels;
@@ -385,6 +391,10 @@ class ProcessorFeed implements LineConsumer {
 
   get isFull(): boolean {
     return this.#out.isFull || this.#bytesLeft <= 0;
+  }
+
+  onChunk(bytes: number): void {
+    this.#bytesLeft -= bytes;
   }
 
   take(line: LineReader, record: GenerationRecord): void {
@@ -404,7 +414,6 @@ class ProcessorFeed implements LineConsumer {
       });
     }
     this.#processor.push(line, this.#out);
-    this.#bytesLeft -= line.end - line.start + 1;
     this.hasTaken = true;
   }
 }

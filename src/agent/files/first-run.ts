@@ -12,8 +12,8 @@ export class FirstRun implements Source {
   readonly handle: SourceHandle;
   readonly #pipeline: string;
   #checkpoint: Checkpoint = new Map([['since', Buffer.from(String(Date.now()))]]);
-  /** Undefined during the first run. */
-  #sinceNs: bigint | undefined;
+  /** No earlier run is known. */
+  isNow = true;
 
   constructor(registry: SourceRegistry, pipeline: string, topic: string) {
     this.id = `files:${pipeline}`;
@@ -28,16 +28,16 @@ export class FirstRun implements Source {
 
   /** Whether a file that has no checkpoint was there when the pipeline first ran. */
   wasThere({ born, modified = born }: GenerationRecord): boolean {
-    const sinceNs = this.#sinceNs;
-    return sinceNs === undefined || BigInt(modified) < sinceNs || (BigInt(born) > 0n && BigInt(born) < sinceNs);
+    // The clock of a file system lags by up to a tick, and in doubt a file is read.
+    const sinceNs = (BigInt(String(this.#checkpoint.get('since'))) - 10n) * 1_000_000n;
+    return BigInt(modified) < sinceNs || (BigInt(born) > 0n && BigInt(born) < sinceNs);
   }
 
   restore(saved: Checkpoint): Promise<void> {
     const since = saved.get('since');
     if (since && !this.#checkpoint.get('since')?.equals(since)) {
       this.#checkpoint = saved;
-      // The clock of a file system lags by up to a tick, and in doubt a file is read.
-      this.#sinceNs = (BigInt(since.toString()) - 10n) * 1_000_000n;
+      this.isNow = false;
     }
     return Promise.resolve();
   }

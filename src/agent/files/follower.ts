@@ -39,6 +39,8 @@ export interface FollowerUser {
 /** After a change that no event announced, as on a network file system, a log is polled often for this long. */
 const distrustMs = 60_000;
 const scanAttemptsMax = 4;
+/** After so many in a row it is a problem, and left to the polls. */
+const failedLooksMax = 50;
 
 /** Keeps the files of one log open and its tracker up to date, whether or not they are being read. */
 export class Follower implements Holder, Polled {
@@ -59,6 +61,7 @@ export class Follower implements Holder, Polled {
   #change: 'none' | 'growth' | 'any' = 'any';
   #isReleased = false;
   #failure: Error | undefined;
+  #failedLooks = 0;
   #timer: NodeJS.Timeout | undefined;
   #lookedAtMs = -Infinity;
   #scannedAtMs = -Infinity;
@@ -167,6 +170,7 @@ export class Follower implements Holder, Polled {
         if (await this.#scan()) return true;
         await sleep(attempt);
       }
+      if (++this.#failedLooks > failedLooksMax) throw new Error('its files change at every look, so none is read');
       this.notice();
     } catch (error) {
       if (!this.#failure) this.#options.logger.warn('A file cannot be read', { cause: (error as Error).message });
@@ -248,6 +252,7 @@ export class Follower implements Holder, Polled {
     this.#scannedAtMs = performance.now();
     this.#isReleased = false;
     this.#failure = undefined;
+    this.#failedLooks = 0;
     this.#history ??= this.#listing.entries.filter((entry) => !entry.isLive && isHistory?.(entry));
     if (notesEnd) this.endRecords ??= await Promise.all(tracker.generations.map((each) => atEnd(each, encoding)));
     const isKnown = (entry: Entry): boolean => tracker.generations.some(({ record }) => record.inode === entry.inode);

@@ -69,6 +69,11 @@ export class Owners {
     claimed.clear();
   }
 
+  isOwnedByOther(source: string, { inode, born }: GenerationRecord): boolean {
+    const owner = this.#ownerOfInode.get(inode) ?? source;
+    return owner !== source && this.#log(owner).records.some((other) => other.inode === inode && other.born === born);
+  }
+
   lentTo(source: string): Entry[] {
     return [...(this.#lent.get(source)?.values() ?? [])].flat();
   }

@@ -55,6 +55,24 @@ test('start: end passes over what is there at the first run, and nothing that co
   expect(await drained()).toHaveLength(3);
 });
 
+test('start: end reads a file with two names once', async () => {
+  const { at, write, append, start, stored, drained } = await scene();
+  write('a.log', 'old\n');
+  fs.linkSync(at('a.log'), at('b.log'));
+  await start({ start: 'end' });
+  append('a.log', 'new\n');
+  await stored('new');
+  expect(await drained()).toEqual(['new']);
+});
+
+test('a line that is longer than a turn is passed, also when its file is closed between turns', async () => {
+  const { write, start, stored, registry } = await scene({ openFilesMax: 1, limits: { recordBytes: 100 } });
+  write('app.log', `${'x'.repeat(5_000_000)}\nnext\n`);
+  await start();
+  await stored(expect.stringMatching(/^x+$/) as string, 'next');
+  expect(registry.losses).toMatchObject([{ cause: 'cut' }]);
+});
+
 test('start: end still reads the header of a CSV file', async () => {
   const { write, append, start, stored, registry } = await scene();
   write('a.log', 'id,name\n1,old\n');
