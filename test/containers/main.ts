@@ -244,7 +244,6 @@ async function main(): Promise<void> {
     const logs = provideLogFiles(directory);
     console.log(`${logs.files.length} log files, of ${logs.origin}`);
     await step('a base image', () => engine.provideBaseImage());
-    await tryOutAgent(engine, directory);
     await buildImage();
     await withCluster(engine, [], {}, (cluster) => tryOut(cluster, logs));
     const secrets = path.join(directory, 'secrets');
@@ -254,6 +253,7 @@ async function main(): Promise<void> {
       });
     });
     await withCluster(engine, ['compose.secure.yml'], { SECRETS: secrets }, tryOutSecured);
+    await tryOutAgent(engine, directory);
     console.log(`containers: all ${stepsDone} steps passed`);
   } finally {
     if (typeof engine !== 'string') await engine.stop();

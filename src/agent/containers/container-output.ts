@@ -141,12 +141,11 @@ export class ContainerOutput implements Source {
 
   async read(out: RecordOutput): Promise<TurnOutcome> {
     const current = this.#current;
-    const next = Math.min(...[...this.#logs.keys()].filter((restart) => restart > (current?.restart ?? -1)));
-    if (current && next < Infinity) current.log.source.finish();
     const isFinished = this.#isFinished;
     const outcome = current ? await current.log.source.read(out) : 'ended';
     if (outcome !== 'ended') return outcome;
     const labels = this.#labels();
+    const next = Math.min(...[...this.#logs.keys()].filter((restart) => restart > (current?.restart ?? -1)));
     if (next < Infinity) {
       const detail = `the kubelet deleted the logs of the restarts before number ${next} unread`;
       if (current && next > current.restart + 1) out.loss({ labels, cause: 'deleted', bytes: 0, detail });
@@ -230,7 +229,9 @@ export class ContainerOutput implements Source {
     };
     const source = former?.successor(options) ?? new FileSource(options);
     source.addTo({ add: () => ({ wake: () => this.#handle?.wake(), remove: () => source.close() }) }, '');
-    if (this.#isFinished) source.finish();
     this.#logs.set(restart, { path: at, format, source });
+    // The kubelet starts a container again only when it has stopped.
+    const last = Math.max(...this.#logs.keys());
+    for (const [each, log] of this.#logs) if (each < last || this.#isFinished) log.source.finish();
   }
 }
