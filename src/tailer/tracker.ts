@@ -200,7 +200,11 @@ export class Tracker {
     if (namesOf(await this.#access.list(this.#sourceOfPath)) !== namesOf(listing)) return false;
 
     const restingInodes = new Set([...restingEntries].map(({ inode }) => inode));
-    const indexOf = ({ entry }: Place): number => (entry ? entries.indexOf(entry) : -1);
+    const archives = await this.#archivesOfHeld(entries);
+    const indexOf = ({ file, entry }: Place): number => {
+      const archive = archives.get(file);
+      return archive ? entries.indexOf(archive) - 0.5 : entry ? entries.indexOf(entry) : -1;
+    };
     const places = [...this.#files]
       .filter(([inode]) => !restingInodes.has(inode))
       .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) ?? this.#held.get(file) }))
@@ -257,6 +261,21 @@ export class Tracker {
       Object.assign(generation.record, { id: newId });
       this.generations = [...this.generations.filter((other) => other !== generation), generation];
     }
+  }
+
+  /** A held file that has lost its name is the oldest, unless it was compressed: then its archive tells its place. */
+  async #archivesOfHeld(entries: readonly Entry[]): Promise<Map<LogFile, Entry>> {
+    const archives = new Map<LogFile, Entry>();
+    for (const file of this.#held.keys()) {
+      if (entries.some(({ inode }) => inode === file.facts.inode)) continue;
+      for (const entry of entries) {
+        const archive = this.#files.get(entry.inode);
+        if (!archive?.isCompressed || !(await copiedPart(archive, { file, entry: undefined }))) continue;
+        archives.set(file, entry);
+        break;
+      }
+    }
+    return archives;
   }
 
   /** Finished generations whose files have not changed. */

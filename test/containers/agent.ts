@@ -65,7 +65,8 @@ export async function tryOutAgent(engine: Engine, directory: string): Promise<vo
     const lines = async (): Promise<string[]> =>
       (await read(topic)).filter(({ labels }) => labels['container'] === container).map(({ value }) => value);
     const found = await until(`the lines of ${container}`, lines, ({ length }) => length >= expected.length);
-    assert.deepEqual(found, expected);
+    const brief = (line: string): string => line.replace(/^0+/, ({ length }) => `${length} zeros, `);
+    assert.deepEqual(found.map(brief), expected.map(brief));
   };
   const lost = async (): Promise<(string | undefined)[]> =>
     (await read('logboom.losses')).map(({ value }) => (JSON.parse(value) as StoredRecord).labels['container']);

@@ -104,6 +104,23 @@ describe("Docker containers' output", () => {
     expect(agent.registry.losses).toEqual([]);
   });
 
+  test('stays in order when the open file is compressed before the server has answered', async () => {
+    const { engine, agent } = await withEngine();
+    const app = engine.run('app');
+    writeFileSync(`${app.log}.1.gz`, gzipSync(dockerLine('1\n')));
+    utimesSync(`${app.log}.1.gz`, 1000, 1000);
+    engine.print(app, '2');
+    await agent.registry.pause();
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(agent.unreadBytes).toBeGreaterThan(0);
+    renameSync(`${app.log}.1.gz`, `${app.log}.2.gz`);
+    writeFileSync(`${app.log}.1.gz`, gzipSync(readFileSync(app.log)));
+    rmSync(app.log);
+    engine.print(app, '3');
+    agent.registry.resume();
+    await expect.poll(agent.texts).toEqual(['1', '2', '3']);
+  });
+
   test('in another log driver is a problem, and in the ledger once', async () => {
     const { engine, agent } = await withEngine();
     const app = engine.run('app', { driver: 'journald' });
