@@ -42,7 +42,6 @@ const savedMsMax = 2000;
 
 /** Takes the records of all sources to their topics, each once and in order. docs/agent-guarantees.md says how. */
 export class Delivery implements SourceRegistry {
-  readonly #options: DeliveryOptions;
   readonly #clock: ClientClock;
   readonly #positions: Positions;
   readonly #ledger: Ledger;
@@ -80,7 +79,6 @@ export class Delivery implements SourceRegistry {
     const pool = new BufferPool();
     const laneCount = (): number => Math.max(1, [...this.#lanes.values()].filter(isInUse).length);
     const scheduler = new Scheduler(clock, new Caps(options, clock), laneCount, () => this.#tellWatchers());
-    this.#options = options;
     this.#clock = clock;
     this.#positions = positions;
     this.#ledger = ledger;

@@ -243,7 +243,7 @@ export class FileSet {
     });
   }
 
-  async #stop(live: string, { source, handle }: Running): Promise<void> {
+  async #stop(live: string, { handle }: Running): Promise<void> {
     this.#running.delete(live);
     await handle.remove();
   }

@@ -44,7 +44,7 @@ export class DirectoryWatcher {
 
   /** @param liveName only this name and those that rotation makes of it are of interest */
   watch(directory: string, liveName: string | undefined, listener: WatchListener): Watch {
-    const watched = this.#watched.get(directory) ?? {
+    const watched: Watched = this.#watched.get(directory) ?? {
       path: directory,
       listeners: new Map(),
       watcher: undefined,

@@ -116,9 +116,10 @@ export class Ledger implements Source {
     const { entries } = this.#spool;
     let last: SpooledEntry | undefined;
     for (; this.#readCount < entries.length && !out.isFull; this.#readCount += 1) {
-      last = entries[this.#readCount] as SpooledEntry;
-      const value = Buffer.from(last.line);
-      out.write(this.#labelsOf(last.cause), value, 0, value.length);
+      const entry = entries[this.#readCount] as SpooledEntry;
+      const value = Buffer.from(entry.line);
+      out.write(this.#labelsOf(entry.cause), value, 0, value.length);
+      last = entry;
     }
     if (last !== undefined) this.#checkpoint = new Map([['last', Buffer.from(last.id)]]);
     return Promise.resolve(this.#readCount < entries.length ? 'more' : 'idle');

@@ -9,7 +9,7 @@ import { abortError, expectListeners } from '../common/retry.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { changeMessage } from '../wire/checkpoint-change.js';
 import type { CheckpointChange } from '../wire/checkpoint-change.js';
-import type { Cluster, Limits } from '../admin/cluster.js';
+import type { Cluster } from '../admin/cluster.js';
 import { bounds } from '../admin/streams.js';
 
 export interface CheckpointOptions extends CallOptions {

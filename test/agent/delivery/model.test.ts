@@ -47,9 +47,11 @@ class Scenario {
       this.#reload,
       this.#move,
     ];
-    const crashes = [this.restart, this.#moveWhileDown, this.#stopAndStart, this.#toggleServer];
+    const crashes = [() => this.restart(), this.#moveWhileDown, this.#stopAndStart, this.#toggleServer];
     const rare = [this.#deleteLog, this.#deleteTopic, this.#loseState, this.#restoreCluster];
-    await world.random.pick(world.random.below(8) === 0 ? rare : [...common, ...common, ...crashes]).call(this);
+    await world.random
+      .pick<() => void | Promise<void>>(world.random.below(8) === 0 ? rare : [...common, ...common, ...crashes])
+      .call(this);
     await world.pass(world.random.pick([0, 10, 20, 50, 200]));
   }
 
