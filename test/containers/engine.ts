@@ -71,6 +71,8 @@ export class Engine {
 
   async stop(): Promise<void> {
     for (const daemon of this.#daemons.toReversed()) await stopDaemon(daemon);
+    // The engine leaves this mounted once a container has used the host's network, and its directory could not be removed.
+    await finish(['umount', path.join(path.dirname(this.socket), 'run/netns/default')]);
   }
 
   async #start([program = '', ...args]: string[], log: string, isUp: () => Promise<boolean>): Promise<boolean> {
