@@ -36,8 +36,8 @@ export const logboomAgent =
       pipelines: [{ name: 'bench', topic, files: glob, ...input.pipeline }],
     });
 
-/** It compresses with zstd, as Logboom's agent does. It keeps its positions in memory only, which is its default. */
-export function collector(): StartAgent {
+/** It keeps its positions in memory only, which is its default. So is gzip. */
+export function collector(compression: 'gzip' | 'zstd'): StartAgent {
   const program = programOf('otelcol');
   return ({ node, input, glob, directory }) =>
     startWith(program, [], directory, {
@@ -47,7 +47,7 @@ export function collector(): StartAgent {
         otlp_http: {
           endpoint: `http://127.0.0.1:${apiPortOf(node)}`,
           headers: { 'x-logboom-topic': topic },
-          compression: 'zstd',
+          compression,
           sending_queue: { block_on_overflow: true },
         },
       },

@@ -15,7 +15,7 @@ import type { StartAgent } from './agents.js';
 import type { Input } from './inputs.js';
 
 const cases = [...Object.keys(inputs), 'memory', 'idle'];
-const usage = `usage: npm run bench:agent -- [${cases.join('|')}]... [--short] [--no-peer] [--directory DIR] [--profile DIR]
+const usage = `usage: npm run bench:agent -- [${cases.join('|')}]... [--short] [--no-peer] [--peer-zstd] [--directory DIR] [--profile DIR]
 --short takes a fifth of the data and of the time. Files go under DIR; profiles of the agent's threads to --profile.`;
 
 const { values, positionals } = parseArgs({
@@ -23,6 +23,7 @@ const { values, positionals } = parseArgs({
   options: {
     short: { type: 'boolean' },
     'no-peer': { type: 'boolean' },
+    'peer-zstd': { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
     profile: { type: 'string' },
   },
@@ -142,7 +143,7 @@ async function idle({ pid, logs, stored }: Run): Promise<Figure> {
 }
 
 const own = logboomAgent(values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${values.profile}`]);
-const peer = values['no-peer'] ? undefined : collector();
+const peer = values['no-peer'] ? undefined : collector(values['peer-zstd'] ? 'zstd' : 'gzip');
 
 /** Answers the ratio of Logboom's figure to the Collector's. */
 async function compare(
