@@ -12,6 +12,7 @@ const underFiles = 'put it under "files", as in files: {paths: /var/log/*.log, e
 const pipelineHints = {
   ...Object.fromEntries(['paths', 'path', 'exclude', 'encoding', 'start'].map((key) => [key, underFiles])),
   ...Object.fromEntries(['source', 'input', 'type'].map((key) => [key, `write one of ${sourceKeys.join(', ')}`])),
+  groups: 'it is for `logboom pipeline apply`; an agent names its "group" at the top of its file',
   stream: 'did you mean topic?',
   format: 'did you mean parser?',
   timestamp: 'did you mean time?',

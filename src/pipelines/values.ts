@@ -40,11 +40,18 @@ export function readLabels(field: Field | undefined): Record<string, string> {
   const labels = field.entries().map(([key, value]) => {
     if (!/^[^\p{Cc}\s=]+$/u.test(key)) value.refuse('is not the name of a label: it has no spaces and no =');
     if (key === 'topic' || sourceLabels.includes(key)) value.refuse('is set by the agent; choose another name');
-    return [key, value.line()] as const;
+    return [key, withoutVariables(value)] as const;
   });
   if (labels.length > labelsMax || Buffer.byteLength(labels.flat().join('')) > labelBytesMax)
     field.refuse(`there can be ${labelsMax} labels, of ${labelBytesMax} bytes together`);
   return Object.fromEntries(labels.sort(byKey));
+}
+
+/** Other agents expand `${NAME}`. Taken literally it would label records wrongly, or match no file. */
+function withoutVariables(field: Field): string {
+  const text = field.line();
+  if (!/\$\{[A-Za-z_][^{},]*\}/.test(text)) return text;
+  return field.refuseValue('has a variable, and those are not expanded; write its value');
 }
 
 export function byKey([left]: readonly [string, unknown], [right]: readonly [string, unknown]): number {
@@ -71,7 +78,7 @@ export function readGlob(field: Field, place: LocalPlace | undefined): string {
 
 /** One without a slash is for a file's name in any directory. */
 export function readExclusion(field: Field, place: LocalPlace | undefined): string {
-  const glob = field.line();
+  const glob = withoutVariables(field);
   if (!glob.includes('/')) return `/**/${glob}`;
   const whole = glob.endsWith('/') ? `${glob}**` : glob;
   return whole.startsWith('**/') ? `/${whole}` : resolve(field, place, escapeGlob, whole);
@@ -86,7 +93,7 @@ function resolve(
   field: Field,
   place: LocalPlace | undefined,
   escape: (directory: string) => string,
-  written = field.line(),
+  written = withoutVariables(field),
 ): string {
   if (written.startsWith('/')) return path.posix.normalize(written);
   if (place === undefined) field.refuseValue('is not an absolute path; begin it with /');

@@ -158,6 +158,24 @@ pipelines:
     await expect(realpath(at('state'))).rejects.toThrow('ENOENT');
   });
 
+  test('takes a file of central pipelines, which a running agent refuses', async () => {
+    const at = await directoryWith({ 'p.yaml': 'pipelines:\n- {name: a, groups: [web], topic: a, files: /none/a.log, parser: logfmt}' });
+    const args = ['agent', '--config', at('p.yaml'), '--state-dir', at('state'), '--address', '127.0.0.1:1'];
+    const { text } = await runHere([...args, '--dry-run', '--json', '-'], { stdin: 'n=1\n' });
+    expect(jsonLines(text)).toMatchObject([{ topic: 'a', attributes: { n: '1' } }]);
+    expect(await runHere(args)).toMatchObject({ code: 2, errors: expect.stringContaining('pipeline apply') as string });
+  });
+
+  test.each([
+    ['a mistyped preset', ['--multiline', 'jvaa'], 'is not java, python or go'],
+    ['a variable in a label', ['--label', 'env=${ENV:prod}'], 'not expanded'],
+    ['a variable in a glob', ['${LOGS}/*.log'], 'not expanded'],
+    ['a variable in an exclusion', ['--exclude', '${APP}.log'], 'not expanded'],
+  ])('does not take %s literally', async (_, flags, problem) => {
+    const result = await runHere(['agent', '--dry-run', ...flags, '-'], { stdin: 'one\ntwo\n' });
+    expect(result).toMatchObject({ code: 2, errors: expect.stringContaining(problem) as string });
+  });
+
   test('prints records and file names as text', async () => {
     const at = await directoryWith({ 'a[1]\u009b.txt': 'x\n', 'b[1].log': '1 \u001b[2J\n more\n2\n' });
     const { text } = await runHere([

@@ -79,6 +79,12 @@ test('a file with a bad pipeline is refused as a whole, by the command and by th
   expect(await served.client.pipelines.list({ group: 'db' })).toEqual([]);
 });
 
+test('a bad pipeline does not send the user to the settings of a node', async () => {
+  const { errors } = await pipeline('apply -', nginx.replace('parser', 'parsr'));
+  expect(errors).toContain('logboom pipeline apply --help');
+  expect(errors).not.toContain('logboom server');
+});
+
 test('agent list shows who runs which version and why one failed, as text', async () => {
   const names = ['fails', 'runs', 'waits'];
   await served.client.pipelines.apply(names.map((name) => ({ name, groups: ['edge'], topic: 'a', files: '/a/*' })));

@@ -31,9 +31,9 @@ export class Configuration {
   }
 
   /** @throws LogboomError CONFIGURATION_INVALID */
-  async load(): Promise<AgentSettings> {
+  async load({ isDryRun = false } = {}): Promise<AgentSettings> {
     const settings = await this.#read((root, place) => {
-      const own = readSettings(root, place);
+      const own = readSettings(root, place, isDryRun);
       const taken = own.pipelines.find(({ name }) => this.#flags.pipelines.some((other) => other.name === name));
       if (taken) root.refuse(`the pipeline of the command line is named ${taken.name}; rename the one in this file`);
       return mergeSettings(own, this.#flags);

@@ -61,8 +61,11 @@ const hints = {
   ...Object.fromEntries(['topic', 'files', 'paths', 'parser', 'multiline', 'syslog'].map((key) => [key, inPipeline])),
 };
 
-/** @throws FieldError */
-export function readSettings(root: Field, place: LocalPlace): GivenSettings {
+/**
+ * @param isDryRun which can also try the file of `logboom pipeline apply`
+ * @throws FieldError
+ */
+export function readSettings(root: Field, place: LocalPlace, isDryRun = false): GivenSettings {
   const file = (field: Field): string => readPath(field, place);
   const line = (field: Field): string => field.line();
   const flag = (field: Field): boolean => field.flag();
@@ -124,7 +127,7 @@ export function readSettings(root: Field, place: LocalPlace): GivenSettings {
             level.word(['debug', 'info', 'warn', 'error'], { warning: 'warn', err: 'error', trace: 'debug' }),
           format: (format) => format.word(['text', 'json']),
         }),
-      pipelines: (field) => readPipelines(list(field), place),
+      pipelines: (field) => readPipelines(isDryRun ? list(field).map(withoutGroups) : list(field), place),
     },
     hints,
   );
@@ -138,6 +141,10 @@ export function readSettings(root: Field, place: LocalPlace): GivenSettings {
     pipelines: [],
     ...settings,
   };
+}
+
+function withoutGroups(pipeline: Field): Field {
+  return pipeline.isMap ? pipeline.with({ ...(pipeline.value as object), groups: undefined }) : pipeline;
 }
 
 /** A share of one core: `25%` or `0.25`. */

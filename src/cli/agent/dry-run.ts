@@ -28,7 +28,7 @@ export async function printDryRun(io: CommandIo, names: readonly string[], comma
     const files: string[] = [];
     for (const name of names) files.push(name === '-' || kindOf(name) === 'other' ? await pipes.copy(name) : name);
     await withAgentHint(async () => {
-      const settings = await configurationOf(io, command, areSamples ? [] : files, 'dry-run').load();
+      const settings = await configurationOf(io, command, areSamples ? [] : files, 'dry-run').load({ isDryRun: true });
       const pipelines = choose(settings.pipelines, flags.pipeline, areSamples ? files : []);
       if (settings.group !== undefined) context.note('a dry run leaves out the central pipelines');
       for (const { name, source } of pipelines)

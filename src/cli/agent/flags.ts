@@ -131,12 +131,19 @@ function pipelinesOf(flags: AgentFlags, globs: readonly string[], topic: string 
   const meant = topic === undefined ? nearestName(globs[0] ?? '', ['status', 'list']) : undefined;
   if (meant !== undefined) throw new UsageError(`unknown command ${globs[0]}; did you mean ${meant}?`);
   if (topic === undefined) throw new UsageError(`${globs[0] ?? '--containers'} needs a topic: give --topic NAME`);
-  const multiline = /^(java|python|go)?$/i.test(flags.multiline ?? '') ? flags.multiline : { start: flags.multiline };
+  const multiline = multilineOf(flags.multiline);
   const files = { paths: globs.map(globOf), exclude, encoding };
   return [
     ...(globs.length > 0 ? [{ name: 'files', topic, files, parser, multiline }] : []),
     ...(containers ? [{ name: 'containers', topic, containers: 'all', parser, multiline }] : []),
   ];
+}
+
+/** A mistyped preset is a valid pattern too, which would join a whole file into one record. */
+function multilineOf(given: string | undefined): string | object | undefined {
+  if (!given || /^(java|python|go)$/i.test(given)) return given;
+  if (!/^[a-z]+$/i.test(given)) return { start: given };
+  throw new UsageError(`--multiline: "${given}" is not java, python or go; write a pattern as '^${given}'`);
 }
 
 /** A file that exists is meant literally, also if its name has brackets. */

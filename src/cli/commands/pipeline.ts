@@ -1,9 +1,10 @@
 /** `logboom pipeline`: the pipelines that agents get from the server. */
 import { Option, type Command } from 'commander';
-import { LogboomError } from '../../base/errors.js';
+import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { LogboomClient, PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
 import { asData, makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
+import { setHint } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls, formatTable, formatTime } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
@@ -106,10 +107,16 @@ const apply: Action<string, { group?: string[] }> = async (client, context, file
   const { readSmallFile } = await import('../../pipelines/small-file.js');
   const { parseCentralFile } = await import('../../pipelines/central-file.js');
   const { io, signal } = context;
-  const bytes = await (file === '-' ? readInput(io) : readSmallFile(expandHome(file, io.env)));
-  const definitions = parseCentralFile(file === '-' ? 'standard input' : file, bytes, group) as PipelineDefinition[];
-  for (const change of await client.pipelines.apply(definitions, { dryRun, signal }))
-    await print(context, change, changeText(change, dryRun === true));
+  try {
+    const bytes = await (file === '-' ? readInput(io) : readSmallFile(expandHome(file, io.env)));
+    const definitions = parseCentralFile(file === '-' ? 'standard input' : file, bytes, group) as PipelineDefinition[];
+    for (const change of await client.pipelines.apply(definitions, { dryRun, signal }))
+      await print(context, change, changeText(change, dryRun === true));
+  } catch (error) {
+    if (isLogboomError(error, 'CONFIGURATION_INVALID'))
+      setHint(error, 'See docs/agent-central.md and `logboom pipeline apply --help`.');
+    throw error;
+  }
 };
 
 async function readInput({ stdin }: CommandIo): Promise<Buffer> {
