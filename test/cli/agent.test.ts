@@ -159,7 +159,9 @@ pipelines:
   });
 
   test('takes a file of central pipelines, which a running agent refuses', async () => {
-    const at = await directoryWith({ 'p.yaml': 'pipelines:\n- {name: a, groups: [web], topic: a, files: /none/a.log, parser: logfmt}' });
+    const at = await directoryWith({
+      'p.yaml': 'pipelines:\n- {name: a, groups: [web], topic: a, files: /none/a.log, parser: logfmt}',
+    });
     const args = ['agent', '--config', at('p.yaml'), '--state-dir', at('state'), '--address', '127.0.0.1:1'];
     const { text } = await runHere([...args, '--dry-run', '--json', '-'], { stdin: 'n=1\n' });
     expect(jsonLines(text)).toMatchObject([{ topic: 'a', attributes: { n: '1' } }]);
