@@ -53,7 +53,7 @@ export interface Source {
   read(out: RecordOutput): Promise<TurnOutcome>;
   /** Behind all that `read` has written. An entry that has not changed should be the same Buffer as before. */
   checkpoint(): Checkpoint;
-  /** The server has stored all before this result of `checkpoint`. For a source that cannot read its records again. */
+  /** The server has stored all before this result of `checkpoint`, also of the last turn. For a source that may not be able to read it again. */
   stored?(checkpoint: Checkpoint): void;
   status(): SourceStatus;
   /** Nothing more will be written: the turns that follow also give what is held back. A dry run calls it after `restore`. */

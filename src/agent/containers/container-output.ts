@@ -168,8 +168,12 @@ export class ContainerOutput implements Source {
     if (restart === undefined) return;
     this.#firstNeeded = restart;
     this.#logs.get(restart)?.source.stored(checkpoint);
-    for (const [earlier, { source }] of this.#logs)
-      if (earlier < restart && this.#logs.delete(earlier)) void source.close().catch(() => {});
+    for (const [earlier, { source }] of this.#logs) {
+      if (earlier >= restart) continue;
+      this.#logs.delete(earlier);
+      source.stored(source.checkpoint());
+      void source.close().catch(() => {});
+    }
     if (this.isStored) return;
     this.isStored = true;
     this.#options.onChange();
@@ -211,7 +215,7 @@ export class ContainerOutput implements Source {
 
   #open(restart: number, at: string, format: Origin['format'], former?: FileSource): void {
     if (this.isClosed || this.#logs.has(restart)) return;
-    const { resources, logger } = this.#options.parts;
+    const { registry, resources, logger } = this.#options.parts;
     const labels = (): Labels => this.#labels();
     const options: FileSourceOptions = {
       id: this.id,
@@ -228,7 +232,8 @@ export class ContainerOutput implements Source {
       mayRead: () => true,
     };
     const source = former?.successor(options) ?? new FileSource(options);
-    source.addTo({ add: () => ({ wake: () => this.#handle?.wake(), remove: () => source.close() }) }, '');
+    const handle = { wake: () => this.#handle?.wake(), remove: () => source.close() };
+    source.addTo({ add: () => handle, loss: (loss) => registry.loss(loss) }, '');
     this.#logs.set(restart, { path: at, format, source });
     // The kubelet starts a container again only when it has stopped.
     const last = Math.max(...this.#logs.keys());

@@ -162,7 +162,10 @@ export class Delivery implements SourceRegistry {
     scheduler.stop();
     await this.#until(isAllStored, graceMs / 2);
     this.#stop();
-    await Promise.all([...this.#feeds.values()].flat().map((feed) => feed.close()));
+    const feeds = [...this.#feeds.values()].flat().filter((feed) => feed !== this.#ledgerFeed);
+    await Promise.all(feeds.map((feed) => feed.close()));
+    // Last, since a source that closes may report what it leaves unread.
+    await this.#ledgerFeed.close();
     await this.#positions.close();
   }
 

@@ -68,7 +68,7 @@ async function print(source: Source, topic: string, printer: Printer): Promise<s
   source.finish?.();
   for (let outcome = 'more'; outcome === 'more'; records = 0) {
     outcome = await source.read(out);
-    if (outcome !== 'ended') source.stored?.(source.checkpoint());
+    source.stored?.(source.checkpoint());
     await printer.ready?.();
   }
   return source.status().problem;

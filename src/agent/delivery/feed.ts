@@ -4,8 +4,8 @@ import type { Logger } from '../../base/ports/logger.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import { messageOf, Problem } from '../common/problem.js';
 import type { Checkpoint, Source, SourceHandle, TurnOutcome } from '../common/source.js';
-import { withLosses } from '../ledger/ledger.js';
-import type { Ledger, LossTotals } from '../ledger/ledger.js';
+import { isMarked, withLosses } from '../ledger/ledger.js';
+import type { CountedLoss, Ledger, LossTotals } from '../ledger/ledger.js';
 import type { Lane } from './lane.js';
 import { defaultLimits, recordLimitsOf } from './limits.js';
 import { noCheckpoint } from './positions.js';
@@ -101,7 +101,8 @@ export class Feed implements SourceHandle, TurnTaker {
   /** The lane has a new session, and has dropped what was not acknowledged. */
   reopened(): void {
     // Without a position, the server has said that it has the last turn.
-    if (this.state === 'ended' && this.#parts.positions.get(this.source.id) === undefined) return void this.#finish();
+    if (this.state === 'ended' && this.#parts.positions.get(this.source.id) === undefined)
+      return this.#lastTurnStored();
     if (this.state === 'ended') this.state = 'running';
     this.wake();
   }
@@ -114,6 +115,8 @@ export class Feed implements SourceHandle, TurnTaker {
       .then((bytes) => this.#restoreAndRead(bytes))
       .catch((error: unknown) => this.#failed(error))
       .finally(() => {
+        // Of a turn that is dropped. Its records are read again, but a source tells of a gap only once.
+        void this.#record(this.#output?.losses.filter(({ cause }) => !isMarked(cause)) ?? []);
         this.#turn = undefined;
         this.#output = undefined;
         if (this.#isAwake) this.wake();
@@ -178,9 +181,6 @@ export class Feed implements SourceHandle, TurnTaker {
     const { ledger } = this.#parts;
     const hasEnded = outcome === 'ended';
     const checkpoint = hasEnded ? noCheckpoint : new Map(source.checkpoint());
-    // An entry about an entry of the ledger would never end.
-    const hasLosses = losses.length > 0 && source !== ledger;
-    if (hasLosses) this.#losses = withLosses(this.#losses, losses);
     const bytes = lane.commit({
       id: source.id,
       position: this.#restored?.position as Position,
@@ -188,7 +188,7 @@ export class Feed implements SourceHandle, TurnTaker {
       valueBytes,
       checkpoint,
       hasEnded,
-      recorded: hasLosses ? ledger.add(losses, source.id, lane.topic) : undefined,
+      recorded: this.#record(losses.splice(0)),
       isUrgent: records !== undefined && source.stored !== undefined && source !== ledger,
       onStored: (recordCount) => this.#acknowledged(recordCount, valueBytes, hasEnded ? undefined : checkpoint),
     });
@@ -202,6 +202,14 @@ export class Feed implements SourceHandle, TurnTaker {
     return bytes;
   }
 
+  #record(losses: readonly CountedLoss[]): Promise<void> | undefined {
+    const { ledger } = this.#parts;
+    // An entry about an entry of the ledger would never end.
+    if (losses.length === 0 || this.source === ledger) return undefined;
+    this.#losses = withLosses(this.#losses, losses);
+    return ledger.add(losses, this.source.id, this.lane.topic);
+  }
+
   /** @param checkpoint undefined for the last turn */
   #acknowledged(recordCount: number, valueBytes: number, checkpoint: Checkpoint | undefined): void {
     this.#stored.add(recordCount, valueBytes, this.#parts.clock.wallMs());
@@ -210,6 +218,11 @@ export class Feed implements SourceHandle, TurnTaker {
     if (checkpoint === undefined) this.#parts.onEnded(this.source.id);
     if (this.state === 'done') return;
     if (checkpoint !== undefined) return this.source.stored?.(checkpoint);
+    this.#lastTurnStored();
+  }
+
+  #lastTurnStored(): void {
+    this.source.stored?.(this.source.checkpoint());
     void this.#finish();
   }
 

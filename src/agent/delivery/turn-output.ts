@@ -14,6 +14,7 @@ const keyTag = 0x0a;
 const valueTag = 0x12;
 /** Beyond so many in one turn, gaps too are summed up. */
 const lossesMax = 100;
+const overdueQuotaBytes = 64 * 1024;
 
 const labelSets = new WeakMap<Labels, LabelSet | undefined>();
 
@@ -52,13 +53,13 @@ export class TurnOutput implements RecordOutput {
     this.#pool = pool;
     this.#limits = limits;
     this.#quotaBytes = Math.min(quotaBytes, limits.batchBytes / 8);
-    // The rest is for the records that the last line completes.
-    this.#recordsMax = Math.max(limits.batchRecords / 2, limits.batchRecords - 64);
+    // The rest is for the records that the last line completes: some 200 for each of a container's outputs, when a trace was none.
+    this.#recordsMax = Math.max(limits.batchRecords / 2, limits.batchRecords - 1024);
   }
 
-  /** The turn ends with its next record. */
+  /** The turn ends soon. Not with its next record: a source that is slow to begin each turn would never get anywhere. */
   cutShort(): void {
-    this.#quotaBytes = 0;
+    this.#quotaBytes = Math.min(this.#quotaBytes, overdueQuotaBytes);
   }
 
   write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void {

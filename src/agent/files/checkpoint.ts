@@ -2,7 +2,8 @@
  * The checkpoint of a file source. Its entries:
  *
  *     v      one byte, the version of this layout
- *     g<id>  a generation: the fields of `Row` as a MessagePack array
+ *     g<id>  a generation that is live or partly read: [`Row`] in MessagePack
+ *     g<n>+  the other generations with ids from 64 n on, likewise: a log may have more files than a batch can change entries
  *     t      the trail of the live generation: [id, hashes, restBytes, isWholeFile] in MessagePack
  *     p      the state of the line processor
  */
@@ -17,6 +18,7 @@ type Mark = [offset: number, head: string, tail: string];
 
 /** Null stands for what is usual: the path of the source, nothing seen behind the position, undefined. */
 type Row = [
+  id: number,
   state: number,
   flags: number,
   path: string | null,
@@ -34,6 +36,7 @@ type Row = [
 const version = Buffer.from([1]);
 const states = ['live', 'rotated', 'missing'] as const;
 const flags = ['isQuiet', 'lacksLineFeed', 'isHistory', 'mayHaveHole'] as const;
+const groupSize = 64;
 const packr = new Packr({ useRecords: false });
 
 /** A copy, because the packer's buffers are slices of a large one. */
@@ -53,9 +56,8 @@ export function filesOf(checkpoint: Checkpoint, source: string): TrackedFiles {
   const found = checkpoint.get('v');
   if (found && !found.equals(version))
     throw new Error(`the position in ${source} was stored by a newer version of the agent; run that version`);
-  const generations = [...checkpoint]
-    .filter(([key]) => key.startsWith('g'))
-    .map(([key, value]) => recordOf(Number(key.slice(1)), packr.unpack(value) as Row, source))
+  const generations = rowsOf(checkpoint)
+    .map((row) => recordOf(row, source))
     .sort((a, b) => a.id - b.id);
   const trail = checkpoint.get('t');
   if (trail) {
@@ -66,11 +68,19 @@ export function filesOf(checkpoint: Checkpoint, source: string): TrackedFiles {
   return { sources: found ? [source] : [], generations };
 }
 
-/** Whether the checkpoint has the generation as rotated, and at its present position. */
-export function hasRotated(checkpoint: Checkpoint, { id, position }: GenerationRecord): boolean {
-  const entry = checkpoint.get(`g${id}`);
-  const row = entry && (packr.unpack(entry) as Row);
-  return row !== undefined && states[row[0]] !== 'live' && row[6][0] >= position.offset;
+/** The offsets of the generations that are not live, by id. */
+export function rotatedOffsetsOf(checkpoint: Checkpoint): Map<number, number> {
+  const rotated = rowsOf(checkpoint).filter(([, state]) => states[state] !== 'live');
+  return new Map(rotated.map((row) => [row[0], row[7][0]]));
+}
+
+function rowsOf(checkpoint: Checkpoint): Row[] {
+  return [...checkpoint].flatMap(([key, value]) => (key.startsWith('g') ? (packr.unpack(value) as Row[]) : []));
+}
+
+function keyOf({ id, state, position, finishedStamp }: GenerationRecord): string {
+  const isBeingRead = state === 'live' || (state === 'rotated' && position.offset > 0 && finishedStamp === undefined);
+  return isBeingRead ? `g${id}` : `g${Math.floor(id / groupSize)}+`;
 }
 
 /** Makes one checkpoint after another, which share the entries that have not changed. */
@@ -92,14 +102,16 @@ export class CheckpointWriter {
       next.set(key, former?.equals(entry) ? former : entry);
       origins.set(key, origin);
     };
+    const groups = new Map<string, Row[]>();
     for (const record of records) {
-      const row = rowOf(record);
-      // A file that grows without completing a line changes only the last two fields, which are not worth a request.
-      put(`g${record.id}`, row.slice(0, -2).join('\0'), () => row);
+      const [key, row] = [keyOf(record), rowOf(record)];
+      if (groups.get(key)?.push(row) === undefined) groups.set(key, [row]);
       const { id, trail } = record;
       if (trail && record.state === 'live')
         put('t', trail, () => [id, Buffer.from(trail.hashes, 'base64'), trail.restBytes, trail.isWholeFile]);
     }
+    // A file that grows without completing a line changes only the last two fields, which are not worth a request.
+    for (const [key, rows] of groups) put(key, rows.map((row) => row.slice(0, -2).join('\0')).join('\0'), () => rows);
     if (processorState) next.set('p', processorState);
     this.checkpoint = next;
     this.#origins = origins;
@@ -110,6 +122,7 @@ function rowOf(record: GenerationRecord): Row {
   const { position, seen, owner } = record;
   const markOf = ({ offset, head, tail }: Fingerprint): Mark => [offset, head, tail];
   return [
+    record.id,
     states.indexOf(record.state),
     flags.reduce((bits, flag, bit) => (record[flag] ? bits | (1 << bit) : bits), 0),
     record.path === record.source ? null : record.path,
@@ -125,8 +138,8 @@ function rowOf(record: GenerationRecord): Row {
   ];
 }
 
-function recordOf(id: number, row: Row, source: string): GenerationRecord {
-  const [state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified] = row;
+function recordOf(row: Row, source: string): GenerationRecord {
+  const [id, state, bits, path, inode, born, lines, mark, finishedStamp, copyOf, owner, seen, modified] = row;
   const fingerprintOf = ([offset, head, tail]: Mark): Fingerprint => ({ offset, head, tail });
   const position = fingerprintOf(mark);
   return {

@@ -7,8 +7,9 @@ import { isAbsence, liveNamesOf, withoutArchiveSuffix } from '../../tailer/paths
 import { isOwn } from '../../tailer/tracker.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { Checkpoint, Labels, SourceHandle, SourceRegistry } from '../common/source.js';
+import { heldBytesOf } from '../processing/state.js';
 import { notAllowed } from './access.js';
-import { filesOf } from './checkpoint.js';
+import { filesOf, processorStateOf } from './checkpoint.js';
 import { FileSource } from './file-source.js';
 import type { FileSourceOptions } from './file-source.js';
 import { FileFinder } from './finder.js';
@@ -225,7 +226,10 @@ export class FileSet {
       startsAtEnd: isInitial ? rule.startsAtEnd : undefined,
       ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(() => {}),
       onClosed: (hasEnded) => {
-        if (!hasEnded || !this.#running.delete(live) || this.#isFinished) return;
+        // A reload during the last turn has put a successor in its place.
+        if (!hasEnded || this.#running.get(live)?.rule !== rule) return;
+        this.#running.delete(live);
+        if (this.#isFinished) return;
         // A new file of that name may have been passed over while the source was ending.
         void this.#inOrder(() => this.#consider([live], false));
       },
@@ -291,7 +295,7 @@ export class FileSet {
       if (this.#running.has(live)) continue;
       const rule = this.#ruleFor(live, await this.#files.realpath(live).catch(() => undefined));
       if (rule) this.#start(live, rule, false);
-      else await this.#forgetIfGone(id, live, records);
+      else await this.#forgetIfGone(id, live, records, processorStateOf(checkpoint));
     }
     // While its log was not known, a rotated file may have been taken for a log of its own.
     for (const [live, running] of this.#running) {
@@ -302,7 +306,12 @@ export class FileSet {
   }
 
   /** While a file is left, the checkpoint stays: its pipeline may come back. */
-  async #forgetIfGone(id: string, live: string, records: readonly GenerationRecord[]): Promise<void> {
+  async #forgetIfGone(
+    id: string,
+    live: string,
+    records: readonly GenerationRecord[],
+    state: Buffer | undefined,
+  ): Promise<void> {
     const directories = this.#options.resources.directoriesOf(this.#files);
     for (const at of new Set([live, ...records.map((record) => record.path)])) {
       if (!(await this.#files.stat(at).then(() => false, isAbsence))) return;
@@ -310,11 +319,14 @@ export class FileSet {
       if (listing?.rotatedNames(path.basename(at)).length) return;
     }
     for (const record of records) {
-      const { path: file, position, seen, state } = record;
-      const bytes = isOwn(record) && state !== 'missing' ? seen.offset - position.offset : 0;
+      const { path: file, position, seen } = record;
+      const bytes = isOwn(record) && record.state !== 'missing' ? seen.offset - position.offset : 0;
       if (bytes > 0 && record.finishedStamp === undefined)
         this.#options.registry.loss({ labels: { file: live }, cause: 'deleted', bytes, file, offset: position.offset });
     }
+    const bytes = state ? heldBytesOf(state) : 0;
+    const detail = 'a record was unfinished when its pipeline was removed, and its file is gone';
+    if (bytes > 0) this.#options.registry.loss({ labels: { file: live }, cause: 'deleted', bytes, file: live, detail });
     this.#owners.leave(live, true);
     this.#options.registry.forget(id);
   }

@@ -24,12 +24,12 @@ import type {
   SourceStatus,
   TurnOutcome,
 } from '../common/source.js';
-import { CheckpointWriter, filesOf, hasRotated, processorStateOf } from './checkpoint.js';
+import { CheckpointWriter, filesOf, processorStateOf, rotatedOffsetsOf } from './checkpoint.js';
 import { Follower } from './follower.js';
 import type { FollowerUser } from './follower.js';
 import type { Owners } from './owners.js';
 import type { FileResources } from './resources.js';
-import { firstLines } from './start.js';
+import { dropByteOrderMark, firstLines } from './start.js';
 
 export interface FileSourceOptions {
   readonly id: string;
@@ -74,8 +74,6 @@ const trailGapMs = 200;
 
 /** Bytes that become no record do not fill the output, and must not make a turn endless. */
 const turnBytes = 4 * 1024 * 1024;
-/** The tailer keeps it, since `append` stores UTF-8 byte for byte. */
-const utf8Mark = Buffer.from('\ufeff');
 
 /** The lines of one log: its live file and what rotation has made of it. */
 export class FileSource implements Source {
@@ -83,9 +81,11 @@ export class FileSource implements Source {
   readonly #options: FileSourceOptions;
   readonly #follower: Follower;
   readonly #user: FollowerUser;
+  #registry: Pick<SourceRegistry, 'loss'> | undefined;
   #handle: SourceHandle | undefined;
   #run: Run | undefined;
   #stored: Checkpoint = new Map();
+  #storedOffsets: Map<number, number> | undefined;
   #isReady: boolean;
   #isFinished = false;
   #isFlushDue = false;
@@ -107,7 +107,8 @@ export class FileSource implements Source {
     const { path, files = hostFiles, encoding, resources, logger, owners, isHistory, startsAtEnd, ready } = options;
     this.#user = {
       mayRead: options.mayRead ?? options.pipeline.mayRead,
-      isStored: (record) => hasRotated(this.#stored, record),
+      isStored: ({ id, position }) =>
+        ((this.#storedOffsets ??= rotatedOffsetsOf(this.#stored)).get(id) ?? -1) >= position.offset,
       wake: () => this.#handle?.wake(),
     };
     const notesEnd = startsAtEnd !== undefined;
@@ -137,7 +138,8 @@ export class FileSource implements Source {
     return this.#hasEnded;
   }
 
-  addTo(registry: Pick<SourceRegistry, 'add'>, topic: string): SourceHandle {
+  addTo(registry: Pick<SourceRegistry, 'add' | 'loss'>, topic: string): SourceHandle {
+    this.#registry = registry;
     return (this.#handle = registry.add(this, topic));
   }
 
@@ -184,7 +186,7 @@ export class FileSource implements Source {
       const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
       const writer = new CheckpointWriter(saved);
       this.#run = { processor, reading, writer, saved: filesOf(saved, path), mayNeedHeader: true };
-      this.#stored = saved;
+      this.stored(saved);
       this.#hasEnded = this.#hasBacklog = false;
       this.#isFlushDue ||= this.#isFinished;
       this.#lineAtMs = performance.now();
@@ -215,6 +217,7 @@ export class FileSource implements Source {
 
   stored(checkpoint: Checkpoint): void {
     this.#stored = checkpoint;
+    this.#storedOffsets = undefined;
   }
 
   status(): SourceStatus {
@@ -226,7 +229,8 @@ export class FileSource implements Source {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    this.#options.resources.keepReader(this.#forgetReaders, false);
+    this.#options.resources.keepReader(this.#forgetReaders, undefined);
+    if (this.#follower.user === this.#user) this.#reportAbandoned();
     if (this.#follower.user === this.#user) await this.#follower.close(this.#hasEnded);
     this.#options.onClosed?.(this.#hasEnded);
   }
@@ -238,6 +242,11 @@ export class FileSource implements Source {
     const { labels, resources } = this.#options;
     if (run.saved) follower.restore(this.#startOf(run.saved));
     run.saved = undefined;
+    if (this.#hasBacklog && !this.#keepReaders()) {
+      clearTimeout(this.#timer);
+      this.#timer = setTimeout(() => this.#handle?.wake(), resources.timings.pollMs);
+      return 'idle';
+    }
     const [isFlushDue, isFinished] = [this.#isFlushDue, this.#isFinished];
     const isOver = this.#goneAtMs !== undefined && this.#lingerMs() <= 0;
     if (isOver || (isFlushDue && !this.#hasBacklog)) follower.doubt();
@@ -255,14 +264,15 @@ export class FileSource implements Source {
     const hasMore =
       outcome === 'full' || (outcome !== 'stale' && this.#hasBacklog) || (outcome === 'stale' && isFlushDue);
     this.#hasBacklog = outcome === 'full';
-    resources.keepReader(this.#forgetReaders, this.#hasBacklog);
+    this.#keepReaders();
 
     let waitMs = outcome === 'waiting' ? resources.timings.halfLineMs / 10 : Infinity;
     if (outcome === 'end' && !hasMore) {
       this.#goneAtMs = this.#isGone() ? (this.#goneAtMs ?? performance.now()) : undefined;
       const isDrained = tracker.generations.every((generation) => run.reading.incompleteBytes(generation) === 0);
       const isLast = this.#isAtRest && (isFinished || !isFlushDue);
-      this.#hasEnded = isLast && isDrained && !follower.problem;
+      // A successor that has come during this turn would have the files, and no checkpoint for them.
+      this.#hasEnded = isLast && isDrained && !follower.problem && follower.user === this.#user;
       if (this.#isAtRest) processor.flush(out, true);
       else if (this.#silenceMs(processor) <= 0) processor.flush(out, false);
       if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
@@ -307,6 +317,25 @@ export class FileSource implements Source {
     if (!run.processor.needsHeader || !first?.file || first.record.position.offset === 0) return;
     // The reader reports a damaged file when it gets there.
     run.processor.readHeader(await firstLines(first.file, this.#options.encoding).catch(() => []));
+  }
+
+  #reportAbandoned(): void {
+    // Until then nobody knows what earlier runs have stored.
+    if (!this.#isReady || !this.#run) return;
+    const { path, labels } = this.#options;
+    const { losses, deleted } = this.#follower;
+    const { generations } = this.#startOf(filesOf(this.#stored, path));
+    for (const loss of losses.abandon(generations, deleted)) this.#registry?.loss({ ...loss, labels });
+  }
+
+  /** False while it must wait for room. */
+  #keepReaders(): boolean {
+    const { resources } = this.#options;
+    if (!this.#hasBacklog) return resources.keepReader(this.#forgetReaders, undefined);
+    const isBegunArchive = ({ file, record }: Generation): boolean =>
+      !!file?.isCompressed && record.position.offset > 0;
+    const kind = this.#follower.tracker.readable().some(isBegunArchive) ? 'archive' : 'plain';
+    return resources.keepReader(this.#forgetReaders, kind);
   }
 
   readonly #forgetReaders = (): void => {
@@ -400,7 +429,7 @@ class ProcessorFeed implements LineConsumer {
   take(line: LineReader, record: GenerationRecord): void {
     if (record.lines === 0) {
       this.#processor.beginFile();
-      if (line.buffer.subarray(line.start, line.end).indexOf(utf8Mark) === 0) line.start += utf8Mark.length;
+      dropByteOrderMark(line);
     } else if (line.holeBytes > 0) {
       const detail = 'the file has NUL bytes in place of lines, as after a power loss';
       const { path: file } = record;

@@ -124,6 +124,16 @@ export class Follower implements Holder, Polled {
     return this.#failure?.message ?? (obstacle && `cannot read ${obstacle.path}: ${obstacle.error.message}`);
   }
 
+  /** The generations that go when their files are closed. */
+  get deleted(): GenerationRecord[] {
+    const { generations } = this.tracker;
+    return generations.flatMap(({ record, file }) => {
+      if (!file?.facts.isDeleted || !isOwn(record) || record.isHistory) return [];
+      const hasCopy = generations.some((other) => other.record.copyOf === record.id);
+      return hasCopy || (!this.#isRestored && this.#isHistory({ ...file.facts, path: record.path })) ? [] : [record];
+    });
+  }
+
   /** Runs `work` while nothing else touches the files. */
   use<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#options.resources.descriptors.use(this, work);
@@ -261,7 +271,7 @@ export class Follower implements Holder, Polled {
   }
 
   /** An archive has another stamp than its original, but the same time, at least to the second. */
-  #isHistory({ stamp, modifiedNs, path: file }: Entry): boolean {
+  #isHistory({ stamp, modifiedNs, path: file }: Pick<Entry, 'stamp' | 'modifiedNs' | 'path'>): boolean {
     const isArchiveOf = (old: Entry): boolean =>
       path.extname(file) !== path.extname(old.path) &&
       /\.[a-z]\w*$/.test(file) &&

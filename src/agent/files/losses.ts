@@ -21,12 +21,16 @@ const explanations = {
   damaged: undefined,
 };
 
+const unstoredDetail = 'the agent had seen these bytes, and the file lost them before they could be stored';
+
 /** The losses of one log, from the scan that finds them to the turn that reports them. */
 export class Losses {
   #pending: Pending[] = [];
   /** After a restore the tracker finds a loss again, and a damaged live file is damaged at every look. */
   readonly #reported = new Set<string>();
   #restoredIds = new Set<number>();
+  /** Reported losses of whole generations. They begin behind what was read, which may yet turn out not to be stored. */
+  #passed: Pending[] = [];
   /** By inode. */
   #unreadable = new Map<string, Obstacle>();
 
@@ -73,11 +77,34 @@ export class Losses {
       return false;
     });
     this.#restoredIds = new Set(records.map(({ id }) => id));
+    const unstored = [...this.#passed.splice(0), ...this.#pending].flatMap(({ loss, record }) =>
+      record?.state === 'missing' ? unknownTo(records, record, record.position.offset, loss.cause) : [],
+    );
+    for (const loss of unstored) this.#pending.push({ loss });
+  }
+
+  /**
+   * The files are closed before all was stored. Answers the losses that a later run cannot find from the saved records.
+   *
+   * @param deleted the generations that only their open files still have
+   */
+  abandon(saved: readonly GenerationRecord[], deleted: readonly GenerationRecord[]): FileLoss[] {
+    return [
+      ...this.#passed
+        .splice(0)
+        .flatMap(({ loss, record }) => (record ? unknownTo(saved, record, record.position.offset, loss.cause) : [])),
+      ...this.#pending.splice(0).flatMap(({ loss, record }) => {
+        if (!record) return [loss];
+        return record.state === 'missing' ? unknownTo(saved, record, endOf(record), loss.cause) : [];
+      }),
+      ...deleted.flatMap((record) => unknownTo(saved, record, endOf(record), 'deleted')),
+    ];
   }
 
   take(): FileLoss[] {
     return this.#pending.splice(0).flatMap(({ loss, record }) => {
       if (!record) return [loss];
+      if (record.state === 'missing') this.#passed = [...this.#passed.slice(1 - rememberedMax), { loss, record }];
       const key = `${record.id} ${record.inode} ${record.born} ${loss.cause} ${loss.offset} ${record.position.tail}`;
       if (this.#reported.has(key)) return [];
       const [oldest = ''] = this.#reported.add(key);
@@ -85,4 +112,20 @@ export class Losses {
       return [loss];
     });
   }
+}
+
+/** Of an archive only the beginning is seen. */
+const endOf = ({ seen, position }: GenerationRecord): number => Math.max(seen.offset, position.offset);
+
+/** The part of a generation before `end` that no saved record knows of. Ids rise, so one that is absent and older is settled. */
+function unknownTo(
+  saved: readonly GenerationRecord[],
+  { id, path: file }: GenerationRecord,
+  end: number,
+  cause: FileLoss['cause'],
+): FileLoss[] {
+  const known = saved.find((other) => other.id === id && other.state !== 'missing');
+  if (!known && saved.some((other) => other.id >= id)) return [];
+  const offset = known ? endOf(known) : 0;
+  return end > offset ? [{ file, cause, bytes: end - offset, offset, detail: unstoredDetail }] : [];
 }

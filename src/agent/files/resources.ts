@@ -47,7 +47,8 @@ export class FileResources {
   readonly #directories = new WeakMap<FileSystem, Directories>();
   /** With the time of the last poll; Infinity during one. */
   readonly #polled = new Map<Polled, number>();
-  readonly #readers = new Set<() => void>();
+  /** With the time of their last turns, oldest first. */
+  readonly #readers = { plain: new Map<() => void, number>(), archive: new Map<() => void, number>() };
   #timer: NodeJS.Timeout | undefined;
 
   constructor({ openFilesMax, logger = noLogger, timings, watch }: FileResourcesOptions = {}) {
@@ -77,12 +78,24 @@ export class FileResources {
     this.#polled.delete(polled);
   }
 
-  /** A reader stays in the middle of its file between two turns. If many do, the oldest is told to `forget` its chunk. */
-  keepReader(forget: () => void, isKept: boolean): void {
-    this.#readers.delete(forget);
-    if (isKept) this.#readers.add(forget);
-    const [oldest] = this.#readers;
-    if (oldest && this.#readers.size > readersMax && this.#readers.delete(oldest)) oldest();
+  /**
+   * A reader stays in the middle of its file between two turns. If many do, the oldest is told to `forget` its chunk. In an archive
+   * it would have to decompress all again to get back there, so the newest gives way instead, unless the oldest is stuck.
+   *
+   * @param kind undefined when there is no reader to keep
+   * @returns false when the caller must wait, and ask again
+   */
+  keepReader(forget: () => void, kind: 'plain' | 'archive' | undefined): boolean {
+    for (const readers of Object.values(this.#readers)) readers.delete(forget);
+    if (kind === undefined) return true;
+    const readers = this.#readers[kind].set(forget, performance.now());
+    const [oldest] = readers;
+    if (!oldest || readers.size <= readersMax) return true;
+    const mustWait = kind === 'archive' && performance.now() - oldest[1] < this.timings.lingerMs;
+    const dropped = mustWait ? forget : oldest[0];
+    readers.delete(dropped);
+    dropped();
+    return !mustWait;
   }
 
   close(): void {

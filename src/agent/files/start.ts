@@ -7,6 +7,7 @@ import type { LogFile } from '../../tailer/log-file.js';
 
 const lastLineBytesMax = 1024 * 1024;
 const headerBytesMax = 64 * 1024;
+const utf8Mark = Buffer.from('\ufeff');
 
 /** The record of a generation whose complete lines are passed over. */
 export async function atEnd({ record, file }: Generation, encoding: string | undefined): Promise<GenerationRecord> {
@@ -39,6 +40,14 @@ export async function firstLines(file: LogFile, encoding: string | undefined): P
   const lines = new LineReader({ lineBytesMax: headerBytesMax, encoding });
   lines.push(head);
   return (function* () {
-    while (lines.next()) yield lines;
+    while (lines.next()) {
+      if (lines.lineNumber === 1) dropByteOrderMark(lines);
+      yield lines;
+    }
   })();
+}
+
+/** The tailer keeps that of UTF-8, since `append` stores it byte for byte. */
+export function dropByteOrderMark(first: LineReader): void {
+  if (first.buffer.subarray(first.start, first.end).indexOf(utf8Mark) === 0) first.start += utf8Mark.length;
 }

@@ -97,6 +97,16 @@ export function decodeState(state: Buffer): ProcessorState {
   return { configuration, outputs };
 }
 
+/** Of the text that is in no record yet. A state that cannot be read counts whole. */
+export function heldBytesOf(state: Buffer): number {
+  try {
+    const entries = decodeState(state).outputs.flatMap(({ partial, joiner }) => [partial, ...(joiner?.held ?? [])]);
+    return entries.reduce((sum, entry) => sum + (entry?.end ?? 0), 0);
+  } catch {
+    return state.length;
+  }
+}
+
 function bytesOfTime(nanos: bigint | undefined): Buffer {
   if (nanos === undefined) return noBytes;
   const bytes = Buffer.allocUnsafe(8);

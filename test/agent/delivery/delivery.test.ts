@@ -186,6 +186,21 @@ describe('checkpoints', () => {
 });
 
 describe('the ledger', () => {
+  test('a gap was in no entry when its turn was dropped', async () => {
+    const world = new World();
+    const delivery = await world.start();
+    const log = new LineLog('app').lose().write(1);
+    const source = log.addTo(delivery, 'logs');
+    source.afterRead = () => {
+      source.afterRead = undefined;
+      log.lines.shift();
+      throw new Error('EIO');
+    };
+    await world.until(() => world.texts('app').length === 1);
+    await world.during(delivery.close());
+    expect(world.ledger()).toMatchObject([{ cause: 'truncated', source: 'app', bytes: 100 }]);
+  });
+
   test('a refusing topic stops no collection, and gets the entries after a crash', async () => {
     const world = new World();
     world.refusedTopics.add(ledgerTopic);

@@ -5,6 +5,7 @@ import { defaultLimits, recordLimitsOf } from '../../../src/agent/delivery/limit
 import { BufferPool } from '../../../src/agent/delivery/record-buffer.js';
 import type { RecordBuffer } from '../../../src/agent/delivery/record-buffer.js';
 import { TurnOutput } from '../../../src/agent/delivery/turn-output.js';
+import { loadProcessor } from '../../../src/agent/processing/load-processor.js';
 import { rounds } from '../../support/rounds.js';
 import { decodeRecords } from './world.js';
 
@@ -61,6 +62,32 @@ test.each([256, 4096, 1024 * 1024])('the largest record that a source may write 
   expect(out.losses).toEqual([]);
   expect(out.records?.bytes).toBeLessThanOrEqual(recordBytes);
   expect(decodeRecords(out.records as RecordBuffer)[0]?.value.equals(value)).toBe(true);
+});
+
+test('a turn outgrew every batch when its last line ended 200 lines that were no stack trace', async () => {
+  const create = await loadProcessor({ multiline: { preset: 'java', timeoutMs: 1000 } });
+  const processor = create({ labels: {}, format: 'plain', limits: recordLimitsOf(defaultLimits), state: undefined });
+  const out = new TurnOutput(pool, defaultLimits, Infinity);
+  const push = (text: string): void => {
+    const buffer = Buffer.from(text);
+    processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes: 0, warning: undefined }, out);
+  };
+  const roomy = new TurnOutput(pool, defaultLimits, Infinity);
+  while (!roomy.isFull) roomy.write({}, Buffer.alloc(0), 0, 0);
+  while ((out.records?.recordCount ?? 0) < (roomy.records?.recordCount ?? 0) - 1) push('a line');
+  push('java.io.IOException: failed');
+  for (let count = 0; count < 200; count += 1) push('a line');
+  expect(out.isFull).toBe(false);
+  push('a line');
+  expect(out.records?.recordCount).toBeGreaterThan((roomy.records?.recordCount ?? 0) + 190);
+  expect(out.records?.recordCount).toBeLessThanOrEqual(defaultLimits.batchRecords);
+});
+
+test('a source that was slow to begin its turns got one record into each', () => {
+  const out = new TurnOutput(pool, defaultLimits, Infinity);
+  out.cutShort();
+  while (!out.isFull) out.write({}, Buffer.alloc(1024), 0, 1024);
+  expect(out.records?.recordCount).toBe(64);
 });
 
 test('what the server would refuse is cut down, and counted', () => {

@@ -73,9 +73,9 @@ test('a line that is longer than a turn is passed, also when its file is closed 
   expect(registry.losses).toMatchObject([{ cause: 'cut' }]);
 });
 
-test('start: end still reads the header of a CSV file', async () => {
+test.each(['id,name', '\ufeff"id","name"'])('start: end still reads the header %j of a CSV file', async (header) => {
   const { write, append, start, stored, registry } = await scene();
-  write('a.log', 'id,name\n1,old\n');
+  write('a.log', `${header}\n1,old\n`);
   await start({ start: 'end', parser: { type: 'csv' } });
   append('a.log', '2,new\n');
   await stored('2,new');

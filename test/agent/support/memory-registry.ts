@@ -202,6 +202,7 @@ export class MemoryRegistry implements SourceRegistry {
     for (const loss of losses) this.losses.push(loss);
     if (outcome === 'ended') {
       this.checkpoints.delete(source.id);
+      source.stored?.(source.checkpoint());
       void this.#remove(added);
       return;
     }
