@@ -67,6 +67,7 @@ export class FileSet {
   readonly #topics = new Map<string, Topic>();
   /** Why a name that matches has no source. */
   #refused = new Map<string, string>();
+  #toldProblems = new Set<string>();
   #rules: readonly FileRule[] = [];
   #finder: FileFinder | undefined;
   #appliedAtMs = 0;
@@ -151,6 +152,7 @@ export class FileSet {
 
   async #consider(paths: readonly string[], isAll: boolean): Promise<void> {
     const found = new Set(paths);
+    if (isAll) this.#tellOfDirectories();
     const told = this.#refused;
     if (isAll) this.#refused = new Map();
     const refuse = (at: string, cause: string): void => {
@@ -186,6 +188,13 @@ export class FileSet {
     }
     for (const [name, topic] of isAll ? this.#topics : [])
       if (!topic.isAsking && performance.now() - topic.askedAtMs > askAgainMs) void this.#ask(name, topic);
+  }
+
+  #tellOfDirectories(): void {
+    const problems = new Set(this.#finder?.problems());
+    for (const cause of problems)
+      if (!this.#toldProblems.has(cause)) this.#options.logger.warn('A directory is not searched', { cause });
+    this.#toldProblems = problems;
   }
 
   /** The name of the log that a file belongs to: of `app.log.1` that is `app.log`. */

@@ -273,10 +273,16 @@ export class FileSource implements Source {
       const isLast = this.#isAtRest && (isFinished || !isFlushDue);
       // A successor that has come during this turn would have the files, and no checkpoint for them.
       this.#hasEnded = isLast && isDrained && !follower.problem && follower.user === this.#user;
+      // A line that waits for its line feed may belong to the unfinished record.
+      const mayTimeOut = isDrained || this.#options.format !== 'plain';
       if (this.#isAtRest) processor.flush(out, true);
-      else if (this.#silenceMs(processor) <= 0) processor.flush(out, false);
+      else if (mayTimeOut && this.#silenceMs(processor) <= 0) processor.flush(out, false);
       if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
-      waitMs = Math.min(this.#silenceMs(processor), await this.#renewTrail(), this.#halfLineMs(run));
+      waitMs = Math.min(
+        mayTimeOut ? this.#silenceMs(processor) : Infinity,
+        await this.#renewTrail(),
+        this.#halfLineMs(run),
+      );
       if (this.#goneAtMs !== undefined) waitMs = Math.min(waitMs, Math.max(this.#lingerMs(), resources.timings.pollMs));
     }
     run.writer.write(

@@ -91,7 +91,8 @@ export class DirectoryWatcher {
         tellAll(watched);
       });
     } catch (error) {
-      if (isAbsence(error) || this.#hasWarned) return;
+      // Whoever lists the directory tells of missing rights.
+      if (isAbsence(error) || (error as NodeJS.ErrnoException).code === 'EACCES' || this.#hasWarned) return;
       this.#hasWarned = true;
       this.#logger.warn(
         'A directory cannot be watched and is polled instead. On Linux, see fs.inotify.max_user_watches and max_user_instances',

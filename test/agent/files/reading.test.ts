@@ -123,6 +123,13 @@ test('an open multiline record survives a restart, and goes out when its file is
   await stored('first', 'second\n  at a\n  at b', 'third', 'fourth\n  at c');
 });
 
+test('a multiline record timed out while its last line waited for a line feed', async () => {
+  const { write, start, stored } = await scene({ timings: { lastLineMs: 200 } });
+  write('app.log', 'first\n  at a\n  at b');
+  await start({ multiline: { start: '^\\S', timeoutMs: 1 } });
+  await stored('first\n  at a\n  at b');
+});
+
 test('files that are rotated and deleted during an outage are read afterwards, also when the source must go back', async () => {
   const { write, remove, start, stored, registry, until, unread } = await scene({ timings: { lingerMs: 0 } });
   write('app.log', '0\n');
