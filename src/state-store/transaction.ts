@@ -29,6 +29,7 @@ export class ApplyTransaction implements StateTransaction {
   #stateHash: StateHash;
   #open: Lsn | undefined;
   #indexBytes = 0;
+  #lookups = 0;
 
   constructor(reader: AppliedState, crc32: Crc32) {
     this.#reader = reader;
@@ -48,6 +49,10 @@ export class ApplyTransaction implements StateTransaction {
   get indexBytes(): number {
     return this.#indexBytes;
   }
+  /** Reads of the index so far, for the same decision. */
+  get lookups(): number {
+    return this.#lookups;
+  }
 
   begin(lsn: Lsn): void {
     assert(this.#open === undefined, () => `entry ${lsn} begins while entry ${this.#open} has not ended`);
@@ -66,6 +71,7 @@ export class ApplyTransaction implements StateTransaction {
   }
 
   getIndex(key: Uint8Array): Uint8Array | undefined {
+    this.#lookups += 1;
     if (this.#newest.size > 0) {
       const write = this.#newest.get(keyString(key));
       if (write !== undefined) return write.value;

@@ -1,6 +1,7 @@
 /** The path of an append on this node: parse in place, check, verify, route, propose. */
 import { LogboomError, isLogboomError } from '../../base/errors.js';
 import { asSeq } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
 import { latencyBoundsSeconds } from '../../base/ports/metrics.js';
 import {
   appendCommand,
@@ -44,6 +45,9 @@ export interface AppenderParts {
 
 type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
+/** Of checkpoints' changes that are verified in one turn of the event loop: a few milliseconds if all their keys are short. */
+const turnChangeBytes = 64 * 1024;
+
 export class Appender {
   readonly #environment: Environment;
   readonly #router: Router;
@@ -55,6 +59,7 @@ export class Appender {
   readonly #bytes: Counter;
   readonly #refused: Counter;
   readonly #seconds: Histogram;
+  #changeTurn = { begun: Promise.resolve(), bytes: 0 };
 
   constructor(parts: AppenderParts) {
     this.#environment = parts.environment;
@@ -134,6 +139,7 @@ export class Appender {
     else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
     const batch = request.batch && (await verifyBatch(parseRecordBatch(request.batch), { compressor, crc32, limits }));
     const payloadBytes = batch?.payload.length ?? 0;
+    if (request.checkpoint !== undefined) await this.#turnToVerify(request.checkpoint.length);
     const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
     const commandOf = (stream: StreamView): ProducerCommand =>
       batch
@@ -145,6 +151,16 @@ export class Appender {
       payloadBytes,
       result: batch ? expectResult(result, 'appended') : withoutRecords(result),
     };
+  }
+
+  /** A session delivers hundreds of changes at once, and to verify them in one go would keep the leader from its heartbeats. */
+  #turnToVerify(bytes: number): Promise<void> {
+    const last = this.#changeTurn;
+    if (last.bytes >= turnChangeBytes) {
+      this.#changeTurn = { begun: last.begun.then(() => sleep(this.#environment.clock, 0)), bytes: 0 };
+    }
+    this.#changeTurn.bytes += bytes;
+    return this.#changeTurn.begun;
   }
 
   async #propose(

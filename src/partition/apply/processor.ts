@@ -334,7 +334,7 @@ export class Processor<Result> {
       applied.push(outcome);
       if (outcome.command === undefined) this.#appliedBytes += entry.data.length;
       if (outcome.command?.type === 'checkpoint') break;
-      if (transaction.indexBytes >= this.#options.groupIndexBytesMax) break;
+      if (transaction.indexBytes >= this.#options.groupIndexBytesMax || transaction.lookups >= groupLookupsMax) break;
     }
     return applied;
   }
@@ -481,6 +481,9 @@ interface AppliedEntry<Result> {
   readonly result: Result | undefined;
   readonly command: PartitionCommand | undefined;
 }
+
+/** A group holds the JavaScript thread, and a small entry may look up thousands of keys without writing any. */
+const groupLookupsMax = 4096;
 
 /** How long a replay may hold the JavaScript thread at once, about. */
 const turnMsMax = 10;

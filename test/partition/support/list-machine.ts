@@ -29,6 +29,8 @@ export class ListMachine implements StateMachine<Added> {
   length = 0;
   /** Index entries that each command writes besides its own. */
   fillerEntries = 0;
+  /** Keys that each command looks up. */
+  lookups = 0;
   #length = 0;
   #changed = false;
 
@@ -41,6 +43,7 @@ export class ListMachine implements StateMachine<Added> {
 
   apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): Added {
     this.onApply(lsn, Buffer.from(command).toString());
+    for (let lookup = 0; lookup < this.lookups; lookup += 1) transaction.getIndex(itemsEnd);
     this.#length += 1;
     this.#changed = true;
     const length = Buffer.alloc(4);
