@@ -242,6 +242,9 @@ class LevelDbStore implements OrderedStore {
     const entries: StoreEntry[] = [];
     let bytes = 0;
     try {
+      // Throws if it is closed. classic-level would hand its freed memory to LevelDB for the iterator.
+      snapshot?.ref();
+      snapshot?.unref();
       // The iterator pins its view here, synchronously.
       const iterator = this.#database.iterator({
         gte: range.from,

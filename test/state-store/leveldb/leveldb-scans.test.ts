@@ -1,5 +1,6 @@
 import { readdir, rm } from 'node:fs/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { ClassicLevel } from 'classic-level';
+import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { StoreFailure } from '../../../src/state-store/index.js';
 import { onLevelDb } from '../opened-stores.js';
@@ -32,4 +33,16 @@ test('closing a store during a scan that ends at its limit does not abort the pr
   const [entries] = await Promise.all([store.scan(range), store.close()]);
   expect(entries).toHaveLength(2);
   await expect(store.scan(range)).rejects.toThrow(StoreFailure);
+});
+
+test('a scan of a closed snapshot does not hand its freed memory to LevelDB', async () => {
+  const { provider, directory } = await onLevelDb();
+  const store = await provider.open(directory, smallSizes.index);
+  onTestFinished(() => store.close());
+  const snapshot = store.snapshot();
+  await snapshot.close();
+  const iterator = vi.spyOn(ClassicLevel.prototype, 'iterator');
+  onTestFinished(() => iterator.mockRestore());
+  await expect(snapshot.scan({ from: bytes('a'), to: bytes('z'), limit: 2 })).rejects.toThrow(StoreFailure);
+  expect(iterator).not.toHaveBeenCalled();
 });
