@@ -36,15 +36,14 @@ interface Waiter {
 export class AgentMethods {
   readonly #parts: AgentServiceParts;
   readonly #table: SystemTable<StoredVersion>;
-  readonly #agents: AgentRegistry;
   readonly #waiters = new Set<Waiter>();
   readonly #checks = new Budget(1, { max: 100, setting: 'a fixed limit', what: 'checks of pipelines' });
   #history: PipelineHistory | undefined;
+  #heard: { readonly term: number; readonly agents: AgentRegistry } | undefined;
 
   constructor(parts: AgentServiceParts) {
     this.#parts = parts;
     this.#table = new SystemTable(systemStreams.pipelines, parts);
-    this.#agents = new AgentRegistry(parts.environment.clock);
   }
 
   async apply(
@@ -88,7 +87,8 @@ export class AgentMethods {
   }
 
   async listAgents(request: messages.ListAgentsRequest, { signal }: CallContext): Promise<messages.ListAgentsResponse> {
-    return this.#agents.list(request, await this.#read(signal));
+    const history = await this.#read(signal);
+    return this.#agents().list(request, history);
   }
 
   /** Every answer is read linearizably: a deposed leader must not take an agent back to an older version. */
@@ -96,7 +96,7 @@ export class AgentMethods {
     const { environment, featureLevel, drain } = this.#parts;
     const { group, tag, waitMs } = request;
     requireFeatureLevel('central configuration', secondFeatureLevel, featureLevel());
-    this.#agents.record(request);
+    this.#agents().record(request);
     const waiter = { group, tag, woken: new AbortController() };
     // Before the first read, so that no change is missed. Beyond the limit, agents ask again instead of waiting.
     const unwatch = this.#table.replica.watchLeadership(() => waiter.woken.abort());
@@ -116,6 +116,13 @@ export class AgentMethods {
     const history = await this.#read(signal);
     const answer = { ...history.ofGroup(group), epoch: history.state.epoch };
     return answer.tag === tag ? { ...answer, pipelines: [] } : answer;
+  }
+
+  /** What this node heard in an earlier term is out of date: the agents have reported to other leaders since. */
+  #agents(): AgentRegistry {
+    const { term } = this.#table.replica.status;
+    if (this.#heard?.term !== term) this.#heard = { term, agents: new AgentRegistry(this.#parts.environment.clock) };
+    return this.#heard.agents;
   }
 
   async #change<Result>(

@@ -27,7 +27,9 @@ export function addAgentListCommand(agent: Command, io: CommandIo): void {
         for await (const info of client.agents.list({ group: options.group, signal: context.signal }))
           agents.push(info);
         if (agents.length === 0)
-          context.note('no agent has sent a heartbeat; start one with `logboom agent --group NAME`');
+          context.note(
+            'no agent has sent a heartbeat since the last change of leader; start one with `logboom agent --group NAME`',
+          );
         else
           await context.output.write(context.format === 'json' ? agents.map(jsonOf).join('') : textOf(agents, context));
       }),

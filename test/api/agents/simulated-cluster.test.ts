@@ -137,6 +137,23 @@ test('any node serves, and a change ends the wait of a heartbeat that it forward
     expect((await api.call('ListAgents', { group: 'web' }, {})).agents).toMatchObject([{ id: 'a' }]);
   }));
 
+test('a node that leads again does not list the heartbeats of its earlier term', () =>
+  simulate(1, async ({ world, cluster, partition }) => {
+    const first = cluster.leaderOf(partition)!;
+    const { api } = first.memberProgram!.server!;
+    const lead = async (node: typeof first): Promise<void> => {
+      while (cluster.leaderOf(partition) !== node) {
+        await api.call('TransferLeadership', { partition, node: node.id }, {}).catch(() => world.sleep(200));
+      }
+    };
+    await api.call('Heartbeat', { group: 'web', id: 'a', programVersion: 'old' }, {});
+    expect((await api.call('ListAgents', { group: 'web' }, {})).agents).toHaveLength(1);
+    await lead(cluster.nodes.find((node) => node !== first)!);
+    await api.call('Heartbeat', { group: 'web', id: 'a', programVersion: 'new' }, {});
+    await lead(first);
+    expect((await api.call('ListAgents', { group: 'web' }, {})).agents).toEqual([]);
+  }));
+
 test('two writers that each believe they are alone lose no change, also while they compact', () =>
   simulate(1, async ({ world, router }) => {
     const clock = { wallMs: () => world.nowMs };
