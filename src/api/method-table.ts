@@ -98,8 +98,8 @@ export const methodTable: MethodTable = {
   },
   ReadCheckpoint: {
     requires: onStream('append', 'read', 'admin'),
-    route: routes.streamLeader({ isIdempotent: true }),
-    handle: ({ streams }, request, context) => streams.readCheckpoint(request, context),
+    route: routes.checkpointLeader,
+    handle: ({ reads }, request, context) => reads.readCheckpoint(request, context),
   },
   Append: {
     requires: onStream('append'),
@@ -167,7 +167,7 @@ export const methodTable: MethodTable = {
     handle: ({ topicReads }, ...call) => topicReads.tail(...call),
   },
   GetShardPlan: {
-    // This and the next are steps of EnsureTopic too. They only carry out a plan that is stored already.
+    // This and the next are steps of EnsureTopic too.
     requires: onStream('append', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
     handle: ({ shards }, { name }, context) => shards.plan(name, context),
@@ -175,7 +175,12 @@ export const methodTable: MethodTable = {
   SyncShard: {
     requires: onStream('append', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
-    handle: ({ shards }, { name }, context) => shards.sync(name, context).then(() => ({})),
+    handle: async ({ shards, newTopics }, { name }, context) => {
+      // It deletes a shard that a restore has left without its topic, so `append` counts only where it creates topics.
+      context.caller.require(onStream(...newTopics.rightsToCreate), name);
+      await shards.sync(name, context);
+      return {};
+    },
   },
 
   Query: {

@@ -4,6 +4,7 @@ import { asPartitionId } from '../base/ids.js';
 import { systemStreams } from '../base/shards.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../proto/methods.js';
+import { checkpointPageBytesMax } from '../streams/index.js';
 import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
@@ -57,6 +58,12 @@ export const pageSource =
     const reserve: Forwarded['reserve'] = (bytes, { signal }) => reads.reserve(decode(bytes).maxBytes, signal);
     return forwarding.bytes({ name, isIdempotent: true, takesBound: true, answersPages: true, reserve }, local);
   };
+
+/** The same for a page of a checkpoint, which only the leader answers. */
+export const checkpointLeader: Route<unknown> = ({ forwarding, reads }, name, local) => {
+  const reserve: Forwarded['reserve'] = (_bytes, { signal }) => reads.reserve(checkpointPageBytesMax, signal);
+  return forwarding.bytes({ name, isIdempotent: true, answersPages: true, reserve }, local);
+};
 
 export const partitionLeader =
   (how: Forwarded): Route<OfPartition> =>

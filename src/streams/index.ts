@@ -54,7 +54,7 @@ export { pageBytes, pageLimit } from './read/read-options.js';
 export { recordOffsets, sliceRecords } from './format/record-walk.js';
 export { batchHolding } from './state/batch-index.js';
 export { listStreams } from './read/list.js';
-export { readCheckpointPage } from './state/checkpoint-entries.js';
+export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
 export { getProducer } from './state/producer-table.js';
 
 export { countIdleProducers, expiredProducers, retentionCommand } from './retention/retention.js';

@@ -49,7 +49,8 @@ const expected: Readonly<
   ReadTopic: { stream: ['read'] },
   TailTopic: { stream: ['read'] },
   GetShardPlan: { stream: ['append', 'admin'] },
-  SyncShard: { stream: ['append', 'admin'] },
+  // It can delete a shard that a restore has left behind. With `newTopics.right: append`: test/api/agents/access.test.ts.
+  SyncShard: { stream: ['admin'] },
   // What these three show of topics that the token may not read is tested in test/query.
   Query: 'any token',
   TailQuery: 'any token',

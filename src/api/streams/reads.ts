@@ -1,5 +1,14 @@
-/** Read and GetContext: one page each, from the applied state. */
-import { PageReader, readLimits, requireStream } from '../../streams/index.js';
+/** Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
+import { asBuffer, type Init } from '../../proto/codec.js';
+import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../proto/generated/logboom/v1/streams.js';
+import {
+  checkpointPageBytesMax,
+  PageReader,
+  readCheckpointPage,
+  readLimits,
+  requireEpoch,
+  requireStream,
+} from '../../streams/index.js';
 import { decodeGetContextRequest, decodeReadRequest } from '../wire/requests.js';
 import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -141,6 +150,20 @@ export class Reads {
     });
   }
 
+  async readCheckpoint(request: ReadCheckpointRequest, context: CallContext): Promise<Init<ReadCheckpointResponse>> {
+    const replica = this.#parts.router.replicaOfStream(request.stream);
+    await replica.awaitLinearizable(context.signal);
+    return this.#withBudget(checkpointPageBytesMax, context, async () => {
+      const stream = requireStream(replica.machine, request.stream);
+      requireEpoch(stream, request.expectedEpoch);
+      const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
+      if (page === undefined) return { streamEpoch: stream.epoch };
+      const { next, ...rest } = page;
+      const entries = page.entries.map(({ key, value }) => ({ key, value: asBuffer(value) }));
+      return { ...rest, entries, nextPageToken: next && asBuffer(next), known: true, streamEpoch: stream.epoch };
+    });
+  }
+
   /** Takes the share of the read budget that a page of `maxBytes` needs; resolves with the function that gives it back. */
   reserve(maxBytes: number | undefined, signal: AbortSignal): Promise<() => void> {
     return this.#parts.budget.acquire(pageBytes(maxBytes, this.#parts.recordBytesMax), signal);
@@ -170,11 +193,11 @@ export class Reads {
   }
 
   /** The page counts until it has left the node, not only until it was read: clients may be slow. */
-  async #withBudget(
+  async #withBudget<Page>(
     maxBytes: number | undefined,
     { signal, onFinished }: CallContext,
-    read: () => Promise<Buffer>,
-  ): Promise<Buffer> {
+    read: () => Promise<Page>,
+  ): Promise<Page> {
     const release = await this.reserve(maxBytes, signal);
     const page = this.#pages.load(signal, read);
     page.then(() => onFinished(release), release);

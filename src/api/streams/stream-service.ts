@@ -10,8 +10,6 @@ import {
   encodeCommand,
   expectResult,
   getProducer,
-  readCheckpointPage,
-  requireEpoch,
   requireStream,
   resetTimeCommand,
   updateStreamCommand,
@@ -33,7 +31,6 @@ import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-import { asBuffer, type Init } from '../../proto/codec.js';
 import type * as messages from '../../proto/generated/logboom/v1/streams.js';
 
 export interface StreamServiceParts {
@@ -145,21 +142,6 @@ export class StreamMethods {
     if (!producer) return { epoch: 0, nextRecordNumber: 0, streamEpoch: stream.epoch, known: false, lastSeq: 0 };
     const { epoch, nextRecordNumber, lastSeq } = producer;
     return { epoch, nextRecordNumber, streamEpoch: stream.epoch, known: true, lastSeq };
-  }
-
-  async readCheckpoint(
-    request: messages.ReadCheckpointRequest,
-    { signal }: CallContext,
-  ): Promise<Init<messages.ReadCheckpointResponse>> {
-    const replica = this.#parts.router.replicaOfStream(request.stream);
-    await replica.awaitLinearizable(signal);
-    const stream = requireStream(replica.machine, request.stream);
-    requireEpoch(stream, request.expectedEpoch);
-    const page = await readCheckpointPage(replica.reader, stream, request.producerId, request.pageToken);
-    if (page === undefined) return { streamEpoch: stream.epoch };
-    const { next, ...rest } = page;
-    const entries = page.entries.map(({ key, value }) => ({ key, value: asBuffer(value) }));
-    return { ...rest, entries, nextPageToken: next && asBuffer(next), known: true, streamEpoch: stream.epoch };
   }
 
   // What api/topics makes its changes of. Each runs where the stream is led.

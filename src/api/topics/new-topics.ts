@@ -1,4 +1,5 @@
 /** EnsureTopic: topics that come into being because a sender names them. Ingest and the agent both use it. */
+import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { ledgerTopic } from '../../base/shards.js';
 import type { Configuration } from '../../config/index.js';
@@ -21,6 +22,10 @@ export class NewTopics {
     this.#settings = settings;
   }
 
+  get rightsToCreate(): readonly StreamPermission[] {
+    return this.#settings.right === 'append' ? ['append', 'admin'] : ['admin'];
+  }
+
   /** @throws LogboomError STREAM_NOT_FOUND when the topic is missing and the caller may not create it */
   async ensure(
     { name }: messages.EnsureTopicRequest,
@@ -33,8 +38,8 @@ export class NewTopics {
       if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     }
     // The ledger is one topic of bounded size, and no loss should go unrecorded for lack of it.
-    const right = name === ledgerTopic ? 'append' : this.#settings.right;
-    if (!context.caller.mayOn(name, [right, 'admin'])) throw mayNotCreate(name, 'newTopics.right');
+    if (name !== ledgerTopic && !context.caller.mayOn(name, this.rightsToCreate))
+      throw mayNotCreate(name, 'newTopics.right');
     const { shards, retentionAgeMs, retentionBytes } = name === ledgerTopic ? ledger : this.#settings;
     const config = { retentionAgeMs, retentionBytes, indexDisabled: false };
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {
@@ -43,7 +48,7 @@ export class NewTopics {
       } catch (error) {
         // During an upgrade. The topic can grow later, whereas senders discard what is refused.
         if (count > 1 && isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) return create(1);
-        throw isLogboomError(error, 'PERMISSION_DENIED') ? mayNotCreate(name, 'a node of release 0.1.0') : error;
+        throw isLogboomError(error, 'PERMISSION_DENIED') ? mayNotCreate(name, 'on another node') : error;
       }
     };
     return create(shards);

@@ -18,7 +18,7 @@ const pieceOverheadBytes = 100;
 /** More than the largest entry has. */
 const pagePieces = 1000;
 /** Well below the 4 MiB that gRPC clients take by default. A page holds at least one entry, however large. */
-const pageBytesMax = 1024 * 1024;
+export const checkpointPageBytesMax = 1024 * 1024;
 
 const pieceCount = (valueBytes: number | undefined): number =>
   valueBytes === undefined ? 0 : Math.max(1, Math.ceil(valueBytes / pieceBytes));
@@ -94,7 +94,7 @@ function pageOf(pieces: readonly IndexEntry[]): Pick<CheckpointPage, 'entries' |
     const end = at + pieceCount(valueBytes);
     bytes += key.length + valueBytes;
     // The last entry of a full scan may be cut off. It begins the next page.
-    if (entries.length > 0 && (end >= pagePieces || bytes > pageBytesMax)) return { entries, next: key };
+    if (entries.length > 0 && (end >= pagePieces || bytes > checkpointPageBytesMax)) return { entries, next: key };
     entries.push({ key: decodeUtf8(key), value: joined(pieces.slice(at, end), valueBytes) });
     at = end;
   }

@@ -83,8 +83,11 @@ test('the token that `token create` makes for agents lets them do their work, an
   ])
     await expect(denied()).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
 
-  // A node that stops does not wait for a heartbeat, which would then be cut off with an unknown outcome.
   const context = { authorization: `Bearer ${token}` };
+  // As other nodes do for the shards that they lead.
+  await expect(node.api.call('SyncShard', { name: 'web-1#1' }, context)).resolves.toEqual({});
+
+  // A node that stops does not wait for a heartbeat, which would then be cut off with an unknown outcome.
   const waiting = node.api
     .call('Heartbeat', { group: 'web', id: 'a', tag, waitMs: 30_000 }, context)
     .catch((error: unknown) => error);

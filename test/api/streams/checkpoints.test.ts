@@ -138,6 +138,16 @@ test('a change that is malformed or too large is refused with its records', asyn
   expect(await textsOf(client)).toEqual({ [longest]: 'v' });
 });
 
+test('pages of checkpoints count against the memory for reads', async () => {
+  const { node, client } = await served(['--read-in-flight-bytes=1MiB', '--read-waiting-items=1']);
+  await client.checkpoints.takeOver('s', 'p');
+  const read = (): Promise<unknown> => node.node.api.call('ReadCheckpoint', { stream: 's', producerId: 'p' }, {});
+  const outcomes = await Promise.allSettled(Array.from({ length: 10 }, read));
+  expect(outcomes[0]).toMatchObject({ value: { known: true } });
+  expect(outcomes.at(-1)).toMatchObject({ reason: { reason: 'QUEUE_FULL' } });
+  expect(await read()).toMatchObject({ known: true });
+});
+
 test('a server without checkpoints is sent none', async () => {
   const server = await new FakeServer().start();
   const client = new LogboomClient({ address: server.address });
