@@ -230,7 +230,7 @@ export class FileSource implements Source {
     this.#isClosed = true;
     clearTimeout(this.#timer);
     this.#options.resources.keepReader(this.#forgetReaders, undefined);
-    if (this.#follower.user === this.#user) this.#reportAbandoned();
+    if (this.#follower.user === this.#user) await this.#follower.use(() => this.#reportAbandoned());
     if (this.#follower.user === this.#user) await this.#follower.close(this.#hasEnded);
     this.#options.onClosed?.(this.#hasEnded);
   }
@@ -325,13 +325,16 @@ export class FileSource implements Source {
     run.processor.readHeader(await firstLines(first.file, this.#options.encoding).catch(() => []));
   }
 
-  #reportAbandoned(): void {
+  async #reportAbandoned(): Promise<void> {
     // Until then nobody knows what earlier runs have stored.
     if (!this.#isReady || !this.#run) return;
     const { path, labels } = this.#options;
-    const { losses, deleted } = this.#follower;
+    const follower = this.#follower;
+    // A file may have been deleted because it was compressed, which only a complete look shows.
+    if (follower.deleted.length > 0) follower.doubt();
+    const deleted = follower.deleted.length > 0 && (await follower.look()) ? follower.deleted : [];
     const { generations } = this.#startOf(filesOf(this.#stored, path));
-    for (const loss of losses.abandon(generations, deleted)) this.#registry?.loss({ ...loss, labels });
+    for (const loss of follower.losses.abandon(generations, deleted)) this.#registry?.loss({ ...loss, labels });
   }
 
   /** False while it must wait for room. */
