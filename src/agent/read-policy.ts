@@ -22,7 +22,8 @@ export async function localPolicy(settings: AgentSettings): Promise<ReadPolicy> 
   const denied = await Promise.all(own.filter((file) => file !== undefined).map(realOrIntended));
   return {
     key: JSON.stringify(denied),
-    mayRead: (what) => !denied.some((place) => isWithin(what, place)),
+    // An agent in a container finds itself among the containers.
+    mayRead: (what) => !denied.some((place) => isWithin(what.replace(/^container:/, ''), place)),
     check: () => Promise.resolve(),
   };
 }
@@ -41,7 +42,7 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
 
   const mayRead = (what: string): boolean => {
     if (what === 'container:stdout') return inContainers.includes('stdout');
-    if (what.startsWith('container:')) return containerFiles(what.slice('container:'.length));
+    if (what.startsWith('container:')) return containerFiles(what.slice('container:'.length)) && local.mayRead(what);
     if (what.startsWith('listen:')) return ports.some((port) => port.test(what.slice('listen:'.length)));
     return hostFiles(what) && local.mayRead(what);
   };

@@ -93,3 +93,10 @@ test('allowed paths are real paths, and never the state or the token', async () 
   await expect(check('logs/out/*.log')).rejects.toThrow('not allowed');
   await expect(check('logs/../secret')).rejects.toThrow('not allowed');
 });
+
+test('the state and the token of an agent in a container are not read as files of that container', async () => {
+  const local = await localPolicy(settingsOf({ tokenFile: 'token' }));
+  const { mayRead } = await centralPolicy(local, ['container:*', '/']);
+  const allowed = ['container:/made-up/a.log', 'container:stdout', '/'];
+  expect([...allowed, 'container:/made-up/token', 'container:/made-up/state/a'].filter(mayRead)).toEqual(allowed);
+});

@@ -30,6 +30,8 @@ interface Tracked {
   filePipelines: readonly ContainersPipeline[];
   /** Why its output is not read, though a pipeline may want it. */
   problem?: string | undefined;
+  /** Its pipeline depends on an answer of the server, so its log is not open yet. */
+  isUndecided?: boolean;
   work: Promise<void>;
 }
 
@@ -119,10 +121,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     const events: ContainerEvents = {
       seen: (container) => void (isDuplicate(container.key, container) || this.#onSeen(container)),
       removed: (key) => this.#onRemoved(key),
-      missed: (facts, labels) => {
-        for (const loss of this.#lossesOfMissed(facts, labels)) this.#parts.registry.loss(loss);
-        this.#downtime?.handle.wake();
-      },
+      missed: (facts, labels) => this.#onMissed(facts, labels),
       listed: (prefix, keys) => this.#onListed(prefix, keys),
     };
     const onProblem = (cause: string): void => logger.warn('Containers cannot be found', { cause });
@@ -147,8 +146,10 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     const tracked = this.#tracked.get(key);
     if (!tracked) return;
     this.#tracked.delete(key);
+    if (this.#draining.has(key)) return this.#onMissed(tracked.container, tracked.container.recordLabels);
     this.#draining.set(key, tracked);
     this.#inOrder(tracked, async () => {
+      if (tracked.isUndecided) this.#onMissed(tracked.container, tracked.container.recordLabels);
       tracked.output?.finish();
       void tracked.files?.finish().then(() => {
         tracked.files = undefined;
@@ -159,10 +160,18 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     });
   }
 
+  #onMissed(facts: ContainerFacts, labels: Labels): void {
+    for (const loss of this.#lossesOfMissed(facts, labels)) this.#parts.registry.loss(loss);
+    this.#downtime?.handle.wake();
+  }
+
   #onSourceChange(tracked: Tracked): void {
     const { container, output, files } = tracked;
-    if (this.#draining.get(container.key) === tracked && output?.isClosed !== false && !files)
+    if (this.#draining.get(container.key) === tracked && output?.isClosed !== false && !files) {
       this.#draining.delete(container.key);
+      const successor = this.#tracked.get(container.key);
+      if (successor) this.#route(successor, false);
+    }
     if (container.key.startsWith(dockerKeyPrefix)) this.#downtime?.handle.wake();
   }
 
@@ -193,6 +202,8 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   }
 
   #route(tracked: Tracked, isNewConfiguration: boolean): void {
+    // A static pod comes back under its former key, and must wait for the sources that still have its ids.
+    if (this.#draining.has(tracked.container.key)) return;
     this.#inOrder(tracked, async () => {
       const { container } = tracked;
       if (isNewConfiguration || !tracked.output) await this.#routeOutput(tracked);
@@ -222,6 +233,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     if (!first || selects(first.source, container)) return this.#setOutput(tracked, first);
     // Without metadata, a pod goes on where an earlier run has sent it. That is asked of the server, which may be away for long.
     await this.#setOutput(tracked, undefined, tracked.problem);
+    tracked.isUndecided = tracked.problem === undefined;
     const pipelines = this.#pipelines;
     void this.#savedIn(candidates, container.key).then((continued) => {
       this.#inOrder(tracked, async () => {
@@ -253,6 +265,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       this.#parts.registry.loss({ labels, cause: 'unreadable', bytes: 0, detail: problem });
     }
     tracked.problem = problem;
+    tracked.isUndecided = false;
     if (former && former.pipeline === pipeline) return;
     const options = pipeline && { parts: this.#parts, pipeline, onChange: () => this.#onSourceChange(tracked) };
     tracked.output = options && problem === undefined ? new ContainerOutput(container, options, former) : undefined;

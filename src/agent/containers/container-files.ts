@@ -24,7 +24,7 @@ interface Place {
 interface View {
   readonly layers: readonly string[];
   /** Longest destination first. */
-  readonly mounts: readonly (Mount & { readonly isDirect: boolean })[];
+  readonly mounts: readonly (Mount & { readonly isVisible: boolean; readonly isDirect: boolean })[];
   /** The root of its process. It stays usable when the process has gone. */
   readonly root: FileHandle | undefined;
   readonly calls: Set<Promise<unknown>>;
@@ -65,9 +65,10 @@ export class ContainerFiles implements FileSystem {
       mounts.map(async (mount) => {
         // A container that can write above a mount's source can put a link there.
         const source = mount.source === undefined ? undefined : path.resolve(hostRoot, `./${mount.source}`);
-        const isDirect = source !== undefined && source === (await realpath(source).catch(() => undefined));
+        const real = source && (await realpath(source).catch(() => undefined));
+        const isVisible = real !== undefined;
         const destination = await mountPointOf(path.resolve('/', mount.destination));
-        return { ...mount, destination, isDirect };
+        return { ...mount, destination, isVisible, isDirect: isVisible && real === source };
       }),
     );
     placed.sort((a, b) => b.destination.length - a.destination.length);
@@ -81,11 +82,20 @@ export class ContainerFiles implements FileSystem {
     await closeRoot(former);
   }
 
-  /** The host's path of a file in a mount. */
-  mounted(at: string): { readonly hostPath: string; readonly isOfHost: boolean } | undefined {
+  /** The host's path of a file in a mount, if the agent can look there. */
+  hostPathOf(at: string): string | undefined {
     const mount = mountOf(this.#view, at);
-    if (mount?.source === undefined) return undefined;
-    return { hostPath: path.join(mount.source, path.relative(mount.destination, at)), isOfHost: mount.isOfHost };
+    if (mount?.source === undefined || !mount.isVisible) return undefined;
+    return path.join(mount.source, path.relative(mount.destination, at));
+  }
+
+  /** What a pipeline must be allowed to read for this file. */
+  permissionsFor(real: string): string[] {
+    const mount = mountOf(this.#view, real);
+    if (!mount?.isOfHost) return [`container:${real}`];
+    const hostPath = this.hostPathOf(real) ?? '/';
+    // Behind a link, or where the source is not known, it may be any file of the host.
+    return mount.isDirect ? [hostPath] : [hostPath, '/'];
   }
 
   /** The path with the links above its last name resolved, as `realpath` has last found them. */

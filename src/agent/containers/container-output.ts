@@ -18,7 +18,7 @@ import type { FileSourceOptions } from '../files/file-source.js';
 import type { FileResources } from '../files/resources.js';
 import type { Watch } from '../files/watcher.js';
 import type { Container } from './container.js';
-import { encodeOrigin, originOf, withOrigin } from './origin.js';
+import { encodeOrigin, noFiles, originOf, withOrigin } from './origin.js';
 import type { Origin } from './origin.js';
 
 export interface ContainerParts extends CollectorParts {
@@ -39,10 +39,12 @@ interface Log {
   readonly path: string;
   readonly format: Origin['format'];
   readonly source: FileSource;
+  readonly isGone: boolean;
 }
 
 export const outputIdOf = (containerKey: string): string => `container:${containerKey}`;
 export const missedDetail = 'the container was removed before its log could be opened';
+const replacedDetail = 'the pod was made again and its earlier logs were deleted, perhaps with unread lines';
 
 /** The stdout and stderr of a container, as one source: the kubelet's logs of its restarts are read one after the other. */
 export class ContainerOutput implements Source {
@@ -63,6 +65,8 @@ export class ContainerOutput implements Source {
   #current: { readonly restart: number; readonly log: Log; readonly origin: Buffer } | undefined;
   /** The logs of earlier restarts are stored. */
   #firstNeeded = 0;
+  /** The checkpoint is of an earlier pod with the same directory, as static pods have. */
+  #isReplaced = false;
   #isFinished = false;
 
   /** @param former its source under another pipeline, whose open files it takes over */
@@ -72,7 +76,8 @@ export class ContainerOutput implements Source {
     this.#container = container;
     this.#ownLabels = container.recordLabels;
     this.#directory = path.join(options.parts.hostRoot, container.logDirectory);
-    for (const [restart, log] of former ? former.#logs : []) this.#open(restart, log.path, log.format, log.source);
+    for (const [restart, log] of former ? former.#logs : [])
+      this.#open(restart, log.path, log.format, log.source, log.isGone);
     if (container.logName !== undefined) this.#open(0, path.join(this.#directory, container.logName), 'docker');
     else {
       const onEvent = (_name: string | undefined, isWrite: boolean): void => void (isWrite || this.search());
@@ -103,16 +108,17 @@ export class ContainerOutput implements Source {
 
   /** Looks for the logs of new restarts. */
   search(): Promise<void> {
-    if (!this.#watch) return this.#searches;
+    if (!this.#watch || this.#isFinished) return this.#searches;
     if (!this.#watch.isActive) this.#watch.renew();
     return (this.#searches = this.#searches.then(async () => {
       for (const name of await readdir(this.#directory).catch(() => [])) {
         const restart = Number(/^(\d+)\.log(\.|$)/.exec(name)?.[1] ?? -1);
         if (restart < this.#firstNeeded || this.#logs.has(restart)) continue;
-        const own = path.join(this.#directory, `${restart}.log`);
+        const own = this.#ownPath(restart);
         // With cri-dockerd it is a link to Docker's log.
         const target = await readlink(own).catch(() => '');
-        const linked = path.isAbsolute(target) ? path.join(this.#options.parts.hostRoot, target) : own;
+        const base = path.isAbsolute(target) ? this.#options.parts.hostRoot : this.#directory;
+        const linked = target === '' ? own : path.join(base, target);
         this.#open(restart, linked, target.endsWith('-json.log') ? 'docker' : 'cri');
         this.#handle?.wake();
       }
@@ -130,12 +136,16 @@ export class ContainerOutput implements Source {
     this.#limits = limits;
     this.#current = undefined;
     this.#ownLabels = origin?.labels ?? this.#ownLabels;
-    this.#firstNeeded = origin?.restart ?? 0;
+    this.#firstNeeded = 0;
     await this.search();
-    if (!origin) return;
+    const restart = Number(origin?.restart ?? 0);
+    // The kubelet deletes the oldest logs first, so only a new count leaves none but lower numbers.
+    this.#isReplaced = this.#logs.size > 0 && Math.max(...this.#logs.keys()) < restart;
+    if (!origin || this.#isReplaced) return;
+    this.#firstNeeded = restart;
     // Where its log has gone meanwhile, this reports the loss and writes what was held back.
-    if (!this.#logs.has(this.#firstNeeded)) this.#open(this.#firstNeeded, origin.path, origin.format);
-    await this.#begin(this.#firstNeeded, saved);
+    this.#open(restart, origin.path, origin.format, undefined, origin.path !== this.#ownPath(restart));
+    await this.#begin(restart, saved);
     this.stored(saved);
   }
 
@@ -149,6 +159,7 @@ export class ContainerOutput implements Source {
     if (next < Infinity) {
       const detail = `the kubelet deleted the logs of the restarts before number ${next} unread`;
       if (current && next > current.restart + 1) out.loss({ labels, cause: 'deleted', bytes: 0, detail });
+      if (!current && this.#isReplaced) out.loss({ labels, cause: 'deleted', bytes: 0, detail: replacedDetail });
       await this.#begin(next, new Map());
       return 'more';
     }
@@ -200,6 +211,10 @@ export class ContainerOutput implements Source {
     this.#options.onChange();
   }
 
+  #ownPath(restart: number): string {
+    return path.join(this.#directory, `${restart}.log`);
+  }
+
   #labels(): Labels {
     return { ...this.#options.parts.labels, ...this.pipeline.labels, ...this.#ownLabels };
   }
@@ -213,7 +228,8 @@ export class ContainerOutput implements Source {
     this.#current = { restart, log, origin };
   }
 
-  #open(restart: number, at: string, format: Origin['format'], former?: FileSource): void {
+  /** @param isGone only a checkpoint names it, and whoever may append to the topic can write one: it is never opened */
+  #open(restart: number, at: string, format: Origin['format'], former?: FileSource, isGone = false): void {
     if (this.isClosed || this.#logs.has(restart)) return;
     const { registry, resources, logger } = this.#options.parts;
     const labels = (): Labels => this.#labels();
@@ -228,13 +244,14 @@ export class ContainerOutput implements Source {
       format,
       resources,
       logger,
-      // The runtime's directory is out of a container's reach.
-      mayRead: () => true,
+      files: isGone ? noFiles : undefined,
+      // The log and its rotations, whatever other files a checkpoint names.
+      mayRead: (real) => path.basename(real).startsWith(path.basename(at)),
     };
     const source = former?.successor(options) ?? new FileSource(options);
     const handle = { wake: () => this.#handle?.wake(), remove: () => source.close() };
     source.addTo({ add: () => handle, loss: (loss) => registry.loss(loss) }, '');
-    this.#logs.set(restart, { path: at, format, source });
+    this.#logs.set(restart, { path: at, format, source, isGone });
     // The kubelet starts a container again only when it has stopped.
     const last = Math.max(...this.#logs.keys());
     for (const [each, log] of this.#logs) if (each < last || this.#isFinished) log.source.finish();

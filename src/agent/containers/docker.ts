@@ -51,6 +51,8 @@ export class Docker implements Runtime {
   readonly #closing = new AbortController();
   /** By id, with the state that a list would show. */
   readonly #known = new Map<string, { readonly container: Container; readonly state: string }>();
+  /** Those that were started and have not been inspected since. */
+  readonly #started = new Map<string, DockerEvent['Actor']>();
   /** The last task of each container. One container's tasks run in order, so a late answer cannot bring it back. */
   readonly #tasks = new Map<string, Promise<void>>();
   #dataDirectory = '';
@@ -68,9 +70,7 @@ export class Docker implements Runtime {
         this.#closing.signal,
         (signal) => this.#session(signal, resolve),
         (error) => {
-          const problem = `the Docker engine at ${this.#options.socket} cannot be asked: ${error.message}`;
-          if (problem !== this.problem) this.#options.onProblem(problem);
-          this.problem = problem;
+          this.#report(error);
           resolve();
         },
       ).then(resolve);
@@ -92,6 +92,12 @@ export class Docker implements Runtime {
     await Promise.all(this.#tasks.values());
   }
 
+  #report(error: Error | undefined): void {
+    const problem = error && `the Docker engine at ${this.#options.socket} cannot be asked: ${error.message}`;
+    if (problem !== undefined && problem !== this.problem) this.#options.onProblem(problem);
+    this.problem = problem;
+  }
+
   async #session(signal: AbortSignal, onListed: () => void): Promise<void> {
     this.#dataDirectory = (await this.#api.get<{ DockerRootDir: string }>('/info', signal)).DockerRootDir;
     // Events first, so that nothing falls between them and the list. After a break, the engine repeats those that it still has.
@@ -103,8 +109,7 @@ export class Docker implements Runtime {
     };
     const list = async (): Promise<void> => {
       while (!signal.aborted) {
-        await this.#list(signal);
-        this.problem = undefined;
+        this.#report(await this.#list(signal));
         onListed();
         await sleep(nodeClock, this.#options.listEveryMs, signal);
       }
@@ -118,10 +123,8 @@ export class Docker implements Runtime {
     const id = actor.ID;
     void this.#inOrder(id, async () => {
       if (action === 'destroy') return this.#remove(id);
-      if ((await this.#inspect(id)) || action !== 'start') return;
-      const known = this.#known.get(id);
-      if (known) this.#options.events.seen({ ...known.container, hasRun: true });
-      else this.#options.events.missed(...describeActor(actor));
+      if (action === 'start') this.#started.set(id, actor);
+      if (!(await this.#inspect(id)) && action === 'start') this.#remove(id);
     }).catch(() => {
       // The next list inspects it again, or says what is wrong with the engine.
       const known = this.#known.get(id);
@@ -129,8 +132,9 @@ export class Docker implements Runtime {
     });
   }
 
-  async #list(signal: AbortSignal): Promise<void> {
-    const unlisted = new Set(this.#known.keys());
+  /** @returns why a container cannot be inspected. That may last, so it must not end the session and its events. */
+  async #list(signal: AbortSignal): Promise<Error | undefined> {
+    const unlisted = new Set([...this.#known.keys(), ...this.#started.keys()]);
     const listed = await this.#api.get<{ Id: string; State: string }[]>('/containers/json?all=1', signal);
     const failures: Error[] = [];
     for (const { Id: id, State: state } of listed) {
@@ -143,7 +147,7 @@ export class Docker implements Runtime {
     for (const id of unlisted) await this.#inOrder(id, async () => this.#remove(id));
     const ids = [...listed.map(({ Id: id }) => id), ...this.#known.keys()];
     this.#options.events.listed(dockerKeyPrefix, new Set(ids.map((id) => dockerKeyPrefix + id)));
-    if (failures[0]) throw failures[0];
+    return failures[0];
   }
 
   /** False when the container is gone. */
@@ -152,6 +156,7 @@ export class Docker implements Runtime {
       const inspected = await this.#api.get<Inspected>(`/containers/${id}/json`, this.#closing.signal);
       const container = containerOf(inspected, this.#dataDirectory);
       this.#known.set(id, { container, state: inspected.State.Status });
+      this.#started.delete(id);
       this.#options.events.seen(container);
       return true;
     } catch (error) {
@@ -161,7 +166,12 @@ export class Docker implements Runtime {
   }
 
   #remove(id: string): void {
-    if (this.#known.delete(id)) this.#options.events.removed(dockerKeyPrefix + id);
+    const { events } = this.#options;
+    const [known, started] = [this.#known.get(id), this.#started.get(id)];
+    this.#started.delete(id);
+    if (started && known) events.seen({ ...known.container, hasRun: true });
+    else if (started) events.missed(...describeActor(started));
+    if (this.#known.delete(id)) events.removed(dockerKeyPrefix + id);
   }
 
   #inOrder(id: string, task: () => Promise<void>): Promise<void> {

@@ -120,10 +120,7 @@ export class InnerFiles {
       globs: new Globs(paths, excludePaths),
       labels: { ...this.#parts.labels, ...pipeline.labels, ...this.#labels },
       encoding: encoding === undefined ? undefined : encodingNamed(encoding),
-      mayRead: (real: string): boolean => {
-        const mounted = this.#files.mounted(real);
-        return pipeline.mayRead(mounted?.isOfHost ? mounted.hostPath : `container:${real}`);
-      },
+      mayRead: (real) => this.#files.permissionsFor(real).every((what) => pipeline.mayRead(what)),
     };
   }
 
@@ -131,7 +128,7 @@ export class InnerFiles {
   #add(source: Source, topic: string): SourceHandle {
     const { registry, claims, hostRoot } = this.#parts;
     const file = source.id.slice(this.#prefix.length);
-    const hostPath = this.#files.mounted(this.#files.inRealDirectory(file))?.hostPath;
+    const hostPath = this.#files.hostPathOf(this.#files.inRealDirectory(file));
     const id = hostPath === undefined ? source.id : mountedFilePrefix + hostPath;
     if (claims.has(id)) {
       this.#yielded.add(id);

@@ -1,6 +1,7 @@
 import { appendFileSync, readFileSync, renameSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { encodeOrigin, withOrigin } from '../../../src/agent/containers/origin.js';
 import { dockerLine } from './mock-engine.js';
 import { pipelineTo, withEngine } from './test-agent.js';
 
@@ -152,6 +153,31 @@ describe("Docker containers' output", () => {
     engine.remove(engine.run('unseen'));
     await engine.listen();
     await expect.poll(() => agent.registry.losses).toMatchObject([{ labels: { container: 'unseen' } }]);
+  });
+
+  test('that cannot be inspected does not interrupt the events, and is in the ledger when it goes', async () => {
+    const { engine, agent } = await withEngine(10);
+    await agent.start(await pipelineTo('all'));
+    const broken = engine.run('broken', { isBroken: true });
+    await expect.poll(() => agent.collector.problems()).toEqual([expect.stringContaining(broken.id)]);
+    const { lists } = engine;
+    await expect.poll(() => engine.lists).toBeGreaterThan(lists + 1);
+    expect(engine.subscriptions).toBe(1);
+    engine.remove(broken);
+    await expect.poll(() => agent.collector.problems()).toEqual([]);
+    await expect.poll(() => agent.registry.losses).toMatchObject([{ labels: { container: 'broken' } }]);
+  });
+
+  test('is not taken from another file that a checkpoint names', async () => {
+    const { host, engine, agent } = await withEngine();
+    const app = engine.run('app');
+    writeFileSync(`${host}/private`, 'private\n');
+    const origin = encodeOrigin({ labels: {}, path: `${host}/private`, format: 'plain', restart: -1 });
+    const checkpoint = withOrigin(new Map(), origin);
+    agent.registry.checkpoints.set(`container:docker:${app.id}`, { topic: 'all', checkpoint });
+    engine.print(app, 'own');
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(agent.texts).toEqual(['own']);
   });
 
   test('of containers that vanished while the agent was down is settled and forgotten', async () => {

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { MockApiServer } from './mock-api-server.js';
 import type { MockPod } from './mock-api-server.js';
 import { dockerLine } from './mock-engine.js';
@@ -176,6 +176,49 @@ describe("pods' output", () => {
     ]);
   });
 
+  test('of a static pod that was made again while the agent was down is read, though its restarts count from 0', async () => {
+    const { agent, write, remove } = await withNode(0, false);
+    const pipeline = await pipelineTo('all');
+    write('a', '3.log', cri('old'));
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['old']);
+    await agent.kill();
+    remove('a');
+    write('a', '0.log', cri('new'));
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['old', 'new']);
+    expect(agent.registry.losses).toMatchObject([{ cause: 'deleted', labels: { pod: 'pod-a' } }]);
+  });
+
+  test('of a static pod that comes back while the server is away is read after that of its predecessor', async () => {
+    const { agent, write, remove } = await withNode(0, false);
+    const isAdded = (uid: string) => () => agent.registry.sources.some(({ id }) => id.includes(`pod-${uid}`));
+    await agent.registry.pause();
+    write('a', '3.log', cri('old'));
+    await agent.start(await pipelineTo('all'));
+    await expect.poll(agent.unreadBytes).toBeGreaterThan(0);
+    remove('a');
+    // A scan that finds a later pod has seen the change before it.
+    write('b', '0.log', '');
+    await expect.poll(isAdded('b')).toBe(true);
+    write('c', '0.log', '');
+    await expect.poll(isAdded('c')).toBe(true);
+    write('a', '0.log', cri('new'));
+    write('d', '0.log', '');
+    await expect.poll(isAdded('d')).toBe(true);
+    agent.registry.resume();
+    await expect.poll(agent.texts).toEqual(['old', 'new']);
+  });
+
+  test('of a pod that goes while its route waits for the server is in the ledger', async () => {
+    const { agent, write, remove } = await withNode(0, false);
+    vi.spyOn(agent.registry, 'saved').mockReturnValue(new Promise(() => {}));
+    write('a', '0.log', cri('line'));
+    await agent.start(await pipelineTo('nginx', byEnv), await pipelineTo('rest'));
+    remove('a');
+    await expect.poll(() => agent.registry.losses).toMatchObject([{ cause: 'deleted', labels: { pod: 'pod-a' } }]);
+  });
+
   test("behind a link to Docker's log is read to the end of the old file when that rotates (report 14)", async () => {
     const { host, agent, write } = await withNode(0, false);
     const target = path.join(host, 'abc-json.log');
@@ -219,4 +262,56 @@ test("files in a pod are read from its emptyDir and through its process, but not
   put('proc/9/root/logs/own.log', 'restarted\n');
   api.put(podWith('cri-o://c2'), 'MODIFIED');
   await expect.poll(agent.routed).toEqual(['t own', 't restarted', 't shared']);
+});
+
+describe('a mount that is reached only through the process', () => {
+  async function withMounts(volumeMounts: object[], volumes: object[], ...files: string[]) {
+    const node = await withNode();
+    const inProcess = (file: string): string => path.join(node.host, 'proc/8', file);
+    for (const file of files) {
+      mkdirSync(path.dirname(inProcess(`root${file}`)), { recursive: true });
+      writeFileSync(inProcess(`root${file}`), `${file}\n`);
+    }
+    writeFileSync(inProcess('cgroup'), '0::/kubepods/crio-c1.scope\n');
+    node.api.put({
+      metadata: { uid: 'a' },
+      spec: { containers: [{ name: 'app', volumeMounts }], volumes },
+      status: { containerStatuses: [{ name: 'app', containerID: 'cri-o://c1', state: { running: {} } }] },
+    });
+    node.write('a', '0.log', '');
+    return { ...node, inProcess };
+  }
+
+  test("does not open the host's files through subPathExpr, or a link in an allowed directory", async () => {
+    const { host, agent } = await withMounts(
+      [
+        { name: 'etc', mountPath: '/logs/a', subPathExpr: '$(NAME)' },
+        { name: 'link', mountPath: '/logs/b' },
+      ],
+      [
+        { name: 'etc', hostPath: { path: '/etc' } },
+        { name: 'link', hostPath: { path: '/srv/link' } },
+      ],
+      ...['/logs/a/x.log', '/logs/b/x.log', '/logs/own.log'],
+    );
+    for (const name of ['etc', 'srv']) mkdirSync(path.join(host, name));
+    symlinkSync('../etc', path.join(host, 'srv/link'));
+    const mayRead = (what: string): boolean => what.startsWith('container:/logs/') || what.startsWith('/srv/');
+    await agent.start(await pipelineTo('t', { paths: ['/logs/**/*.log'] }, { mayRead }));
+    await expect.poll(() => agent.collector.problems()).toHaveLength(2);
+    await expect.poll(agent.texts).toEqual(['/logs/own.log']);
+  });
+
+  test('is not taken for deleted, and read again, after a restart of the agent', async () => {
+    const mounts = [{ name: 'v', mountPath: '/logs' }];
+    const { agent, inProcess } = await withMounts(mounts, [{ name: 'v', emptyDir: {} }], '/logs/x.log');
+    const pipeline = await pipelineTo('t', { paths: ['/logs/*.log'] });
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['/logs/x.log']);
+    await agent.kill();
+    appendFileSync(inProcess('root/logs/x.log'), 'more\n');
+    await agent.start(pipeline);
+    await expect.poll(agent.texts).toEqual(['/logs/x.log', 'more']);
+    expect(agent.registry.losses).toEqual([]);
+  });
 });

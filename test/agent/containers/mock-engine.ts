@@ -10,6 +10,8 @@ export interface MockContainerOptions {
   readonly env?: readonly string[];
   readonly labels?: Readonly<Record<string, string>>;
   readonly driver?: string;
+  /** It cannot be inspected, as when its layer is damaged. */
+  readonly isBroken?: boolean;
   readonly mounts?: readonly { Type: string; Source: string; Destination: string }[];
 }
 
@@ -31,6 +33,8 @@ export class MockEngine {
   readonly socket: string;
   /** No events are sent or remembered. */
   isSilent = false;
+  lists = 0;
+  subscriptions = 0;
   readonly #hostRoot: string;
   readonly #containers = new Map<string, MockContainer>();
   readonly #events: { timeNano: number }[] = [];
@@ -109,6 +113,7 @@ export class MockEngine {
   #answer({ pathname, searchParams }: URL, response: ServerResponse): void {
     const json = (value: unknown): void => void response.end(JSON.stringify(value));
     if (pathname === '/info') return json({ DockerRootDir: '/docker' });
+    if (pathname === '/containers/json') this.lists += 1;
     if (pathname === '/containers/json')
       return json([...this.#containers.values()].map(({ id, status }) => ({ Id: id, State: status })));
     if (pathname === '/events') {
@@ -118,11 +123,13 @@ export class MockEngine {
         if (event.timeNano >= nanosOf('since') && event.timeNano <= nanosOf('until'))
           response.write(`${JSON.stringify(event)}\n`);
       if (searchParams.has('until')) return void response.end();
+      this.subscriptions += 1;
       this.#followers.add(response.on('close', () => this.#followers.delete(response)));
       return;
     }
     const container = this.#containers.get(pathname.split('/')[2] ?? '');
     if (!container) return void response.writeHead(404).end('{"message":"No such container"}');
+    if (container.isBroken) return void response.writeHead(500).end('{}');
     const onHost = (at: string): string => at.slice(this.#hostRoot.length);
     json({
       Id: container.id,
