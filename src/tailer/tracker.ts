@@ -435,7 +435,10 @@ export class Tracker {
       this.generations = this.generations.filter((other) => other !== generation);
     if (!this.#sources.has(record.source) || !isOwn(record) || record.isHistory) return;
     const bytes = record.finishedStamp === undefined || wasLive ? Math.max(0, record.seen.offset - offset) : 0;
-    if (bytes === 0 && !wasLive) return;
+    // A file that was last seen empty has no content to be recognized by. A new rotated file is taken for its archive.
+    const isArchived =
+      record.seen.offset === 0 && successors.some((other) => other.record.state === 'rotated' && isOwn(other.record));
+    if (bytes === 0 && (!wasLive || isArchived)) return;
     const cause = isTruncated ? 'truncated' : 'deleted';
     this.#options.onEvent({ type: 'loss', file: record.path, cause, bytes, offset }, record);
   }
