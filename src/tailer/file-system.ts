@@ -1,6 +1,6 @@
-import { constants } from 'node:fs';
+import { constants, readlinkSync, realpathSync, statSync } from 'node:fs';
 import type { BigIntStats } from 'node:fs';
-import { open, readdir, readlink, realpath, stat } from 'node:fs/promises';
+import { open, readdir, readlink, realpath, stat, statfs } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 
 /** The calls by which files are found and read. They behave and fail like those of `node:fs/promises`. */
@@ -15,10 +15,38 @@ export interface FileSystem {
   watchPath?(directory: string): Promise<string | undefined>;
 }
 
+/** As `statfs` names them on Linux: ext4, XFS, Btrfs, ZFS, F2FS, tmpfs and OverlayFS. */
+const localTypes = new Set([0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x01021994, 0x794c7630]);
+/** Paths that last led to a disk of this machine, where a call cannot hang. They skip the thread pool, which costs ten times the call. */
+const localPaths = new Set<string>();
+const isLocalByDevice = new Map<bigint, boolean>();
+/** Both are learned anew after this time: a path may be gone for good, and the number of a device is used again. */
+const rememberMs = 10 * 60_000;
+let forgetAtMs = 0;
+
+/** @param path leads to `device` */
+export async function isLocalDevice(device: bigint, path: string): Promise<boolean> {
+  if (performance.now() > forgetAtMs) {
+    forgetAtMs = performance.now() + rememberMs;
+    localPaths.clear();
+    isLocalByDevice.clear();
+  }
+  const known = isLocalByDevice.get(device);
+  if (known !== undefined) return known;
+  const type = (await statfs(path).catch(() => undefined))?.type;
+  if (type !== undefined) isLocalByDevice.set(device, localTypes.has(type));
+  return localTypes.has(type ?? 0);
+}
+
 export const hostFiles: FileSystem = {
-  realpath: (path) => realpath(path),
-  readlink: (path) => readlink(path),
-  stat: (path) => stat(path, { bigint: true }),
+  realpath: async (path) => (localPaths.has(path) ? realpathSync.native(path) : realpath(path)),
+  readlink: async (path) => (localPaths.has(path) ? readlinkSync(path) : readlink(path)),
+  async stat(path) {
+    const stats = localPaths.has(path) ? statSync(path, { bigint: true }) : await stat(path, { bigint: true });
+    if (await isLocalDevice(stats.dev, path)) localPaths.add(path);
+    else localPaths.delete(path);
+    return stats;
+  },
   readdir: (path) => readdir(path),
   // A FIFO that has just taken the place of the file would block a thread until it has a writer.
   open: (path) => open(path, constants.O_RDONLY | constants.O_NONBLOCK),

@@ -1,14 +1,10 @@
 import { readlinkSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
-import { hostFiles } from '../../tailer/file-system.js';
+import { hostFiles, isLocalDevice } from '../../tailer/file-system.js';
 import type { FileSystem } from '../../tailer/file-system.js';
 import { LogFile } from '../../tailer/log-file.js';
 import type { LogFileOptions } from '../../tailer/log-file.js';
 
 export const notAllowed = 'the configuration of this agent does not allow the pipeline to read it';
-
-/** As `statfs` names them on Linux: ext4, XFS, Btrfs, ZFS, F2FS, tmpfs and OverlayFS. */
-const localTypes = new Set([0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x01021994, 0x794c7630]);
 
 /** The path of an open file, where the system tells. */
 function pathOf(link: string): string | undefined {
@@ -30,15 +26,17 @@ export async function openAllowed(
   if (!mayRead(real)) throw new Error(notAllowed);
   const handle = await files.open(real);
   const link = `/proc/self/fd/${handle.fd}`;
+  let isLocal: boolean;
   try {
     // A link may have taken the place of the file, or of a directory above it, since the check. Linux says what is open.
     const opened = files === hostFiles ? (pathOf(link) ?? real) : real;
     if (opened !== real && !mayRead(opened)) throw new Error(notAllowed);
-    if (!(await handle.stat()).isFile()) throw new Error('it is not a regular file');
+    const stats = await handle.stat({ bigint: true });
+    if (!stats.isFile()) throw new Error('it is not a regular file');
+    isLocal = await isLocalDevice(stats.dev, link);
   } catch (error) {
     await handle.close();
     throw error;
   }
-  const isLocal = localTypes.has((await statfs(link).catch(() => undefined))?.type ?? 0);
   return LogFile.of(handle, { ...options, isLocal });
 }
