@@ -214,7 +214,7 @@ export class FileSet {
   #sourceOptions(live: string, rule: FileRule, isInitial: boolean): FileSourceOptions {
     const { idPrefix, resources, logger, files } = this.#options;
     const { pipeline, globs, encoding, mayRead } = rule;
-    // A source that has ended read its rotated files at least `lingerMs` ago.
+    // A new log may be rotated before it is found.
     const sinceMs = Math.max(this.#appliedAtMs, Date.now() - resources.timings.lingerMs);
     // The path of an entry is real, while a glob may go through links.
     const isMatched = (real: string): boolean => globs.matches(path.join(path.dirname(live), path.basename(real)));
@@ -231,7 +231,7 @@ export class FileSet {
       mayRead,
       owners: this.#owners,
       isHistory: (entry) => !isMatched(entry.path) && Number(entry.modifiedNs / 1_000_000n) < sinceMs,
-      keepsAlive: (entry) => isMatched(entry.path),
+      mayComeBack: true,
       startsAtEnd: isInitial ? rule.startsAtEnd : undefined,
       ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(() => {}),
       onClosed: (hasEnded) => {

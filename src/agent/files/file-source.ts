@@ -48,8 +48,8 @@ export interface FileSourceOptions {
   readonly isHistory?: (entry: Entry) => boolean;
   /** Whether what is there at first is passed over, if there is no checkpoint. */
   readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
-  /** The source does not end while this rotated file is there. */
-  readonly keepsAlive?: (entry: Entry) => boolean;
+  /** It does not end while a rotated file is left. A later source would take what is rotated meanwhile for history. */
+  readonly mayComeBack?: boolean;
   readonly owners?: Owners;
   /** The files are held, but not read, until this has resolved. */
   readonly ready?: Promise<void>;
@@ -354,10 +354,7 @@ export class FileSource implements Source {
   #isGone(): boolean {
     const isNeeded = ({ entry, record }: Generation): boolean =>
       entry !== undefined &&
-      (entry.isLive ||
-        entry.isLent === true ||
-        record.owner !== undefined ||
-        this.#options.keepsAlive?.(entry) === true);
+      (entry.isLive || entry.isLent === true || record.owner !== undefined || this.#options.mayComeBack === true);
     return !this.#follower.problem && !this.#follower.tracker.generations.some(isNeeded);
   }
 

@@ -70,7 +70,9 @@ export class Losses {
     const unmatched = new Set(records.filter(({ state }) => state !== 'missing'));
     this.#pending = this.#pending.filter(({ record, loss }) => {
       if (!record) return true;
-      const saved = [...unmatched].find(({ inode, born }) => inode === record.inode && born === record.born);
+      const saved =
+        [...unmatched].find(({ inode, born }) => inode === record.inode && born === record.born) ??
+        [...unmatched].find((other) => isArchiveOf(record, other));
       if (!saved) return !this.#restoredIds.has(record.id) && loss.cause !== 'damaged';
       unmatched.delete(saved);
       if (record.seen.offset > saved.seen.offset) saved.seen = record.seen;
@@ -112,6 +114,13 @@ export class Losses {
       return [loss];
     });
   }
+}
+
+/** An archive has another inode than its original, but begins like it and has its time, at least to the second. */
+function isArchiveOf(archive: GenerationRecord, original: GenerationRecord): boolean {
+  const secondOf = ({ modified = '0' }: GenerationRecord): bigint => BigInt(modified) / 1_000_000_000n;
+  const beginsAlike = archive.seen.offset > 0 && archive.seen.head === original.seen.head;
+  return original.state === 'rotated' && beginsAlike && secondOf(archive) === secondOf(original);
 }
 
 /** Of an archive only the beginning is seen. */

@@ -203,6 +203,8 @@ test('logs that vanished while the agent was down are drained or put in the ledg
   remove('unwanted.txt');
   await start({ paths: ['**/*.log'] });
   await stored('one', 'two');
+  await until(() => [...registry.checkpoints.keys()]).toEqual([`file:${at('rotated.log')}`]);
+  remove('rotated.log.1');
   await until(() => registry.checkpoints.size).toBe(0);
   expect(registry.losses).toMatchObject([{ file: at('d/deleted.log'), cause: 'deleted', bytes: 4 }]);
   write('rotated.log', 'three\n');
