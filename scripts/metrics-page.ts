@@ -54,7 +54,7 @@ on \`httpPort\` (by default the gRPC port + 1).
 The same port serves health checks. \`/healthz\` reports liveness: it returns 503 if a partition has entries to apply and has
 applied none for 30 s. \`/readyz\` reports readiness, with reasons. \`grpc.health.v1.Health\` follows \`/readyz\`.
 
-The \`logboom_agent_\` metrics come from [an agent](agent.md#status-and-metrics), not from a node.
+Those of the section "Agent" come from [an agent](agent.md#status-and-metrics), not from a node.
 `;
 
 export async function metricsPage(sourceDirectory: string): Promise<string> {

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { isTransient } from '../../src/ingest/errors.js';
 import { WorkerPool } from '../../src/platform/worker-pool.js';
@@ -73,7 +73,13 @@ test('a thread that cannot start is not the fault of the request', async () => {
 
 test('a task that does not end is stopped, and so is the pool', async () => {
   const pool = await startPool(300);
-  await expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'DEADLINE_EXCEEDED' });
+  // The time limit includes the start of a thread, which takes long on a busy machine.
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  await pool.run({ name: 'double' }, 1);
+  const late = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'DEADLINE_EXCEEDED' });
+  await vi.advanceTimersByTimeAsync(300);
+  await late;
   const underWay = expect(pool.run({ name: 'hang' }, 0)).rejects.toMatchObject({ reason: 'SHUTTING_DOWN' });
   await pool.stop();
   await underWay;

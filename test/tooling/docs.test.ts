@@ -29,16 +29,18 @@ test('every metric that a page names is one that a node has', async () => {
 test('the table of rights in docs/security.md has every call, with the right that it takes', async () => {
   const page = await readFile(path.join(root, 'docs/security.md'), 'utf8');
   const methods = Object.keys(methodTable);
-  const rows = [
-    ...page.matchAll(/^\| (`append`|`read`|`admin`|any of them|`cluster: \w+`|any valid token) +\|(.*)$/gm),
-  ];
+  const table = page.slice(page.search(/^\| right +\| allows/m), page.search(/^\| no token/m));
+  const rows = [...table.matchAll(/^\| (.*?) +\|(.*)$/gm)].slice(2);
   const listed = rows.map(([, right = '', lets = '']) => [
     right.replaceAll('`', ''),
     methods.filter((name) => lets.includes(`\`${name}\``)),
   ]);
-  const expected = ['append', 'read', 'admin', 'any of them', 'cluster: read', 'cluster: admin', 'any valid token'].map(
-    (right) => [right, methods.filter((name) => rowsOf(name as keyof typeof methodTable).includes(right))],
-  );
+  const ofStreams = ['append', 'read', 'admin', 'append or admin', 'any of them'];
+  const others = ['cluster: read', 'cluster: admin', 'cluster: pipelines', 'agentGroups', 'any valid token'];
+  const expected = [...ofStreams, ...others].map((right) => [
+    right,
+    methods.filter((name) => rowsOf(name as keyof typeof methodTable).includes(right)),
+  ]);
   expect(listed).toEqual(expected);
 });
 
@@ -47,8 +49,10 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListStreams' || name === 'ListTopics') return ['any of them', 'any valid token'];
   if (name === 'Query' || name === 'TailQuery' || name === 'ListSources') return ['read'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
+  if (name === 'ListAgents') return ['cluster: read', 'cluster: pipelines'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;
+  if (requirement.on === 'group') return ['agentGroups'];
   const least = requirement.anyOf.includes('read') ? 'read' : requirement.anyOf[0];
   if (requirement.on === 'cluster') return [`cluster: ${least}`];
-  return [requirement.anyOf.length > 1 ? 'any of them' : String(requirement.anyOf[0])];
+  return [requirement.anyOf.length > 2 ? 'any of them' : requirement.anyOf.join(' or ')];
 }
