@@ -9,8 +9,6 @@ import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 import { LineLog } from '../support/line-source.js';
 
-const patience = { timeout: 30_000 };
-
 async function startServer(flags: string[] = []) {
   const { node } = await startTestNode({ flags });
   const client = new LogboomClient({ address: node.addresses.grpc });
@@ -60,21 +58,21 @@ describe('delivery to a real server', () => {
 
     const third = await run(stateDirectory);
     log.write(3).addTo(third, 'moved');
-    await expect.poll(() => third.status().sources[0]?.storedRecords, patience).toBe(3);
+    await expect.poll(() => third.status().sources[0]?.storedRecords).toBe(3);
     expect(await texts('moved')).toEqual(written().slice(-3));
 
     await client.topics.delete('moved');
     log.write(2);
-    await expect.poll(() => third.status().sources[0]?.storedRecords, patience).toBe(5);
+    await expect.poll(() => third.status().sources[0]?.storedRecords).toBe(5);
     expect(await texts('moved')).toEqual(written().slice(-2));
 
     const rival = await run(await temporaryDirectory());
     expect([...(await rival.saved('moved')).keys()]).toEqual(['app']);
     log.write(1);
-    await expect.poll(() => fatal.length, patience).toBe(1);
+    await expect.poll(() => fatal.length).toBe(1);
     expect(fatal[0]?.message).toContain('another agent with the identity "web-1"');
     expect(await texts('moved')).toHaveLength(2);
-  }, 120_000);
+  });
 
   test('the context of a record is its neighbours in its source, among thousands, over a restart', async () => {
     const { client, run } = await startServer();
@@ -83,7 +81,8 @@ describe('delivery to a real server', () => {
     for (const _ of ['first run', 'second run']) {
       const delivery = await run(stateDirectory);
       for (const log of logs) log.write(2).addTo(delivery, 'logs').linesPerTurn = 1;
-      await delivery.close(120_000);
+      await expect.poll(() => delivery.status().lanes.find(({ topic }) => topic === 'logs')?.storedRecords).toBe(4000);
+      await delivery.close();
     }
     let seq = 0;
     const batches = new Set<number>();
@@ -96,5 +95,5 @@ describe('delivery to a real server', () => {
       neighbours.push(...hits.map(({ text }) => text));
     expect(neighbours).toEqual(logs[1234]?.lines);
     expect(batches.size).toBeLessThan(1000);
-  }, 240_000);
+  });
 });

@@ -160,7 +160,8 @@ async function useLocalCluster(session: Session, directory: string): Promise<voi
       if (!output.includes('"ready"')) return false;
       // Interrupted after a failure too, so that no node is left behind.
       return (acting ??= act()).then(
-        () => output.includes('"event":"node"'),
+        // On a slow machine the event "stopping" comes first.
+        () => /"event":"node".*"pid":null/.test(output),
         () => true,
       );
     },
