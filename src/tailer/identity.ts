@@ -46,6 +46,10 @@ export async function placeGenerations(
   };
   const byInode = new Map(places.map((place) => [place.file.facts.inode, place]));
   const claims = generations.flatMap(claimsOf);
+  const isSpokenFor = ({ file }: Place): boolean =>
+    generations.some(
+      ({ record }) => record.inode === file.facts.inode && record.state !== 'missing' && record.copyOf === undefined,
+    );
   // The inode of a file that we keep open cannot have been used again.
   for (const claim of claims) {
     const { file, record } = claim.generation;
@@ -54,6 +58,9 @@ export async function placeGenerations(
     if (!file || !place || !isWhole || record.copyOf !== undefined) continue;
     if (record.state === 'live' && !place.entry)
       await tryPlace(claim, await longerVersionOf(file, record.source, free));
+    if (!place.entry && file.facts.isDeleted)
+      for (const other of free)
+        if (!isSpokenFor(other) && (await isLongerCopy(other, file, record.source))) await tryPlace(claim, other);
     await tryPlace(claim, place);
   }
 
@@ -80,6 +87,16 @@ export async function copiedPart(copy: LogFile, { file: original, entry }: Place
   if (head.length === 0 || !head.equals((await original.head()).subarray(0, head.length))) return undefined;
   const end = await copy.end();
   return (await original.has(end)) ? end : undefined;
+}
+
+/** Whether a rotated file was made later than another and continues it, as when rsync brings a log that was rotated at its origin. */
+export async function isLongerCopy({ file, entry }: Place, original: LogFile, source: string): Promise<boolean> {
+  if (entry?.source !== source || entry.isLive || entry.isLent || file.isCompressed || original.isCompressed) return false;
+  const { seen, facts } = original;
+  if (seen.offset === 0 || file.seen.offset <= seen.offset || file.facts.bornNs < facts.bornNs) return false;
+  // The copy that `copytruncate` makes is older than the header that is written next.
+  if (!facts.isDeleted && file.facts.bornNs <= facts.changedNs) return false;
+  return file.has(seen);
 }
 
 /** rsync and editors replace a file by a new one that has all its content. An archive of it shows a rotation instead. */

@@ -4,7 +4,7 @@ import type { TailerEvent } from './events.js';
 import { hostFiles } from './file-system.js';
 import { fingerprintOf, noEdges } from './fingerprint.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
-import { copiedPart, placeGenerations } from './identity.js';
+import { copiedPart, isLongerCopy, placeGenerations } from './identity.js';
 import type { Place, Placement } from './identity.js';
 import { LogFile } from './log-file.js';
 import { findByInode, isAbsence, listFiles, sourcesOf } from './paths.js';
@@ -344,6 +344,13 @@ export class Tracker {
           const position = await copiedPart(file, original);
           if (position) start = { position, copyOf: original.record.id };
         }
+      const shorter = start ? undefined : await shorterVersionOf({ file, entry }, placed);
+      if (shorter) {
+        const { position, lines, lacksLineFeed } = shorter.record;
+        if (position.offset === shorter.file.seen.offset) start = { position, lines, lacksLineFeed };
+        // It waits until the shorter one is read, or is replaced and moves here. A first scan may be the only one.
+        else if (!this.#isFirstScan) continue;
+      }
       start ??= await knownElsewhere?.(file);
       if (!start && this.#isHistory(entry)) {
         // An archive is known by its stamp: it is not worth decompressing.
@@ -392,7 +399,7 @@ export class Tracker {
     const { record } = generation;
     const { inode, bornNs } = file.facts;
     if (record.state === 'live' && !entry?.isLive && generation.file && !hasSuccessor) {
-      const isCopied = generation.file.facts.inode !== inode && !file.isCompressed;
+      const isCopied = generation.file.facts.inode !== inode && !generation.file.facts.isDeleted && !file.isCompressed;
       this.#options.onEvent({ type: isCopied ? 'truncated' : 'replaced', file: record.source });
     }
     if (!isWhole) {
@@ -482,6 +489,17 @@ const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
 /** Whether its lines are read here, and not in its original or by another tracker. */
 export function isOwn({ copyOf, owner }: GenerationRecord): boolean {
   return copyOf === undefined && owner === undefined;
+}
+
+/** The live or deleted file of which an unknown one is a longer copy. */
+async function shorterVersionOf(
+  copy: Place,
+  placed: ReadonlyMap<Generation, Place>,
+): Promise<{ record: GenerationRecord; file: LogFile } | undefined> {
+  for (const [{ record }, { file, entry }] of placed)
+    if ((entry?.isLive || file.facts.isDeleted) && isOwn(record) && (await isLongerCopy(copy, file, record.source)))
+      return { record, file };
+  return undefined;
 }
 
 function timeOf({ facts: { modifiedNs } }: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet'> {
