@@ -56,7 +56,7 @@ export class FileCollector implements Collector<FilesPipeline> {
   async #apply(pipelines: readonly FilesPipeline[]): Promise<Map<string, Error>> {
     for (const [name, firstRun] of this.#firstRuns) {
       const pipeline = pipelines.find((other) => other.name === name);
-      if (pipeline?.source.start === 'end' && pipeline.topic === firstRun.topic) continue;
+      if (pipeline?.source.start === firstRun.start && pipeline.topic === firstRun.topic) continue;
       this.#firstRuns.delete(name);
       await firstRun.handle.remove();
       this.#parts.registry.forget(firstRun.id);
@@ -76,21 +76,22 @@ export class FileCollector implements Collector<FilesPipeline> {
   #ruleOf(pipeline: FilesPipeline): FileRule {
     const { name, topic, source } = pipeline;
     const known = this.#rules.get(pipeline);
-    if (known && (source.start !== 'end' || known.ready === this.#firstRuns.get(name)?.ready)) return known;
+    if (known && known.ready === this.#firstRuns.get(name)?.ready) return known;
     const encoding = source.encoding === undefined ? undefined : encodingNamed(source.encoding);
     if (source.encoding !== undefined && encoding === undefined)
       throw new Error(`the encoding ${JSON.stringify(source.encoding)} is unknown; try utf-8, utf-16le, gbk or latin1`);
     const globs = new Globs(source.paths, source.exclude);
     const isNew = !this.#firstRuns.has(name);
-    if (source.start === 'end' && isNew) this.#firstRuns.set(name, new FirstRun(this.#parts.registry, name, topic));
-    const firstRun = this.#firstRuns.get(name);
+    const firstRun = this.#firstRuns.get(name) ?? new FirstRun(this.#parts.registry, name, topic, source.start);
+    this.#firstRuns.set(name, firstRun);
     const rule: FileRule = {
       pipeline,
       globs,
       labels: { ...this.#parts.labels, ...pipeline.labels },
       encoding,
-      startsAtEnd: firstRun && ((live) => (isNew && firstRun.isNow) || firstRun.wasThere(live)),
-      ready: firstRun?.ready,
+      startsAtEnd: source.start === 'end' ? (live) => (isNew && firstRun.isNow) || firstRun.wasThere(live) : undefined,
+      firstRunMs: () => firstRun.sinceMs,
+      ready: firstRun.ready,
     };
     this.#rules.set(pipeline, rule);
     return rule;

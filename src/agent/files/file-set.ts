@@ -28,6 +28,8 @@ export interface FileRule {
   readonly mayRead?: (realPath: string) => boolean;
   /** Asked, once `ready` has resolved, of a file that `apply` has found and that has no checkpoint. */
   readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
+  /** When the pipeline first ran, once `ready` has resolved. A rotated file that was written later is never history. */
+  readonly firstRunMs?: () => number;
   readonly ready?: Promise<void> | undefined;
 }
 
@@ -216,6 +218,7 @@ export class FileSet {
     const { pipeline, globs, encoding, mayRead } = rule;
     // A new log may be rotated before it is found.
     const sinceMs = Math.max(this.#appliedAtMs, Date.now() - resources.timings.lingerMs);
+    const isOld = (writtenMs: number): boolean => writtenMs < sinceMs && writtenMs <= (rule.firstRunMs?.() ?? Infinity);
     // The path of an entry is real, while a glob may go through links.
     const isMatched = (real: string): boolean => globs.matches(path.join(path.dirname(live), path.basename(real)));
     return {
@@ -230,7 +233,7 @@ export class FileSet {
       files,
       mayRead,
       owners: this.#owners,
-      isHistory: (entry) => !isMatched(entry.path) && Number(entry.modifiedNs / 1_000_000n) < sinceMs,
+      isHistory: (entry) => !isMatched(entry.path) && isOld(Number(entry.modifiedNs / 1_000_000n)),
       mayComeBack: true,
       startsAtEnd: isInitial ? rule.startsAtEnd : undefined,
       ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(() => {}),

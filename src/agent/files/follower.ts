@@ -55,7 +55,8 @@ export class Follower implements Holder, Polled {
   /** By the path of a live name: that of the log, and those that its links lead to. */
   readonly #watches = new Map<string, Watch | undefined>();
   #listing: Listing = { entries: [], obstacles: [] };
-  #history: readonly Entry[] | undefined;
+  /** The rotated files of the first look. Which of them are history may be known only later. */
+  #firstRotated: readonly Entry[] | undefined;
   /** Until then the tracker only holds the files: all of them, since nobody knows yet which have been read. */
   #isRestored = false;
   #change: 'none' | 'growth' | 'any' = 'any';
@@ -247,7 +248,7 @@ export class Follower implements Holder, Polled {
   }
 
   async #scan(): Promise<boolean> {
-    const { owners, path: source, isHistory, notesEnd, encoding } = this.#options;
+    const { owners, path: source, notesEnd, encoding } = this.#options;
     const { tracker } = this;
     owners?.follow(tracker.generations);
     try {
@@ -263,7 +264,7 @@ export class Follower implements Holder, Polled {
     this.#isReleased = false;
     this.#failure = undefined;
     this.#failedLooks = 0;
-    this.#history ??= this.#listing.entries.filter((entry) => !entry.isLive && isHistory?.(entry));
+    this.#firstRotated ??= this.#listing.entries.filter(({ isLive }) => !isLive);
     if (notesEnd) this.endRecords ??= await Promise.all(tracker.generations.map((each) => atEnd(each, encoding)));
     const isKnown = (entry: Entry): boolean => tracker.generations.some(({ record }) => record.inode === entry.inode);
     this.losses.noteUnreadable(tracker.obstacles, this.#listing, (entry) => isKnown(entry) || this.#isHistory(entry));
@@ -276,7 +277,8 @@ export class Follower implements Holder, Polled {
       path.extname(file) !== path.extname(old.path) &&
       /\.[a-z]\w*$/.test(file) &&
       old.modifiedNs / 1_000_000_000n === modifiedNs / 1_000_000_000n;
-    return this.#history?.some((old) => old.stamp === stamp || isArchiveOf(old)) ?? false;
+    const { isHistory } = this.#options;
+    return this.#firstRotated?.some((old) => (old.stamp === stamp || isArchiveOf(old)) && isHistory?.(old)) ?? false;
   }
 
   async #list(): Promise<Listing> {

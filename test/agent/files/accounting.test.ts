@@ -55,14 +55,14 @@ test('deleted files that were still open at a stop during an outage were in no e
 });
 
 test('an unfinished record was forgotten with its checkpoint', async () => {
-  const { at, write, remove, start, stop, stored, registry, until } = await scene();
+  const { at, write, remove, start, stop, stored, registry, known, until } = await scene();
   write('app.log', 'first\nsecond\n  at a\n');
   await start({ multiline: { start: '^\\S', timeoutMs: 3_600_000 } });
   await stored('first');
   await stop();
   remove('app.log');
   await start({ paths: ['*.txt'] });
-  await until(() => registry.checkpoints.size).toBe(0);
+  await until(known).toEqual([]);
   expect(registry.losses).toMatchObject([{ file: at('app.log'), cause: 'deleted', bytes: 'second\n  at a'.length }]);
 });
 

@@ -100,7 +100,7 @@ test('no file outside of what is allowed is opened: not through a link, and not 
   const collector = await start({ paths: ['logs/*.log'], mayRead: (real) => real.startsWith(at('logs/')) });
   await stored('one');
   expect(collector.problems()).toEqual([expect.stringMatching(/link\.log: .* does not allow/)]);
-  const problem = (): string | undefined => registry.sources[0]?.status().problem;
+  const problem = (): string | undefined => registry.sources.find(({ id }) => id.startsWith('file:'))?.status().problem;
   for (const name of ['logs/app.log.1', 'logs/app.log']) {
     fs.rmSync(at(name), { force: true });
     fs.symlinkSync('../private/other', at(name));

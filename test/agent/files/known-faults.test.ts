@@ -1,7 +1,8 @@
 /** Ways in which other log agents have lost or repeated lines. */
 import fs from 'node:fs';
 import { gzipSync } from 'node:zlib';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { Tracker } from '../../../src/tailer/tracker.js';
 import { rounds } from '../../support/rounds.js';
 import { numbered, scene, textOf } from './scene.js';
 
@@ -291,4 +292,65 @@ test('after a restart a newer file was read before an older one that had been fo
   write('app.log', 'fourth\n');
   await start();
   await stored(...first, 'second', 'third', 'fourth');
+});
+
+test.each(['the server was away', 'the agent was down'])(
+  'the rotated files of a log that appeared while %s were taken for history',
+  async (outage) => {
+    const { at, write, rename, start, stop, stored, drained, registry, until, unread } = await scene();
+    write('new.log.7', 'history\n');
+    fs.utimesSync(at('new.log.7'), 1000, 1000);
+    write('app.log', 'first\n');
+    await start();
+    await stored('first');
+    const startedMs = Date.now();
+    await (outage === 'the server was away' ? registry.pause() : stop());
+    // The clock of a file system lags.
+    await until(() => {
+      write('clock', 'tick');
+      return fs.statSync(at('clock')).mtimeMs;
+    }).toBeGreaterThan(startedMs + 1);
+    write('new.log', 'one\n');
+    rename('new.log', 'new.log.1');
+    write('new.log', 'two\n');
+    if (outage === 'the server was away') await until(unread).toBeGreaterThanOrEqual(8);
+    await stop();
+    await until(Date.now).toBeGreaterThan(fs.statSync(at('new.log.1')).mtimeMs + 1);
+    registry.resume();
+    await start();
+    expect(await drained()).toEqual(['first', 'one', 'two']);
+  },
+);
+
+test.each([
+  ['x.log.1 x.log', 'stored'],
+  ['x.log x.log.1', 'stored'],
+  ['x.log.1 look x.log', 'stored'],
+  ['x.log look x.log.1', 'stored'],
+  ['x.log.1 look x.log', 'unread'],
+  ['x.log look x.log.1', 'unread'],
+])('a rotated file that rsync brought as a longer copy was read from its beginning: %s, %s', async (steps, state) => {
+  const { at, write, append, rename, start, stored, drained, registry, until } = await scene();
+  write('x.log', 'r1\nr2\n');
+  await start({ paths: ['x.log*'] });
+  await stored('r1', 'r2');
+  if (state === 'unread') await registry.pause();
+  append('x.log', 'r3\n');
+  if (state === 'stored') await stored('r1', 'r2', 'r3');
+  await until(Date.now).toBeGreaterThan(fs.statSync(at('x.log')).ctimeMs + 20);
+  for (const step of steps.split(' '))
+    if (step === 'look') {
+      const scan = vi.spyOn(Tracker.prototype, 'scan');
+      await until(() => scan.mock.settledResults.some(({ value }) => value === true))
+        .toBe(true)
+        .finally(() => scan.mockRestore());
+      await registry.idle();
+    } else {
+      write('.t', step === 'x.log' ? 'n1\n' : 'r1\nr2\nr3\nr4\n');
+      rename('.t', step);
+    }
+  registry.resume();
+  const lines = await drained();
+  expect(lines.filter((line) => line !== 'n1')).toEqual(['r1', 'r2', 'r3', 'r4']);
+  expect([lines.length, registry.losses]).toEqual([5, []]);
 });

@@ -17,13 +17,13 @@ test.each(seeds)('every line is stored once: seed %i', async (seed) => {
     openFilesMax: random.pick([2, 1000, 1000]),
     timings: { pollMs: random.pick([10, 3_600_000]) },
   };
-  const { directory, registry, start, stop, pipeline, drained, until } = await scene(options);
+  const { directory, registry, start, stop, pipeline, drained, known, until } = await scene(options);
   const logs = ['a.log', 'b.log'].slice(random.below(2)).map((name) => new ModelLog(directory, name, random));
   const paths = [random.pick(['?.log', '?.log{,.*}'])];
   // Files that were rotated before a log was first seen are not read.
   for (const log of logs) log.write();
   let collector: FileCollector | undefined = await start({ paths });
-  await until(() => registry.checkpoints.size).toBe(logs.length);
+  await until(known).toHaveLength(logs.length);
   const story = [JSON.stringify(options), ...paths, ...logs.map(({ description }) => description)];
 
   const pause = async (what: string): Promise<void> => {

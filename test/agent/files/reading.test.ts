@@ -95,13 +95,13 @@ test('a last line without a line feed is sent when its file stays quiet, and its
 
 test('a deleted file is read to its last byte, closed and forgotten, and its name can be used again', async () => {
   const timings = { lastLineMs: 3_600_000, lingerMs: 20, pollMs: 10 };
-  const { write, remove, start, stored, registry, until, openFiles } = await scene({ timings });
+  const { write, remove, start, stored, registry, known, until, openFiles } = await scene({ timings });
   write('app.log', 'one\nno end');
   await start();
   await stored('one');
   remove('app.log');
   await stored('one', 'no end');
-  await until(() => [registry.sources, registry.checkpoints.size, openFiles()]).toEqual([[], 0, []]);
+  await until(() => [registry.sources.map(({ id }) => id), known(), openFiles()]).toEqual([['files:app'], [], []]);
   write('app.log', 'one\n');
   await stored('one', 'no end', 'one');
   expect(registry.losses).toEqual([]);
@@ -187,7 +187,7 @@ test('what a truncation destroys during an outage is in the ledger once, with it
 });
 
 test('logs that vanished while the agent was down are drained or put in the ledger, and forgotten', async () => {
-  const { at, write, append, rename, remove, start, stop, stored, registry, until } = await scene({
+  const { at, write, append, rename, remove, start, stop, stored, registry, known, until } = await scene({
     timings: { lingerMs: 20, pollMs: 10 },
   });
   write('rotated.log', 'one\n');
@@ -195,7 +195,7 @@ test('logs that vanished while the agent was down are drained or put in the ledg
   write('unwanted.txt', '');
   await start({ paths: ['**/*.log', '*.txt'] });
   await stored('one');
-  await until(() => registry.checkpoints.size).toBe(3);
+  await until(known).toHaveLength(3);
   await stop();
   append('rotated.log', 'two\n');
   rename('rotated.log', 'rotated.log.1');
@@ -203,9 +203,9 @@ test('logs that vanished while the agent was down are drained or put in the ledg
   remove('unwanted.txt');
   await start({ paths: ['**/*.log'] });
   await stored('one', 'two');
-  await until(() => [...registry.checkpoints.keys()]).toEqual([`file:${at('rotated.log')}`]);
+  await until(known).toEqual([`file:${at('rotated.log')}`]);
   remove('rotated.log.1');
-  await until(() => registry.checkpoints.size).toBe(0);
+  await until(known).toEqual([]);
   expect(registry.losses).toMatchObject([{ file: at('d/deleted.log'), cause: 'deleted', bytes: 4 }]);
   write('rotated.log', 'three\n');
   await stored('one', 'two', 'three');

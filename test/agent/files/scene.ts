@@ -76,6 +76,8 @@ export async function scene(options: FileResourcesOptions & MemoryRegistryOption
         return [];
       }
     });
+  /** The ids of the logs that have a checkpoint. */
+  const known = (): string[] => [...registry.checkpoints.keys()].filter((id) => id.startsWith('file:'));
   const unread = (): number => registry.sources.reduce((sum, source) => sum + source.status().unreadBytes, 0);
   const write = (name: string, content: string | Buffer): void => {
     fs.mkdirSync(path.dirname(at(name)), { recursive: true });
@@ -84,7 +86,7 @@ export async function scene(options: FileResourcesOptions & MemoryRegistryOption
   const append = (name: string, content: string | Buffer): void => fs.appendFileSync(at(name), content);
   const rename = (from: string, to: string): void => fs.renameSync(at(from), at(to));
   const remove = (name: string): void => fs.rmSync(at(name), { recursive: true });
-  const agent = { registry, pipeline, start, stop, until, stored, drained, unread, openFiles };
+  const agent = { registry, pipeline, start, stop, until, stored, drained, known, unread, openFiles };
   return { directory, at, write, append, rename, remove, ...agent };
 }
 
