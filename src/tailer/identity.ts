@@ -91,7 +91,8 @@ export async function copiedPart(copy: LogFile, { file: original, entry }: Place
 
 /** Whether a rotated file was made later than another and continues it, as when rsync brings a log that was rotated at its origin. */
 export async function isLongerCopy({ file, entry }: Place, original: LogFile, source: string): Promise<boolean> {
-  if (entry?.source !== source || entry.isLive || entry.isLent || file.isCompressed || original.isCompressed) return false;
+  if (entry?.source !== source || entry.isLive || entry.isLent || file.isCompressed || original.isCompressed)
+    return false;
   const { seen, facts } = original;
   if (seen.offset === 0 || file.seen.offset <= seen.offset || file.facts.bornNs < facts.bornNs) return false;
   // The copy that `copytruncate` makes is older than the header that is written next.

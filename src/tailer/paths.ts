@@ -45,6 +45,8 @@ export interface Listing {
   /** Each file once: the given ones in order, then the rotated ones, oldest first. */
   readonly entries: readonly Entry[];
   readonly obstacles: readonly Obstacle[];
+  /** The rotated names that the directories had, also those that gave no entry. A rotation during the listing may hide a file. */
+  readonly names: readonly string[];
 }
 
 const archiveSuffix = /(\.(gz|zst|zstd|xz|bz2|lz4|zip))+$/;
@@ -147,11 +149,13 @@ export async function listFiles(
 
   const given = await Promise.all([...sources].map(([at, source], index) => entryAt(source, at, index)));
   const rotated: (Entry | undefined)[] = [];
+  const names: string[] = [];
   for (const source of new Set(sources.values()))
     for (const live of await linkedPaths(source, files)) {
       const directory = path.dirname(live);
       const found = new Set(await attempt(source, directory, rotatedNames(directory, path.basename(live))));
       for (const name of found) {
+        names.push(name);
         // An archive is incomplete until its original is removed.
         const original = withoutArchiveSuffix(name);
         if (original === name || !found.has(original)) rotated.push(await entryAt(source, path.join(directory, name)));
@@ -161,7 +165,7 @@ export async function listFiles(
   const byInode = new Map<string, Entry>();
   for (const entry of [...given, ...rotated.filter((found) => found !== undefined).sort(oldestFirst)])
     if (entry && !byInode.has(entry.inode)) byInode.set(entry.inode, entry);
-  return { entries: [...byInode.values()], obstacles };
+  return { entries: [...byInode.values()], obstacles, names };
 }
 
 /** Whether a rotated file was there already at some moment. */

@@ -506,9 +506,6 @@ function timeOf({ facts: { modifiedNs } }: LogFile): Pick<GenerationRecord, 'mod
   return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000 };
 }
 
-function namesOf({ entries }: Listing): string {
-  return entries
-    .map((entry) => `${entry.inode} ${entry.path}`)
-    .sort()
-    .join('\n');
+function namesOf({ entries, names }: Listing): string {
+  return [...entries.map((entry) => `${entry.inode} ${entry.path}`), ...names].sort().join('\n');
 }

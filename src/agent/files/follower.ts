@@ -54,7 +54,7 @@ export class Follower implements Holder, Polled {
   readonly #options: FollowerOptions;
   /** By the path of a live name: that of the log, and those that its links lead to. */
   readonly #watches = new Map<string, Watch | undefined>();
-  #listing: Listing = { entries: [], obstacles: [] };
+  #listing: Listing = { entries: [], obstacles: [], names: [] };
   /** The rotated files of the first look. Which of them are history may be known only later. */
   #firstRotated: readonly Entry[] | undefined;
   /** Until then the tracker only holds the files: all of them, since nobody knows yet which have been read. */
@@ -297,7 +297,7 @@ export class Follower implements Holder, Polled {
       if (entry && !entries.some(({ inode }) => inode === entry.inode))
         entries.push({ ...entry, isLive: false, givenIndex: undefined, isLent: true });
     }
-    return { entries, obstacles: listing.obstacles };
+    return { ...listing, entries };
   }
 
   async #watch(directory: string, liveName: string): Promise<void> {
