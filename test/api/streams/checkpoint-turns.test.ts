@@ -33,6 +33,9 @@ test('a burst of large changes is not verified in one turn, which cost the leade
   });
   await appends[1];
   expect(proposed).toBe(2);
-  await clock.advance(10);
+  await clock.advance(1);
+  await appends[3];
+  expect(proposed).toBe(4);
+  await clock.advance(1);
   expect(await Promise.all(appends)).toMatchObject(Array(6).fill({ repeated: false }));
 });
