@@ -15,7 +15,8 @@ const node = 3;
 
 test('a disk that is full in the middle of an import: the node says so, and goes on when there is room', async (context) => {
   const mountPoint = path.join(temporaryDirectory(), 'small');
-  const refusal = mountSmallFileSystem(mountPoint, 192 * mib);
+  // The WAL leaves 128 MiB free, and the records are in the log, the store and the search index.
+  const refusal = mountSmallFileSystem(mountPoint, 384 * mib);
   if (refusal !== undefined) return context.skip(refusal);
   const settings = settingsWith(temporaryDirectory(), { logBytes: '1GiB', bytesPerSecond: '1MiB' });
   const cluster = await ClusterHosts.make({ ...settings, partitions: 1 }, 3, {
