@@ -38,8 +38,17 @@ const thirdParty = ['test/integration/third-party/*.test.ts'];
 const collector = ['test/integration/third-party/otel-collector.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
+/** Real clusters that take minutes each, for which the 30 minutes of CI have no room. */
+const onlyInSoak = [
+  'test/integration/cluster/cluster-local.long.test.ts',
+  'test/integration/cluster/rolling-upgrade.long.test.ts',
+  'test/integration/search/index-states.long.test.ts',
+  'test/integration/snapshots/peer-snapshots.long.test.ts',
+  'test/integration/snapshots/snapshots-s3.long.test.ts',
+];
+
 /** The soak leaves out the files that have neither rounds nor a seed: they would do just what they do in CI. */
-const varying = new Set(isSoak ? filesWith(/\/rounds\.js'|'fast-check'|\btestSeed\(/) : []);
+const varying = new Set(isSoak ? [...onlyInSoak, ...filesWith(/\/rounds\.js'|'fast-check'|\btestSeed\(/)] : []);
 const sameAsInCi = isSoak ? filesWith(/^/).filter((file) => !varying.has(file)) : [];
 
 /**
@@ -72,7 +81,7 @@ export default defineConfig({
       project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
       project('mocked', mocked, sameAsInCi),
       project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
-      project('long', long, [...steps, ...agent, ...sameAsInCi], bundled),
+      project('long', long, [...steps, ...agent, ...(isSoak ? sameAsInCi : onlyInSoak)], bundled),
       project('steps', steps, [], bundled),
       project('agent', agent, [], bundled),
       project('third-party', thirdParty, [...collector, ...sameAsInCi], bundled),
