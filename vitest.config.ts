@@ -38,9 +38,11 @@ const thirdParty = ['test/integration/third-party/*.test.ts'];
 const collector = ['test/integration/third-party/otel-collector.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
-/** Real clusters that take minutes each, for which the 30 minutes of CI have no room. */
+/** The slowest tests of real clusters, for which the 30 minutes of CI have no room. */
 const onlyInSoak = [
+  'test/integration/cluster/cluster-formation.long.test.ts',
   'test/integration/cluster/cluster-local.long.test.ts',
+  'test/integration/cluster/rolling-restart.long.test.ts',
   'test/integration/cluster/rolling-upgrade.long.test.ts',
   'test/integration/search/index-states.long.test.ts',
   'test/integration/snapshots/peer-snapshots.long.test.ts',
