@@ -182,11 +182,15 @@ export class LogFile {
     return this.isCompressed || (await this.#handle.stat()).size === offset;
   }
 
-  /** @throws ContentError */
+  /**
+   * A chunk is valid until the next is asked for.
+   *
+   * @throws ContentError
+   */
   async *chunks(from: number): AsyncGenerator<Buffer, void> {
-    if (!this.isCompressed) return yield* this.#rawChunks(from);
+    if (!this.isCompressed) return yield* this.#rawChunks(from, true);
     let offset = 0;
-    for await (const chunk of decompressed(this.#rawChunks(0))) {
+    for await (const chunk of decompressed(this.#rawChunks(0, false))) {
       if (offset + chunk.length > from) yield chunk.subarray(Math.max(0, from - offset));
       offset += chunk.length;
     }
@@ -214,9 +218,13 @@ export class LogFile {
     return end % 2 === 1 && isUtf16le(head, this.#options.padding?.encoding) ? end + 1 : end;
   }
 
-  async *#rawChunks(from: number): AsyncGenerator<Buffer, void> {
+  /** @param reusesMemory spares a page fault for every 4 KiB, and the collections that free the chunks */
+  async *#rawChunks(from: number, reusesMemory: boolean): AsyncGenerator<Buffer, void> {
+    let memory: Buffer | undefined;
     for (let offset = from; offset < this.facts.bytes;) {
-      const chunk = await this.#read(offset, Math.min(chunkBytes, this.facts.bytes - offset));
+      const length = Math.min(chunkBytes, this.facts.bytes - offset);
+      if (reusesMemory && length === chunkBytes) memory ??= Buffer.allocUnsafe(length);
+      const chunk = await this.#read(offset, length, memory);
       if (chunk.length === 0) return;
       offset += chunk.length;
       yield chunk;
@@ -241,12 +249,12 @@ export class LogFile {
     return edges;
   }
 
-  async #read(offset: number, length: number): Promise<Buffer> {
+  async #read(offset: number, length: number, memory?: Buffer): Promise<Buffer> {
     const growth = this.#growth;
     if (growth && offset >= growth.offset && offset + length <= growth.offset + growth.bytes.length)
       return growth.bytes.subarray(offset - growth.offset, offset - growth.offset + length);
     if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
-    const buffer = Buffer.allocUnsafe(length);
+    const buffer = memory ?? Buffer.allocUnsafe(length);
     if (this.#options.isLocal && length <= directBytesMax)
       return buffer.subarray(0, readSync(this.#handle.fd, buffer, 0, length, offset));
     const { bytesRead } = await this.#handle.read(buffer, 0, length, offset);

@@ -159,7 +159,7 @@ export class Batcher {
     if (this.#isClosed) return;
     this.#sealedCount -= 1;
     this.pendingBytes -= batch.bytes;
-    // Only here: the buffer of a batch that failed may still be read by the thread that compresses.
+    // Only here: the buffer of a batch that failed may still wait to be compressed.
     this.#options.pool.give(batch.records);
     if (this.#timer === undefined) this.#seal();
     for (const callback of batch.callbacks) callback();

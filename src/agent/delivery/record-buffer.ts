@@ -15,8 +15,6 @@ const capacityBytes = 576 * 1024;
 const keptBuffersMax = 12;
 
 const viewOf = (bytes: Buffer): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-/** Shared, so that the thread that compresses reads it in place. */
-const allocate = (size: number): Buffer => Buffer.from(new SharedArrayBuffer(size));
 
 /**
  * Encodes a `RecordSet` with label sets. Unlike the client's `BatchBuffer` it allocates nothing for a record with labels and
@@ -26,7 +24,7 @@ export class RecordBuffer {
   recordCount = 0;
   /** Of the encoding. */
   bytes = 0;
-  #buffer = allocate(capacityBytes);
+  #buffer = Buffer.allocUnsafeSlow(capacityBytes);
   #view = viewOf(this.#buffer);
   #sets: LabelSet[] = [];
   readonly #numbers = new Map<string, number>();
@@ -109,7 +107,7 @@ export class RecordBuffer {
   #begin(tag: number, length: number): void {
     const neededBytes = this.bytes + length + 6;
     if (neededBytes > this.#buffer.length) {
-      const grown = allocate(Math.max(neededBytes, 2 * this.#buffer.length));
+      const grown = Buffer.allocUnsafeSlow(Math.max(neededBytes, 2 * this.#buffer.length));
       this.#buffer.copy(grown, 0, 0, this.bytes);
       this.#buffer = grown;
       this.#view = viewOf(grown);
@@ -124,9 +122,7 @@ export class RecordBuffer {
 
   #copy(source: Buffer, start: number, end: number): void {
     if (end - start > loopBytesMax) {
-      // `set` and `copy` write to shared memory byte by byte.
-      this.#buffer.fill(source.subarray(start, end), this.bytes, this.bytes + end - start);
-      this.bytes += end - start;
+      this.bytes += source.copy(this.#buffer, this.bytes, start, end);
       return;
     }
     if (source !== this.#source) {
