@@ -88,7 +88,7 @@ export default defineConfig({
       project('agent', agent, [], bundled),
       project('third-party', thirdParty, [...collector, ...sameAsInCi], bundled),
       project('collector', collector, [], bundled),
-      project('upgrade', upgrade, []),
+      project('upgrade', upgrade, [], { globalSetup: ['test/released/support/build-releases.ts'] }),
     ],
   },
 });

@@ -1,0 +1,7 @@
+/** Global setup: builds the releases once. Test files that run side by side would each do it. */
+import { buildOf } from './history.js';
+import { releases } from './releases.js';
+
+export default async function buildReleases(): Promise<void> {
+  for (const commit of releases) await buildOf(commit);
+}
