@@ -82,6 +82,11 @@ export class Tracker {
     return this.#files.size;
   }
 
+  /** Also those that no generation has yet, after `restore`. */
+  get holdsDeletedFiles(): boolean {
+    return [...this.#files.values()].some(({ facts }) => facts.isDeleted);
+  }
+
   /** Goes to other positions. The files stay open, so the next scan also finds those that have been deleted. */
   restore(saved: TrackedFiles): void {
     for (const { file, record } of this.generations) {

@@ -55,7 +55,8 @@ export class Feed implements SourceHandle, TurnTaker {
   #losses: LossTotals = {};
   /** What the source was last restored for. It may be read only while this is the lane's session. */
   #restored: { readonly session: object; readonly position: Position } | undefined;
-  #wasEverRestored = false;
+  /** The last that the source was given, by `restore` or `stored`. */
+  #given: Checkpoint | undefined;
   #hasArrived = false;
   #isAwake = false;
   #turn: Promise<number> | undefined;
@@ -166,12 +167,12 @@ export class Feed implements SourceHandle, TurnTaker {
     const { session } = this.lane;
     const position = claim(this);
     this.#isAwake = position !== undefined;
-    if (position === undefined && this.#wasEverRestored) return;
+    if (position === undefined && this.#given !== undefined) return;
     this.#localCopyTimer.cancel();
     scheduler.withdraw(this, undefined);
     const saved = (position ?? positions.get(this.source.id))?.acknowledged ?? noCheckpoint;
     await this.source.restore(saved, recordLimitsOf(this.lane.limits ?? defaultLimits));
-    this.#wasEverRestored = true;
+    this.#given = saved;
     if (session !== undefined && position !== undefined && this.#closing === undefined)
       this.#restored = { session, position };
   }
@@ -217,8 +218,9 @@ export class Feed implements SourceHandle, TurnTaker {
     this.#hasArrived = true;
     if (checkpoint === undefined) this.#parts.onEnded(this.source.id);
     if (this.state === 'done') return;
-    if (checkpoint !== undefined) return this.source.stored?.(checkpoint);
-    this.#lastTurnStored();
+    if (checkpoint === undefined) return this.#lastTurnStored();
+    this.#given = checkpoint;
+    this.source.stored?.(checkpoint);
   }
 
   #lastTurnStored(): void {
@@ -240,16 +242,27 @@ export class Feed implements SourceHandle, TurnTaker {
   }
 
   #finish(): Promise<void> {
-    const { scheduler, logger, onDone } = this.#parts;
+    const { scheduler, positions, logger, onDone } = this.#parts;
+    const acknowledged = positions.get(this.source.id)?.acknowledged;
     this.state = 'done';
     this.#restored = undefined;
     this.#localCopyTimer.cancel();
     this.#retryTimer?.cancel();
     scheduler.withdraw(this, this.lane);
     this.#closing = Promise.resolve(this.#turn)
-      .then(() => this.source.close())
+      .then(() => this.#closeSource(acknowledged))
       .catch((error: unknown) => logger.warn('a source could not be closed', { source: this.source.id, error }));
     onDone(this);
     return this.#closing;
+  }
+
+  /** A source that closes reports as lost what it holds beyond its checkpoint, so it must not be left with an outdated one. */
+  async #closeSource(acknowledged: Checkpoint | undefined): Promise<void> {
+    try {
+      if (acknowledged !== undefined && acknowledged !== this.#given)
+        await this.source.restore(acknowledged, recordLimitsOf(this.lane.limits ?? defaultLimits));
+    } finally {
+      await this.source.close();
+    }
   }
 }

@@ -331,8 +331,9 @@ export class FileSource implements Source {
     const { path, labels } = this.#options;
     const follower = this.#follower;
     // A file may have been deleted because it was compressed, which only a complete look shows.
-    if (follower.deleted.length > 0) follower.doubt();
-    const deleted = follower.deleted.length > 0 && (await follower.look()) ? follower.deleted : [];
+    const { holdsDeletedFiles } = follower.tracker;
+    if (holdsDeletedFiles) follower.doubt();
+    const deleted = holdsDeletedFiles && (await follower.look()) ? follower.deleted : [];
     const { generations } = this.#startOf(filesOf(this.#stored, path));
     for (const loss of follower.losses.abandon(generations, deleted)) this.#registry?.loss({ ...loss, labels });
   }

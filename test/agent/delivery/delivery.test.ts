@@ -50,6 +50,26 @@ describe('turns', () => {
     world.kill();
   });
 
+  test("a source that had only the local copy is closed with the server's checkpoint", async () => {
+    const world = new World();
+    const log = new LineLog('app').write(5);
+    log.addTo(await world.start(), 'logs');
+    await world.until(() => world.texts('app').length === 5);
+    world.files.clear();
+    world.isAway = true;
+    const delivery = await world.start();
+    const source = log.addTo(delivery, 'logs');
+    await world.until(() => source.restoredAt.length === 1);
+    // Their turns come first, and take long.
+    for (let index = 0; index < 100; index += 1)
+      new LineLog(`slow${index}`).addTo(delivery, 'logs').afterRead = () => new Promise(() => {});
+    world.isAway = false;
+    await world.during(delivery.saved('logs'));
+    await world.during(log.handle!.remove());
+    expect(source).toMatchObject({ restoredAt: [0, 5], isClosed: true, breaches: [] });
+    world.kill();
+  });
+
   test('the bandwidth stays under its cap', async () => {
     const world = new World();
     const delivery = await world.start({ bandwidthBytesPerSecond: 100 * 1024 });

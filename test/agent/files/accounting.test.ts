@@ -54,6 +54,29 @@ test('deleted files that were still open at a stop during an outage were in no e
   ]);
 });
 
+test('a deleted file is measured from the checkpoint that came just before the stop', async () => {
+  const { at, write, append, remove, start, stop, stored, registry, until, unread } = await scene({
+    timings: { pollMs: 10 },
+  });
+  write('app.log', 'one\n');
+  await start();
+  await stored('one');
+  await stop();
+  const { checkpoints } = registry;
+  registry.checkpoints = new Map();
+  await registry.pause();
+  append('app.log', 'second\n');
+  await start();
+  await until(unread).toBe(11);
+  remove('app.log');
+  write('app.log', '3\n');
+  await until(unread).toBe(13);
+  const source = registry.sources.find(({ id }) => id.startsWith('file:'))!;
+  await source.restore(checkpoints.get(source.id)!.checkpoint, registry.limits);
+  await source.close();
+  expect(registry.losses).toMatchObject([{ file: at('app.log'), cause: 'deleted', offset: 4, bytes: 7 }]);
+});
+
 test('an unfinished record was forgotten with its checkpoint', async () => {
   const { at, write, remove, start, stop, stored, registry, known, until } = await scene();
   write('app.log', 'first\nsecond\n  at a\n');
