@@ -30,7 +30,7 @@ interface Hunt {
 
 export const isMutant = (name: string): boolean => Object.hasOwn(mutantDescriptions, name);
 
-/** Where a bug shows itself soonest; the swarm finds the others. */
+/** Where a bug shows itself soonest, if not in the default profile. */
 const profileOf: Readonly<Record<string, Profile>> = {
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',

@@ -3,7 +3,7 @@ import { backoffMs, withJitter } from '../../base/backoff.js';
 import { LogboomError } from '../../base/errors.js';
 import type { ClientClock } from './ports.js';
 
-/** How failed requests are sent again: exponential backoff with full jitter, never sooner than the server's hint. */
+/** How failed requests are sent again: exponential backoff with jitter, never sooner than the server's hint. */
 export interface RetryOptions {
   /** Most attempts at one request, the first included; 1 switches retries off. Default 8. */
   readonly attemptsMax: number;
