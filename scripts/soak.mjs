@@ -96,7 +96,7 @@ const parts = {
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',
     lane: 'rest',
-    commands: [`${fullRounds} --project upgrade`],
+    commands: [`${fullRounds} --project upgrade --maxWorkers 1`],
   },
   containers: {
     about: 'the image and the compose files',

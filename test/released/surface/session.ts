@@ -151,17 +151,18 @@ async function useLocalCluster(session: Session, directory: string): Promise<voi
   const place = ['--data-dir', path.join(directory, 'local')];
   const small = ['--partitions', '1', '--wal-segment-bytes', '32MiB', '--disk-low-water-mark-bytes', '0'];
   let acting: Promise<unknown> | undefined;
-  const act = async (): Promise<void> => {
+  const act = async (output: string): Promise<void> => {
     await session.run('cluster local list', place);
     await session.run('cluster local stop', ['n1', ...place]);
+    // Whether the event of a stop still has a pid is a matter of timing. That of a crash never has one.
+    process.kill(Number(/"name":"n2".*?"pid":(\d+)/.exec(output)![1]), 'SIGKILL');
   };
   await session.run('cluster local', ['--port', `${await freePorts(28)}`, ...place, ...small], {
     interruptWhen: async (output) => {
       if (!output.includes('"ready"')) return false;
       // Interrupted after a failure too, so that no node is left behind.
-      return (acting ??= act()).then(
-        // On a slow machine the event "stopping" comes first.
-        () => /"event":"node".*"pid":null/.test(output),
+      return (acting ??= act(output)).then(
+        () => /"event":"node".*"name":"n2".*"pid":null/.test(output),
         () => true,
       );
     },
