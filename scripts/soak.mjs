@@ -15,7 +15,7 @@ const seed = process.env['LOGBOOM_TEST_SEED'] ?? String(randomInt(2 ** 31));
 
 // Commands are split at spaces and run without a shell, so that a signal reaches the program itself.
 const vitest = 'node node_modules/vitest/vitest.mjs run';
-const fullRounds = `env LOGBOOM_TEST_SOAK=1 ${vitest}`;
+const fullRounds = `env LOGBOOM_TEST_SOAK=1 ${vitest} --reporter verbose`;
 const tsx = 'node --import tsx';
 // The simulator has its own clock, so it can take whatever processor time the real clusters leave.
 const sim = 'nice -n 15 node scripts/sim.mjs';

@@ -17,6 +17,8 @@ describe.each(releases)('release %s', (commit) => {
     cluster.node(3).program = release.server;
     await cluster.start();
     const client = cluster.client();
+    // Node 3 must go on leading.
+    await client.cluster.setSetting('leader-return-delay-ms', '3600000');
     const nodesOf = async (partition: number): Promise<number[]> =>
       (await client.cluster.partitions()).find(({ id }) => id === partition)!.replicas.map(({ nodeId }) => nodeId);
     let stream = await client.streams.create('web');

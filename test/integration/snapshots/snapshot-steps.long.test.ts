@@ -2,7 +2,7 @@
  * kill -9 at named steps of a snapshot, of what follows from it, and of an import, with a directory and with an S3 store: at some of
  * them that the seed decides, and in the soak at every one.
  */
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { runHere } from '../../cli/command-runner.js';
 import { pause } from '../support/cluster-hosts.js';
 import { DeadlySteps, halfSent, type DeadlyStep } from '../support/deadly-steps.js';
@@ -30,6 +30,10 @@ const leading: readonly DeadlyStep[] = [
   step('it is confirmed', 'partition/archive/archiver.js', 'await committed.propose({ archivedLsn: lsn,'),
   step('a trim is decided', 'partition/archive/trim-proposer.js', 'await this.#parts.committed.propose({ ...relied,'),
   step('the log is to be trimmed', 'partition/archive/log-trimming.js', 'log.setTrimPoint(trimPoint,'),
+];
+
+/** Of a leader, too. */
+const collecting: readonly DeadlyStep[] = [
   step(
     'a manifest is collected',
     'snapshot/gc/collector.js',
@@ -68,14 +72,15 @@ const fetching: readonly DeadlyStep[] = [
   step('it has its name', 'partition/install/installation.js', 'await settle(disk, directory);\n    return true;'),
 ];
 
-/** A snapshot may take half of it. The writers go on from step to step, so that many steps have a large state in the end. */
-const graceMs = rounds(15_000, 60_000);
+/** A snapshot may take half of it. */
+const graceMs = rounds(15_000, 30_000);
 const random = new SeededRandom(testSeed());
 
-/** Names of some in their order; of all in the soak. */
+const namesOf = (steps: readonly DeadlyStep[]): string[] => steps.map(({ name }) => name);
+
+/** Names of some, in their order. */
 function someOf(steps: readonly DeadlyStep[], count: number): readonly string[] {
-  const left = steps.map(({ name }) => name);
-  if (isSoak) return left;
+  const left = namesOf(steps);
   while (left.length > count) left.splice(random.below(left.length), 1);
   return left;
 }
@@ -89,9 +94,9 @@ async function death(running: WrittenCluster, name: string): Promise<ServerHost>
   return host;
 }
 
-/** Leaders die at the steps that are named, then a replica at some of those of an import. */
-async function dying(repository: string, names: readonly string[]): Promise<void> {
-  const steps = new DeadlySteps([...leading, ...fetching], collectingAfter(graceMs));
+/** Leaders die at the steps `names`, then a replica at the steps `importNames`. */
+async function dying(repository: string, names: readonly string[], importNames: readonly string[]): Promise<void> {
+  const steps = new DeadlySteps([...leading, ...collecting, ...fetching], collectingAfter(graceMs));
   const running = await WrittenCluster.start(settingsWith(repository), random.seed, {
     programOf: () => steps.program,
     pauseTimes: 5,
@@ -108,7 +113,7 @@ async function dying(repository: string, names: readonly string[]): Promise<void
   const away = await running.follower();
   await running.trimPast(away);
   const host = cluster.node(away);
-  for (const name of someOf(fetching, 2)) {
+  for (const name of importNames) {
     steps.arm(name);
     host.spawn();
     expect(await death(running, name)).toBe(host);
@@ -125,12 +130,20 @@ async function dying(repository: string, names: readonly string[]): Promise<void
 
 const timeout = 1_800_000;
 
-test('nodes die at steps of a snapshot, a trim, a collection and an import, and nothing is lost', { timeout }, () =>
-  dying(temporaryDirectory(), someOf(leading, 1)),
+test.skipIf(isSoak)(
+  'nodes die at steps of a snapshot, a trim, a collection and an import, and nothing is lost',
+  { timeout },
+  () => dying(temporaryDirectory(), someOf([...leading, ...collecting], 1), someOf(fetching, 2)),
 );
 
-test.runIf(isSoak && s3ServerBinary !== undefined)(
-  'the same with an S3 store, one of them in the middle of an upload',
-  { timeout },
-  async () => dying((await S3Server.start()).repositoryUrl('steps'), [halfSent, ...someOf(leading, 0)]),
-);
+// Each case has its own cluster. The writers never stop, so one cluster for all would grow to gigabytes, and each step slower.
+describe.runIf(isSoak).each(['a directory', 'an S3 store'])('with %s, nodes die at every step', (store) => {
+  const isS3 = store === 'an S3 store';
+  test.skipIf(isS3 && s3ServerBinary === undefined).each([
+    ['a snapshot and a trim', [...(isS3 ? [halfSent] : []), ...namesOf(leading)], []],
+    ['a collection', namesOf(collecting), []],
+    ['an import', [], namesOf(fetching)],
+  ])('of %s, and nothing is lost', { timeout }, async (_, names, importNames) =>
+    dying(isS3 ? (await S3Server.start()).repositoryUrl('steps') : temporaryDirectory(), names, importNames),
+  );
+});
