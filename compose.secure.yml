@@ -8,6 +8,8 @@ x-settings: &settings
   LOGBOOM_SYSLOG_ENABLED: 'false'
   LOGBOOM_LUMBERJACK_ENABLED: 'false'
   LOGBOOM_SECURITY_TOKENS_FILE: /secrets/tokens.yaml
+  # The agent's token may only append, and its topic does not exist at first.
+  LOGBOOM_NEW_TOPICS_RIGHT: append
   LOGBOOM_TLS_CERTIFICATE_FILE: /secrets/node.pem
   LOGBOOM_TLS_KEY_FILE: /secrets/node.key
   LOGBOOM_TLS_NODE_CA_FILE: /secrets/ca.pem
