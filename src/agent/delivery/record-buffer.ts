@@ -24,7 +24,7 @@ export class RecordBuffer {
   recordCount = 0;
   /** Of the encoding. */
   bytes = 0;
-  #buffer = Buffer.allocUnsafeSlow(capacityBytes);
+  #buffer: Buffer = Buffer.allocUnsafeSlow(capacityBytes);
   #view = viewOf(this.#buffer);
   #sets: LabelSet[] = [];
   readonly #numbers = new Map<string, number>();
