@@ -45,6 +45,7 @@ const layers = {
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster', 'pipelines/central.ts'],
   ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
+  groups: ['base', 'streams', 'retention', 'proto', 'auth', 'cluster', 'api'],
   query: [
     'base',
     'streams',
@@ -67,6 +68,7 @@ const layers = {
     'auth',
     'api',
     'ingest',
+    'groups/external-groups.ts',
     'query',
     'parsers',
     'tailer/content',
@@ -82,6 +84,7 @@ const layers = {
     'cluster',
     'api',
     'ingest',
+    'groups',
     'query',
     'protocols',
     'pipelines/central.ts',

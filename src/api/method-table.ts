@@ -183,6 +183,54 @@ export const methodTable: MethodTable = {
     },
   },
 
+  GroupHeartbeat: {
+    // A group has no rights of its own. This and the next rows check those on its topics.
+    requires: anyToken,
+    route: routes.heartbeatTo(routes.groupCoordinator),
+    handle: ({ groups }, ...call) => groups().heartbeat(...call),
+  },
+  LeaveGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().leave(...call),
+  },
+  CommitCheckpoints: {
+    requires: anyToken,
+    // Not idempotent: a commit without a member, sent again, could undo a later one.
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ groups }, ...call) => groups().commit(...call),
+  },
+  GetCheckpoints: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().getCheckpoints(...call),
+  },
+  ListGroups: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().list(...call),
+  },
+  DescribeGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().describe(...call),
+  },
+  UpdateGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ groups }, ...call) => groups().update(...call),
+  },
+  ResetGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ groups }, ...call) => groups().reset(...call),
+  },
+  DeleteGroup: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ groups }, ...call) => groups().delete(...call),
+  },
+
   Query: {
     // This and the next two leave out the topics that the token may not read.
     requires: anyToken,
@@ -233,7 +281,7 @@ export const methodTable: MethodTable = {
   },
   Heartbeat: {
     requires: { on: 'group' },
-    route: routes.heartbeatLeader,
+    route: routes.heartbeatTo(routes.pipelinesLeader),
     handle: ({ agents }, ...call) => agents.heartbeat(...call),
   },
   ListAgents: {

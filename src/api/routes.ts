@@ -1,7 +1,7 @@
 /** Which node carries out a unary method. */
 import { withAnySignal } from '../base/abort.js';
 import { asPartitionId } from '../base/ids.js';
-import { systemStreams } from '../base/shards.js';
+import { systemStreams, type SystemStream } from '../base/shards.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../proto/methods.js';
 import { checkpointPageBytesMax } from '../streams/index.js';
@@ -81,14 +81,23 @@ export const metadataLeader =
   ({ forwarding }, name, local) =>
     forwarding.ofPartition({ name, ...how }, metadataPartition, local);
 
-/** The leader of the system stream that holds the pipelines. */
-export const pipelinesLeader =
+const systemLeader =
+  (stream: SystemStream) =>
   (how: Forwarded): Route<unknown> =>
   ({ forwarding, router }, name, local) =>
-    forwarding.ofPartition({ name, ...how }, router.partitionOf(systemStreams.pipelines), local);
+    forwarding.ofPartition({ name, ...how }, router.partitionOf(stream), local);
 
-/** The same for a heartbeat, whose wait must not hold up a node that drains. */
-export const heartbeatLeader: Route<unknown> = (services, name, local, request) => (bytes, context) => {
-  const send = pipelinesLeader({ isIdempotent: true, isLasting: true })(services, name, local, request);
-  return withAnySignal([context.signal, services.drain], (signal) => send(bytes, { ...context, signal }));
-};
+/** The leader of the system stream that holds the pipelines. */
+export const pipelinesLeader = systemLeader(systemStreams.pipelines);
+
+/** The leader of the system stream that holds the consumer groups. */
+export const groupCoordinator = systemLeader(systemStreams.groups);
+
+/** One of these two for a heartbeat, whose wait must not hold up a node that drains. */
+export const heartbeatTo =
+  (leader: (how: Forwarded) => Route<unknown>): Route<unknown> =>
+  (services, name, local, request) =>
+  (bytes, context) => {
+    const send = leader({ isIdempotent: true, isLasting: true })(services, name, local, request);
+    return withAnySignal([context.signal, services.drain], (signal) => send(bytes, { ...context, signal }));
+  };

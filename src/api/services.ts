@@ -21,6 +21,7 @@ import { AppendAdmission } from './common/admission.js';
 import { Budget, waitingReads } from './common/budget.js';
 import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
+import type { GroupMethods } from './common/group-methods.js';
 import type { QueryMethods } from './common/query-methods.js';
 import { Router } from './common/routing.js';
 import { Forwarding } from './forwarding/forwarding.js';
@@ -56,8 +57,9 @@ export interface ServicesParts {
   readonly repository: SnapshotParts['repository'];
   readonly cluster: ClusterAccess;
   readonly authenticator: Authenticator;
-  /** A function, because they are built on these services. */
+  /** This and the next are functions, because they are built on these services. */
   readonly queries: () => QueryMethods;
+  readonly groups: () => GroupMethods;
   readonly checkPipelines: CheckPipelines;
 }
 
@@ -69,7 +71,7 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'queries' | 'drain'> {
+interface SharedServices extends Pick<ServicesParts, 'queries' | 'groups' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -141,6 +143,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
   return {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
     queries: parts.queries,
+    groups: parts.groups,
     drain,
     router,
     admission,

@@ -134,6 +134,34 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'The cluster has as many central pipelines as it can have.',
   },
+  GROUP_NAME_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: "A consumer group's name is empty, longer than 255 bytes, or has a control character.",
+  },
+  GROUP_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no consumer group of this name, or the token may read none of its topics.',
+  },
+  GROUP_IN_USE: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      'The consumer group has members, and the request needs a group without members, or with members of the other protocol.',
+  },
+  GROUP_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation:
+      'There are as many consumer groups, members or checkpoints as there can be. The error names the limit; delete groups that are no longer used.',
+  },
+  MEMBER_FENCED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      "The member's lease of the shard has ended: the shard has another owner, or was reset. The checkpoint is not stored.",
+  },
   STREAM_EPOCH_MISMATCH: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
@@ -189,7 +217,8 @@ export const errorRegistry = {
   CHECKPOINT_TOO_LARGE: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: "An entry, a change or the whole of a producer's checkpoint exceeds its limit; the facts say which.",
+    explanation:
+      "An entry, a change or the whole of a producer's checkpoint, or the metadata of a group's checkpoint, exceeds its limit; the facts say which.",
   },
   PAGE_TOKEN_INVALID: {
     status: GrpcStatus.invalidArgument,

@@ -10,7 +10,7 @@ export const topicShardsMax = 256;
 export const ledgerTopic = 'logboom.losses';
 
 /** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
-export const systemStreams = { pipelines: '@pipelines' } as const;
+export const systemStreams = { pipelines: '@pipelines', groups: '@groups' } as const;
 export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
 
 export const isSystemStream = (name: string): boolean => name.startsWith('@');

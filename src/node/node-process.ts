@@ -279,6 +279,7 @@ class NodeProcess implements RunningNode {
       environment: this.#environment,
       configuration: this.#configuration,
       api: server.api,
+      groups: server.groups.external,
       queryWorkers: this.#queryWorkers,
       authenticator: security.authenticator,
       tls,

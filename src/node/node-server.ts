@@ -8,6 +8,7 @@ import { shuttingDown } from '../api/common/admission.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../config/index.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
+import { Groups } from '../groups/groups.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../platform/listen.js';
 import { NodeStorage } from './node-storage.js';
@@ -57,6 +58,7 @@ export class NodeServer {
   #freeSpace: FreeSpaceMonitor | undefined;
   #services: Services | undefined;
   #api: Api | undefined;
+  #groups: Groups | undefined;
   #search: SearchService | undefined;
   #grpc: ServesGrpc | undefined;
   #advertised: readonly string[] = [];
@@ -93,6 +95,11 @@ export class NodeServer {
   /** From `onApi` on. */
   get api(): Api {
     return opened(this.#api);
+  }
+
+  /** From `onApi` on. */
+  get groups(): Groups {
+    return opened(this.#groups);
   }
 
   get clusterId(): string {
@@ -156,6 +163,7 @@ export class NodeServer {
       cluster: cluster.access,
       authenticator: security.authenticator,
       queries: () => opened(this.#search).methods,
+      groups: () => this.groups.methods,
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
@@ -171,6 +179,7 @@ export class NodeServer {
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
+    this.#groups = new Groups();
     this.#search = this.#parts.startSearch?.({ ...shared, cluster: cluster.access, api: this.#api });
     this.#stops.push(() => this.#search?.stop());
     return encodedApi;

@@ -2,6 +2,7 @@
 import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
+import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
 import { TopicServiceDefinition } from './generated/logboom/v1/topics.js';
@@ -10,6 +11,7 @@ import * as hot from './hot-messages.js';
 const services = [
   StreamServiceDefinition,
   TopicServiceDefinition,
+  GroupServiceDefinition,
   QueryServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,

@@ -17,8 +17,8 @@ type Method = MethodDefinition<object, object>;
 
 /** Of all services, by name. */
 export const protoMethods: ReadonlyMap<string, Method> = new Map(
-  ['StreamService', 'TopicService', 'QueryService', 'AgentService', 'ClusterService'].flatMap((service) =>
-    Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition),
+  ['StreamService', 'TopicService', 'GroupService', 'QueryService', 'AgentService', 'ClusterService'].flatMap(
+    (service) => Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition),
   ),
 );
 

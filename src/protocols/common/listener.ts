@@ -4,6 +4,7 @@ import type { Api } from '../../api/api.js';
 import type { Authenticator } from '../../auth/authenticator.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { Configuration } from '../../config/index.js';
+import type { ExternalGroups } from '../../groups/external-groups.js';
 import type { Sink } from '../../ingest/sink.js';
 import type { Workers } from '../../platform/worker-pool.js';
 
@@ -11,6 +12,7 @@ export interface ListenerParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
   readonly api: Api;
+  readonly groups: ExternalGroups;
   readonly sink: Sink;
   readonly workers: Workers;
   /** For the results of queries, so that they hold up no sender. */
