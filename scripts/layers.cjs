@@ -143,7 +143,7 @@ const rooms = {
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
-  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack'],
+  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka'],
   agent: [
     'common',
     'config',

@@ -1,0 +1,74 @@
+/**
+ * Requests and responses on the wire. Each is an int32 of its size, a header and a body.
+ *
+ *     request header    key int16, version int16, correlation id int32, client id string, [tagged fields]
+ *     response header   correlation id int32, [tagged fields]
+ */
+import { Reader, Writer } from './bytes.js';
+import { encodingOf, int16, int32, string, struct } from './schema.js';
+import type { ReadLimits } from './bytes.js';
+import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
+
+/** They keep the decoding of a request, which runs on the main thread, to a few milliseconds. */
+export const requestLimits: ReadLimits = { elementsMax: 32_768, textBytesMax: 2 ** 20 };
+
+/** The client id is never compact. */
+export const requestHeader = struct({ key: int16, version: int16, correlationId: int32, clientId: string.nullable() });
+export const headerEncoding = { version: 0, isFlexible: false };
+/** A header's tagged fields, of which none is defined. */
+export const headerTags = struct({});
+
+const apiVersionsKey = 18;
+
+/** A client must be able to read the answer to ApiVersions before it knows the versions. */
+export const hasResponseTags = (api: AnyApi, version: number): boolean =>
+  api.key !== apiVersionsKey && encodingOf(api, version).isFlexible;
+
+export interface RequestFrame {
+  readonly key: number;
+  readonly version: number;
+  readonly correlationId: number;
+  readonly clientId: string | null;
+  /** Bytes after the last field are ignored, as Kafka ignores them. */
+  body<Api extends AnyApi>(api: Api): RequestOf<Api>;
+}
+
+/**
+ * @param frame without its size
+ * @throws LogboomError INVALID_ARGUMENT, REQUEST_TOO_LARGE; so does `body`
+ */
+export function readRequest(frame: Buffer): RequestFrame {
+  const reader = new Reader(frame, requestLimits);
+  const header = requestHeader.read(reader, headerEncoding);
+  return {
+    ...header,
+    body: (api) => {
+      const encoding = encodingOf(api, header.version);
+      headerTags.read(reader, encoding);
+      return api.request.read(reader, encoding);
+    },
+  };
+}
+
+export function responseFrame<Api extends AnyApi>(
+  api: Api,
+  { version, correlationId }: Pick<RequestFrame, 'version' | 'correlationId'>,
+  response: ResponseInit<Api>,
+): Uint8Array[] {
+  return sized((writer) => {
+    const encoding = encodingOf(api, version);
+    writer.int32(correlationId);
+    if (hasResponseTags(api, version)) headerTags.write(writer, {}, encoding);
+    api.response.write(writer, response, encoding);
+  });
+}
+
+/** What `write` writes, behind its size. */
+export function sized(write: (writer: Writer) => void): Uint8Array[] {
+  const writer = new Writer();
+  writer.int32(0);
+  write(writer);
+  const pieces = writer.finish();
+  (pieces[0] as Buffer).writeInt32BE(writer.byteLength - 4);
+  return pieces;
+}
