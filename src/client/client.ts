@@ -31,6 +31,10 @@ import { Search } from './search/search.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
+import { Groups } from './admin/groups.js';
+import { Consumer } from './consume/consumer.js';
+import { consumerSettings } from './consume/options.js';
+import type { ConsumeOptions } from './consume/options.js';
 import { Topics } from './admin/topics.js';
 import { tailPages } from './read/tail.js';
 import type { TailOptions, TailPage } from './read/tail.js';
@@ -125,6 +129,7 @@ const epochStepMax = 1000;
 export class LogboomClient {
   readonly streams: Streams;
   readonly topics: Topics;
+  readonly groups: Groups;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
   readonly agents: Agents;
@@ -139,6 +144,7 @@ export class LogboomClient {
   readonly #reader: ReaderSetup;
   readonly #appenders = new Set<Appender>();
   readonly #writers = new Set<CheckpointWriter>();
+  readonly #consumers = new Set<Consumer>();
   #isClosing = false;
   #limitsAskedAtMs: number | undefined;
 
@@ -169,6 +175,7 @@ export class LogboomClient {
     };
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
+    this.groups = new Groups(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);
@@ -371,19 +378,28 @@ export class LogboomClient {
     return tailPages(this.#reader, { name: topic, isTopic: true }, options);
   }
 
+  /**
+   * A member of a consumer group, to loop over: it gets the records of its share of the topics' shards, in order per shard and
+   * at least once. See docs/groups.md.
+   */
+  consume(topics: string | readonly string[], options: ConsumeOptions): Consumer {
+    const parts = { reader: this.#reader, topics: this.topics, groups: this.groups, open: this.#consumers };
+    return new Consumer(parts, consumerSettings(topics, options));
+  }
+
   /** The records around one record, by position and not by time. */
   context(stream: string, seq: number, options: ContextOptions = {}): Promise<ContextRecords> {
     return readContext(this.#reader, stream, seq, options);
   }
 
   /**
-   * Closes appenders, waiting for what is pending in them, and then the connections. Tails and verifications end with
-   * CLOSED; a request under way may still be answered, and is not sent again. Rejects with the first failure of an
+   * Closes appenders, waiting for what is pending in them, and consumers, and then the connections. Tails and verifications
+   * end with CLOSED; a request under way may still be answered, and is not sent again. Rejects with the first failure of an
    * appender that nobody was told of before, closed all the same.
    */
   async close(): Promise<void> {
     this.#isClosing = true;
-    const closings = await Promise.allSettled([...this.#appenders].map((appender) => appender.close()));
+    const closings = await Promise.allSettled([...this.#appenders, ...this.#consumers].map((open) => open.close()));
     for (const writer of this.#writers) writer.close();
     this.#connection.close();
     this.#compressor.close();

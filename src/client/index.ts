@@ -61,6 +61,20 @@ export type {
   Pipelines,
 } from './admin/agents.js';
 export type { CreateTopicOptions, TopicInfo, Topics, UpdateTopicOptions } from './admin/topics.js';
+export type {
+  CheckpointReset,
+  GroupCheckpoint,
+  GroupDescription,
+  GroupInfo,
+  GroupMember,
+  Groups,
+  GroupShard,
+  ListGroupsOptions,
+  ResetGroupOptions,
+  RetentionHold,
+} from './admin/groups.js';
+export type { Consumer } from './consume/consumer.js';
+export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';
 export type { TailOptions, TailPage } from './read/tail.js';
 export type {
   HitOptions,

@@ -64,6 +64,10 @@ export function isRetryable(error: unknown, idempotent: boolean): boolean {
   return isClientError(error, 'CONNECTION_LOST') && idempotent;
 }
 
+/** Whether a call that has used up its attempts or its time is worth making again later. */
+export const isTransient = (error: unknown): boolean =>
+  isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
+
 /** The error of a reason as it came over the wire; reasons of a newer server than this client fall back to its status. */
 export function errorOfReason(
   reason: string,

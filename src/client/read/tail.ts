@@ -35,6 +35,9 @@ export interface TailPage extends Iterable<LogRecord> {
   readonly appliedLsn: number;
 }
 
+/** With both `fromSeq` and `expectedEpoch`, the stream need not be asked for first. */
+type StartOptions = TailOptions & { readonly expectedEpoch?: number | undefined };
+
 type Position =
   { readonly fromSeq: number; readonly expectedEpoch: number } | { readonly pageToken: string } | ReadStart;
 
@@ -49,7 +52,7 @@ type Position =
  *
  * @throws LogboomError RECORD_TRIMMED when retention overtook the reader, STREAM_NOT_FOUND when the stream was deleted
  */
-export async function* tailPages(setup: ReaderSetup, source: Source, options: TailOptions): AsyncGenerator<TailPage> {
+export async function* tailPages(setup: ReaderSetup, source: Source, options: StartOptions): AsyncGenerator<TailPage> {
   checkStart(options);
   const { connection } = setup;
   const stream = leaderNeeded(source.name, options);
@@ -65,11 +68,12 @@ export async function* tailPages(setup: ReaderSetup, source: Source, options: Ta
 }
 
 /** A position that means the same on every attempt. */
-async function resolveStart(setup: ReaderSetup, source: Source, options: TailOptions): Promise<Position> {
-  const { fromSeq, sinceMs, pageToken, last, signal, deadlineMs } = options;
+async function resolveStart(setup: ReaderSetup, source: Source, options: StartOptions): Promise<Position> {
+  const { fromSeq, expectedEpoch, sinceMs, pageToken, last, signal, deadlineMs } = options;
   if (pageToken !== undefined) return { pageToken };
   if (sinceMs !== undefined) return { sinceMs: Math.trunc(sinceMs) };
   if (source.isTopic) return { fromSeq, last };
+  if (fromSeq !== undefined && expectedEpoch !== undefined) return { fromSeq, expectedEpoch };
   const request = { name: source.name, bound: boundMessage(options) };
   const bounds = { stream: leaderNeeded(source.name, options), signal, deadlineMs, idempotent: true };
   const { stream: found } = await setup.connection.unary(methods.GetStream, request, bounds);

@@ -41,9 +41,14 @@ export class LogRecord {
     return this.batch.appendTimeMs;
   }
 
-  /** In a read of a topic, the shard whose positions `seq` counts. 0 in a read of a stream. */
+  /** In a read of a topic and in a consumer, the shard whose positions `seq` counts. 0 in a read of a stream. */
   get shard(): number {
-    return this.batch.shard;
+    return this.batch.origin?.shard ?? this.batch.shard;
+  }
+
+  /** In a consumer, its topic. Empty in a read. */
+  get topic(): string {
+    return this.batch.origin?.topic ?? '';
   }
 
   get lsn(): number {
@@ -141,6 +146,8 @@ export class BatchRecords {
   readonly recordCount: number;
   /** It came in the codec with labels. In the others, the fields of label sets are unknown fields. */
   readonly hasLabelSets: boolean;
+  /** Where a consumer read it; the consumer sets it. */
+  origin: { readonly topic: string; readonly shard: number } | undefined;
   #offsets: Uint32Array | undefined;
   #labelSets: readonly (readonly RecordAttribute[])[] | undefined;
 

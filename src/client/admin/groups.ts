@@ -1,0 +1,135 @@
+/** Management of consumer groups: `client.groups`. */
+import { LogboomError } from '../../base/errors.js';
+import { systemStreams } from '../../base/shards.js';
+import type { Init } from '../../proto/codec.js';
+import type * as messages from '../../proto/generated/logboom/v1/groups.js';
+import { methods, type Method } from '../../proto/methods.js';
+import { ClientError, isUnknownMethod } from '../common/errors.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { bounds } from './streams.js';
+
+export interface GroupInfo {
+  readonly name: string;
+  /** How its members are connected; `none` without members. */
+  readonly protocol: 'none' | 'native' | 'kafka';
+  readonly memberCount: number;
+  readonly topics: readonly string[];
+  /** The sum over the shards. Undefined if it was not asked for, or if a shard did not answer. */
+  readonly lagRecords: number | undefined;
+  /** The greatest over the shards. */
+  readonly lagMs: number | undefined;
+}
+
+export type GroupCheckpoint = messages.GroupCheckpoint;
+export type GroupMember = messages.GroupMember;
+export type GroupShard = messages.GroupShard;
+export type RetentionHold = messages.RetentionHold;
+export type CheckpointReset = messages.CheckpointReset;
+
+/** Client ids and the metadata of checkpoints are as consumers sent them: escape them before they are shown. */
+export interface GroupDescription extends GroupInfo {
+  readonly members: readonly GroupMember[];
+  /** Ascending by topic and shard. */
+  readonly shards: readonly GroupShard[];
+  readonly holds: readonly RetentionHold[];
+}
+
+export interface ListGroupsOptions extends CallOptions {
+  /** Only groups with a checkpoint or a member on this topic. */
+  readonly topic?: string | undefined;
+  /** Asks every shard for its end. */
+  readonly withLag?: boolean | undefined;
+}
+
+export interface ResetGroupOptions extends CallOptions {
+  /** An end of each shard, a seq, or the first record appended at or after a time. */
+  readonly to: 'oldest' | 'newest' | { readonly seq: number } | { readonly timeMs: number };
+  /** By default all of the group's topics. */
+  readonly topic?: string | undefined;
+  /** By default all. */
+  readonly shards?: readonly number[] | undefined;
+  readonly dryRun?: boolean | undefined;
+}
+
+export const groupStarts = { oldest: 0, newest: 1 } as const;
+
+const protocols = ['none', 'native', 'kafka'] as const;
+
+export class Groups {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** Ascending by name, over all pages. */
+  async *list(options: ListGroupsOptions = {}): AsyncIterableIterator<GroupInfo> {
+    const { topic, withLag } = options;
+    let pageToken = '';
+    do {
+      const page = await callCoordinator(this.#connection, methods.ListGroups, { topic, withLag, pageToken }, options);
+      yield* page.groups.map(infoOf);
+      pageToken = page.nextPageToken;
+    } while (pageToken !== '');
+  }
+
+  /** Members, checkpoints and lag. @throws LogboomError GROUP_NOT_FOUND */
+  async describe(group: string, options: CallOptions = {}): Promise<GroupDescription> {
+    const response = await callCoordinator(this.#connection, methods.DescribeGroup, { group }, options);
+    const { members, shards, holds } = response;
+    return { ...infoOf(response.group), members, shards, holds };
+  }
+
+  /** Ascending by topic and shard; none if the group does not exist. It asks no shard, so it is cheaper than `describe`. */
+  async checkpoints(
+    group: string,
+    options: CallOptions & { readonly topics?: readonly string[] | undefined } = {},
+  ): Promise<readonly GroupCheckpoint[]> {
+    const request = { group, topics: options.topics };
+    return (await callCoordinator(this.#connection, methods.GetCheckpoints, request, options)).checkpoints;
+  }
+
+  /** Moves checkpoints in either direction, and creates the group if it is missing. Native members go on from there. */
+  async reset(group: string, options: ResetGroupOptions): Promise<readonly CheckpointReset[]> {
+    const { to, topic, shards, dryRun = false } = options;
+    const request = { group, topic, shards, dryRun, ...targetOf(to) };
+    // A second reset would undo what members did after the first, and tell of other old positions.
+    return (await callCoordinator(this.#connection, methods.ResetGroup, request, options, dryRun)).resets;
+  }
+
+  /** Keeps from retention what the group has not processed, up to `bytes` of each shard; 0 ends that. Answers all its holds. */
+  async hold(group: string, hold: RetentionHold, options: CallOptions = {}): Promise<readonly RetentionHold[]> {
+    return (await callCoordinator(this.#connection, methods.UpdateGroup, { group, hold }, options)).holds;
+  }
+
+  /** With its checkpoints and holds. It is refused while the group has members. @throws LogboomError GROUP_NOT_FOUND */
+  async delete(group: string, options: CallOptions = {}): Promise<void> {
+    await callCoordinator(this.#connection, methods.DeleteGroup, { group }, options, false);
+  }
+}
+
+export async function callCoordinator<Request, Response>(
+  connection: Connection,
+  method: Method<Request, Response>,
+  request: Init<Request>,
+  options: CallOptions = {},
+  idempotent = true,
+): Promise<Response> {
+  try {
+    return await connection.unary(method, request, { ...bounds(options), stream: systemStreams.groups, idempotent });
+  } catch (cause) {
+    if (!isUnknownMethod(cause)) throw cause;
+    throw new LogboomError('UNIMPLEMENTED', 'the server has no consumer groups: upgrade every node', { cause });
+  }
+}
+
+function targetOf(to: ResetGroupOptions['to']): Init<messages.ResetGroupRequest> {
+  if (to === 'oldest' || to === 'newest') return { end: groupStarts[to] };
+  return 'seq' in to ? { seq: to.seq } : { timeUnixMs: Math.trunc(to.timeMs) };
+}
+
+function infoOf(group: messages.GroupSummary | undefined): GroupInfo {
+  if (!group) throw new ClientError('PROTOCOL', 'an answer without the group');
+  const { name, protocol, memberCount, topics, lagRecords, lagMs } = group;
+  return { name, protocol: protocols[protocol] ?? 'none', memberCount, topics, lagRecords, lagMs };
+}

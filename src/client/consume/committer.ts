@@ -1,0 +1,70 @@
+import { LogboomError } from '../../base/errors.js';
+import { methods } from '../../proto/methods.js';
+import { callCoordinator } from '../admin/groups.js';
+import { ClientError, errorOfReason } from '../common/errors.js';
+import type { Connection } from '../routing/connection.js';
+import type { Lease } from './lease.js';
+
+export interface CommitterParts {
+  readonly connection: Connection;
+  readonly group: string;
+  memberId(): string;
+  leases(): readonly Lease[];
+  /** The coordinator says that the lease is another member's by now. */
+  onFenced(lease: Lease): void;
+}
+
+const commitsPerCallMax = 256;
+
+/** Stores the processed positions of a member's leases, one call at a time. */
+export class Committer {
+  readonly #parts: CommitterParts;
+  #running: Promise<unknown> = Promise.resolve();
+  /** The commit that has not begun: all who ask meanwhile share it. */
+  #waiting: Promise<void> | undefined;
+
+  constructor(parts: CommitterParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when all that is processed by now is stored, or its lease has ended. */
+  flush(): Promise<void> {
+    if (this.#waiting) return this.#waiting;
+    const waiting = this.#running.then(async () => {
+      this.#waiting = undefined;
+      const due = this.#parts.leases().filter((lease) => lease.processedSeq > lease.committedSeq);
+      for (let at = 0; at < due.length; at += commitsPerCallMax)
+        await this.#send(due.slice(at, at + commitsPerCallMax));
+    });
+    this.#running = waiting.catch(() => {});
+    return (this.#waiting = waiting);
+  }
+
+  async #send(leases: readonly Lease[]): Promise<void> {
+    const { connection, group } = this.#parts;
+    const commits = leases.map(({ topic, shard, generation, processedSeq: nextSeq, streamEpoch }) => ({
+      checkpoint: { topic, shard, nextSeq, streamEpoch },
+      generation,
+    }));
+    const request = { group, memberId: this.#parts.memberId(), commits };
+    const { results } = await callCoordinator(connection, methods.CommitCheckpoints, request);
+    if (results.length !== commits.length)
+      throw new ClientError('PROTOCOL', `${results.length} results of ${commits.length} commits`);
+    let refusal: Error | undefined;
+    for (const [index, { reason, message }] of results.entries()) {
+      const lease = leases[index] as Lease;
+      if (reason === '') lease.committedSeq = (commits[index] as (typeof commits)[0]).checkpoint.nextSeq;
+      else if (reason === 'MEMBER_FENCED') this.#parts.onFenced(lease);
+      else
+        refusal ??=
+          errorOfReason(reason, message, { group, topic: lease.topic }, undefined) ??
+          new ClientError('REFUSED', `${message} (${reason})`);
+    }
+    if (refusal) throw refusal;
+  }
+}
+
+export function fencedError(group: string, { topic, shard, committedSeq }: Lease): LogboomError {
+  const message = `this member of group ${group} has lost shard ${shard} of topic ${topic}; the records from seq ${committedSeq} on may be delivered again`;
+  return new LogboomError('MEMBER_FENCED', message, { facts: { group, topic, shard } });
+}

@@ -1,0 +1,364 @@
+import { LogboomError } from '../../base/errors.js';
+import type { Groups } from '../admin/groups.js';
+import type { Topics } from '../admin/topics.js';
+import type { ClientPorts } from '../common/ports.js';
+import { abortError, expectListeners } from '../common/retry.js';
+import type { ReaderSetup } from '../read/reader.js';
+import type { LogRecord } from '../wire/records.js';
+import { fencedError } from './committer.js';
+import { Lease } from './lease.js';
+import { Membership } from './membership.js';
+import type { ConsumedPage, ConsumerSettings, OwnedShard, RecordLoss } from './options.js';
+import { ShardReader } from './shard-reader.js';
+import { TopicEnds } from './topic-ends.js';
+import { Wakeup } from './wakeup.js';
+
+export interface ConsumerParts {
+  readonly reader: ReaderSetup;
+  readonly topics: Topics;
+  readonly groups: Groups;
+  /** The consumers that have joined and are not closed. */
+  readonly open: Set<Consumer>;
+}
+
+/** After so long the next shard has its turn, and the event loop too: a loop that awaits nothing would starve the heartbeats. */
+const turnMs = 20;
+const pageBytesMin = 64 * 1024;
+const pageBytesMax = 3 * 1024 * 1024;
+/** A shard has up to two pages in its queue, and a third on its way. */
+const pagesPerShard = 3;
+/** How often a member that waits for the end asks how far the others are. */
+const endsRefreshMs = 250;
+
+/**
+ * A member of a consumer group; `client.consume` makes it. It joins when its loop begins, and commits and leaves when the loop
+ * ends. It serves one loop, over its records or its {@link pages}.
+ *
+ * An iterator cannot tell `break` from a throw, so after either the record in hand is not committed. To end the loop with that
+ * record, call {@link stop}.
+ */
+export class Consumer implements AsyncIterable<LogRecord> {
+  readonly #parts: ConsumerParts;
+  readonly #settings: ConsumerSettings;
+  readonly #ports: ClientPorts;
+  readonly #membership: Membership;
+  readonly #news = new Wakeup();
+  /** Aborts when the loop is to end at its next pass. */
+  readonly #stopped = new AbortController();
+  /** The leases, and the membership, whose calls fail. */
+  readonly #interrupted = new Set<object>();
+  /** The lease of what the loop is working on. */
+  #inHand: Lease | undefined;
+  /** Since when the caller's code has been running; undefined while the loop waits for records. */
+  #busySinceMs: number | undefined;
+  /** Until then the lease in hand goes on without a look at anything else. */
+  #turnEndsMs = 0;
+  #turn = 0;
+  #yieldAtMs = 0;
+  /** The revoked leases that wait for the loop to come back. */
+  #revoked: Lease[] = [];
+  #ends: TopicEnds | undefined;
+  #endsRefreshAtMs = 0;
+  #hasLoop = false;
+  #isAsking = false;
+  #isStarted = false;
+  #failure: Error | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(parts: ConsumerParts, settings: ConsumerSettings) {
+    this.#parts = parts;
+    this.#settings = settings;
+    this.#ports = parts.reader.connection.options.ports;
+    this.#membership = new Membership(parts.reader.connection, settings, {
+      isHung: () => this.#nowMs() - (this.#busySinceMs ?? Infinity) > settings.processingTimeoutMs,
+      onHeartbeat: (added) => this.#takeUp(added),
+      onRevoked: (lease) => this.#giveUp(lease),
+      onHealth: (error) => this.#noteHealth(this.#membership, error),
+      onFailure: (error) => this.#fail(error),
+    });
+  }
+
+  /** As the group's description shows it. It changes when the member joins again after its loop hung. */
+  get memberId(): string {
+    return this.#membership.memberId;
+  }
+
+  /** The shards that it owns now. */
+  get shards(): OwnedShard[] {
+    return this.#membership.leases.filter(({ state }) => state === 'owned').map((lease) => lease.describe());
+  }
+
+  [Symbol.asyncIterator](): AsyncIterableIterator<LogRecord> {
+    return this.#iterator((lease) => lease.takeRecord());
+  }
+
+  /** The same records, as many at a time as have arrived of one shard, up to `recordsMax` (1,000 by default). */
+  pages({ recordsMax = 1000 }: { readonly recordsMax?: number | undefined } = {}): AsyncIterableIterator<ConsumedPage> {
+    if (!(recordsMax >= 1)) throw new RangeError(`recordsMax must be at least 1, not ${recordsMax}`);
+    return this.#iterator((lease) => {
+      const records: LogRecord[] = [];
+      for (let record; records.length + 1 <= recordsMax && (record = lease.takeRecord());) records.push(record);
+      return records.length === 0 ? undefined : { topic: lease.topic, shard: lease.shard, records };
+    });
+  }
+
+  /** Counts the record, and all before it in its shard, as processed. The next commit stores that. */
+  markProcessed(record: LogRecord): void {
+    const lease = leaseOf(record);
+    lease.processedSeq = Math.max(lease.processedSeq, record.seq + 1);
+  }
+
+  /**
+   * Stores a checkpoint behind the record now. Without one: behind all that the loop has got of the shards that the member has.
+   *
+   * @throws LogboomError MEMBER_FENCED when a shard was lost before its checkpoint was stored
+   */
+  async commit(record?: LogRecord): Promise<void> {
+    const all = (): Lease[] => [...this.#membership.leases, ...this.#revoked];
+    const wanted = record
+      ? [{ lease: leaseOf(record), seq: record.seq + 1 }]
+      : all().map((lease) => ({ lease, seq: lease.deliveredSeq }));
+    for (const { lease, seq } of wanted) lease.processedSeq = Math.max(lease.processedSeq, seq);
+    await this.#membership.commit();
+    const lost = wanted.find(({ lease, seq }) => lease.committedSeq < seq);
+    if (lost) throw fencedError(this.#settings.group, lost.lease);
+  }
+
+  /** Ends the loop when it next asks for a record, so the one in hand is finished first. */
+  stop(): void {
+    this.#stopped.abort();
+    this.#wake();
+  }
+
+  /**
+   * Commits what is processed and leaves, without waiting for the record in hand. The end of the loop does this by itself.
+   *
+   * @throws what the commit met; the member has left all the same
+   */
+  close(): Promise<void> {
+    this.#closing ??= this.#membership.close().finally(() => this.#parts.open.delete(this));
+    this.#settings.signal?.removeEventListener('abort', this.#onAbort);
+    this.stop();
+    return this.#closing;
+  }
+
+  #iterator<Item>(take: (lease: Lease) => Item | undefined): AsyncIterableIterator<Item> {
+    if (this.#hasLoop) throw new TypeError('a consumer serves one loop: call consume again for another');
+    this.#hasLoop = true;
+    const isAuto = this.#settings.commit !== 'manual';
+    const iterator: AsyncIterableIterator<Item> = {
+      [Symbol.asyncIterator]: () => iterator,
+      next: async () => {
+        if (this.#isAsking) throw new TypeError('a consumer hands out one record at a time: await the last one first');
+        try {
+          const lease = this.#inHand;
+          if (lease !== undefined) {
+            if (isAuto) lease.processedSeq = lease.deliveredSeq;
+            this.#busySinceMs = this.#nowMs();
+            const value = this.#busySinceMs < this.#turnEndsMs ? take(lease) : undefined;
+            if (value !== undefined) return { done: false, value };
+          }
+          this.#isAsking = true;
+          const value = await this.#nextTurn(take);
+          if (value !== undefined) return { done: false, value };
+          await this.close();
+          if (this.#settings.signal?.aborted) throw abortError(this.#settings.signal);
+          return { done: true, value: undefined };
+        } catch (error) {
+          // The first error says more than that of the last commit.
+          await this.close().catch(() => {});
+          throw error;
+        } finally {
+          this.#isAsking = false;
+        }
+      },
+      return: async () => {
+        await this.close();
+        return { done: true, value: undefined };
+      },
+    };
+    return iterator;
+  }
+
+  /** Waits for the next shard that has records. Undefined when the loop is to end. */
+  async #nextTurn<Item>(take: (lease: Lease) => Item | undefined): Promise<Item | undefined> {
+    this.#inHand = undefined;
+    this.#busySinceMs = undefined;
+    this.#membership.resume();
+    if (!this.#isStarted) await this.#start();
+    if (this.#nowMs() >= this.#yieldAtMs) {
+      await this.#ports.letSend();
+      this.#yieldAtMs = this.#nowMs() + turnMs;
+    }
+    while (this.#closing === undefined) {
+      if (this.#failure) throw this.#failure;
+      if (this.#revoked.length > 0) await this.#releaseRevoked();
+      else if (this.#stopped.signal.aborted) return this.#lastCall();
+      else if (this.#nowMs() >= this.#membership.validUntilMs) await this.#news.wait();
+      else if (this.#isAtEnd()) this.stop();
+      else {
+        const lease = this.#nextLease();
+        const item = lease && take(lease);
+        if (lease === undefined) await this.#idle();
+        else if (item === undefined) await this.#tellNotice(lease);
+        else {
+          this.#inHand = lease;
+          this.#busySinceMs = this.#nowMs();
+          this.#turnEndsMs = Math.min(this.#busySinceMs + turnMs, this.#membership.validUntilMs);
+          return item;
+        }
+      }
+    }
+    return undefined;
+  }
+
+  async #start(): Promise<void> {
+    this.#isStarted = true;
+    const { signal, untilEnd } = this.#settings;
+    if (signal?.aborted) this.stop();
+    if (this.#stopped.signal.aborted) return;
+    this.#parts.open.add(this);
+    expectListeners(signal);
+    signal?.addEventListener('abort', this.#onAbort, { once: true });
+    if (untilEnd)
+      this.#ends = await this.#unlessStopped(TopicEnds.find(this.#parts.topics, this.#settings, this.#stopped.signal));
+    if (!this.#stopped.signal.aborted) this.#membership.start();
+  }
+
+  #nextLease(): Lease | undefined {
+    const { leases } = this.#membership;
+    for (let step = 0; step < leases.length; step += 1) {
+      this.#turn = (this.#turn + 1) % leases.length;
+      if (leases[this.#turn]?.hasQueued) return leases[this.#turn];
+    }
+    return undefined;
+  }
+
+  #isAtEnd(): boolean {
+    const { leases } = this.#membership;
+    return this.#ends !== undefined && this.#ends.areOwnReached(leases) && this.#ends.areOthersReached(leases);
+  }
+
+  async #idle(): Promise<void> {
+    if (!this.#ends?.areOwnReached(this.#membership.leases)) return this.#news.wait();
+    const restMs = this.#endsRefreshAtMs - this.#nowMs();
+    if (restMs > 0) return this.#news.waitAtMost(this.#ports.clock, restMs);
+    await this.#unlessStopped(this.#ends.refresh(this.#parts.groups, this.#stopped.signal));
+    this.#endsRefreshAtMs = this.#nowMs() + endsRefreshMs;
+  }
+
+  async #tellNotice(lease: Lease): Promise<void> {
+    const notice = lease.takeNotice();
+    if (notice === undefined) return;
+    if (notice instanceof Error) throw notice;
+    const { onLoss, group } = this.#settings;
+    if (!onLoss) throw lossError(group, notice);
+    await this.#callBack(() => onLoss(notice));
+    lease.skip(notice);
+  }
+
+  #takeUp(added: readonly Lease[]): void {
+    const { group, bufferBytes, onAssign } = this.#settings;
+    if (added.length > 0) this.#notify(() => onAssign?.(added.map((lease) => lease.describe())));
+    const share = (): number => Math.floor(bufferBytes / pagesPerShard / this.#membership.leases.length);
+    for (const lease of added)
+      void new ShardReader(
+        {
+          setup: this.#parts.reader,
+          group,
+          pageBytes: () => Math.max(pageBytesMin, Math.min(pageBytesMax, share())),
+          onQueued: () => this.#news.notify(),
+          onHealth: (source, error) => this.#noteHealth(source, error),
+        },
+        lease,
+      ).run();
+    this.#news.notify();
+  }
+
+  /** The record in hand is finished first, so that the next owner does not repeat it. */
+  #giveUp(lease: Lease): void {
+    if (lease === this.#inHand || this.#settings.onRevoke) this.#revoked.push(lease);
+    else void this.#membership.release([lease]);
+    this.#wake();
+  }
+
+  async #releaseRevoked(): Promise<void> {
+    const leases = [...this.#revoked];
+    await this.#tellRevoked(leases);
+    this.#revoked = this.#revoked.slice(leases.length);
+    void this.#membership.release(leases);
+  }
+
+  async #lastCall(): Promise<undefined> {
+    await this.#tellRevoked(this.#membership.leases.filter(({ state }) => state === 'owned'));
+    return undefined;
+  }
+
+  async #tellRevoked(leases: readonly Lease[]): Promise<void> {
+    const { onRevoke } = this.#settings;
+    if (onRevoke && leases.length > 0) await this.#callBack(() => onRevoke(leases.map((lease) => lease.describe())));
+  }
+
+  /** A callback may hang as the loop's body may. */
+  async #callBack(callback: () => void | Promise<void>): Promise<void> {
+    this.#busySinceMs = this.#nowMs();
+    await callback();
+    this.#busySinceMs = undefined;
+    this.#membership.resume();
+  }
+
+  /** For callbacks outside the loop: what they throw ends it. */
+  #notify(callback: () => void): void {
+    try {
+      callback();
+    } catch (error) {
+      this.#fail(error);
+    }
+  }
+
+  #noteHealth(source: object, error: Error | undefined): void {
+    const { onInterruption, onResumption } = this.#settings;
+    if (this.#closing !== undefined) return;
+    if (error !== undefined) {
+      if (this.#interrupted.size === 0) this.#notify(() => onInterruption?.(error));
+      this.#interrupted.add(source);
+    } else if (this.#interrupted.delete(source) && this.#interrupted.size === 0) this.#notify(() => onResumption?.());
+  }
+
+  #fail(error: unknown): void {
+    this.#failure ??= error instanceof Error ? error : new Error(String(error), { cause: error });
+    this.#wake();
+  }
+
+  #wake(): void {
+    this.#turnEndsMs = Number.NEGATIVE_INFINITY;
+    this.#news.notify();
+  }
+
+  async #unlessStopped<Value>(call: Promise<Value>): Promise<Value | undefined> {
+    try {
+      return await call;
+    } catch (error) {
+      if (this.#stopped.signal.aborted) return undefined;
+      throw error;
+    }
+  }
+
+  readonly #onAbort = (): void => this.stop();
+
+  #nowMs(): number {
+    return this.#ports.clock.monotonicMs();
+  }
+}
+
+function leaseOf({ batch: { origin } }: LogRecord): Lease {
+  if (origin instanceof Lease) return origin;
+  throw new TypeError('the record does not come from a consumer');
+}
+
+function lossError(group: string, { topic, shard, firstSeq, nextSeq }: RecordLoss): LogboomError {
+  const message = `retention deleted seq ${firstSeq} to ${nextSeq - 1} of shard ${shard} of topic ${topic} before group ${group} got them; to go on behind them, give onLoss or reset the group`;
+  return new LogboomError('RECORD_TRIMMED', message, {
+    facts: { group, topic, shard, seq: firstSeq, first_seq: nextSeq },
+  });
+}
