@@ -19,6 +19,7 @@ import { keepRepositoryVerified } from './membership/repository-verification.js'
 import { ScaleOut } from './membership/scale-out.js';
 import { TableFollower } from './membership/table-follower.js';
 import { ClusterLinks } from './peers/cluster-links.js';
+import { ListenerAddresses } from './peers/listener-addresses.js';
 import { GroupReconciler } from './placement/group-reconciler.js';
 import { PlacementController } from './placement/placement-controller.js';
 import { Rebuilder } from './placement/rebuilder.js';
@@ -68,6 +69,7 @@ export class ClusterMember {
   readonly leaders: Leaders;
   /** The partitions of this node, as the API sees them. */
   readonly partitions: Partitions;
+  readonly kafkaAddresses: ListenerAddresses;
   readonly #parts: ClusterMemberParts;
   readonly #stopping = new AbortController();
   readonly #replicas = new LocalReplicas();
@@ -107,6 +109,7 @@ export class ClusterMember {
     this.#proposals = proposals;
     this.leaders = new Leaders(leadership.routingView(view), clock);
     this.partitions = partitionsOf(view, replicas);
+    this.kafkaAddresses = new ListenerAddresses('kafka', links, clock);
     this.#tables = new TableFollower({
       environment,
       enrollment,

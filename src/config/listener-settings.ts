@@ -11,7 +11,7 @@ const minuteMs = 60 * secondMs;
 const dayMs = 24 * 60 * minuteMs;
 
 /** Where each listens unless told otherwise: so far above the port of gRPC. */
-export const listenerPortOffsets = { api: 3, syslog: 6, lumberjack: 7 } as const;
+export const listenerPortOffsets = { api: 3, kafka: 4, syslog: 6, lumberjack: 7 } as const;
 export type ListenerName = keyof typeof listenerPortOffsets;
 
 type AddressSettings = Readonly<{
@@ -59,6 +59,15 @@ export const listenerSettings = {
   },
   otlp: {
     grpc: flag({ default: false, description: 'Accepts OTLP logs on the gRPC port. "logboom dev" enables it.' }),
+  },
+  kafka: {
+    ...addressSettings('kafka', 'Kafka clients'),
+    advertisedAddress: text({
+      default: '',
+      defaultText: 'the host of advertisedAddresses, or the listen address',
+      description:
+        'HOST:PORT at which Kafka clients reach this node. After their first request they connect to the advertised address of every node.',
+    }),
   },
   syslog: {
     ...addressSettings('syslog', 'syslog'),

@@ -3,6 +3,7 @@ import { isLoopback } from '../base/loopback.js';
 import { findTimeZone } from '../parsers/time-zone.js';
 import { validateStreamName } from '../streams/index.js';
 import { listenerPortOffsets } from './listener-settings.js';
+import { isAddress } from './setting-kinds.js';
 import type { ListenerName } from './listener-settings.js';
 import type { Configuration } from './settings.js';
 
@@ -25,7 +26,11 @@ export function listenerAddress(
 
 /** @param taken the ports of the node's other listeners, by setting */
 export function listenerViolations(configuration: Configuration, taken: ReadonlyMap<number, string>): Violation[] {
-  const found = [...topicViolations(configuration), ...zoneViolations(configuration)];
+  const found = [
+    ...topicViolations(configuration),
+    ...zoneViolations(configuration),
+    ...kafkaViolations(configuration),
+  ];
   const ports = new Map(taken);
   for (const name of Object.keys(listenerPortOffsets) as ListenerName[]) {
     if (configuration[name].enabled !== true) continue;
@@ -57,11 +62,17 @@ function zoneViolations({ syslog: { timeZone } }: Configuration): Violation[] {
   return [{ keys: ['syslog.timeZone'], message }];
 }
 
+function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Violation[] {
+  if (advertisedAddress === '' || isAddress(advertisedAddress)) return [];
+  const message = `kafka.advertisedAddress holds ${JSON.stringify(advertisedAddress)}, which is not HOST:PORT`;
+  return [{ keys: ['kafka.advertisedAddress'], message }];
+}
+
 /** Why the listener would not be secured. */
 export function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
   return [
     ...certificateViolations(configuration, name),
-    ...(name === 'api' ? [] : tokenlessViolations(configuration, name)),
+    ...(name === 'api' || name === 'kafka' ? [] : tokenlessViolations(configuration, name)),
   ];
 }
 
@@ -96,7 +107,7 @@ function certificateViolations(configuration: Configuration, name: ListenerName)
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);
   if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];
-  const takesTokens = name === 'api';
+  const takesTokens = name === 'api' || name === 'kafka';
   const knowsSenders = tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
   const missing = [
     ...(tls.certificateFile === '' ? ['tls.certificateFile'] : []),

@@ -211,7 +211,7 @@ export function listedNodes(options: Common<readonly ListedNode[]>): Setting<rea
   return make('ID@HOST:PORT, ...', schema, options, 'none');
 }
 
-function isAddress(item: string): boolean {
+export function isAddress(item: string): boolean {
   const port = /^(?:[A-Za-z0-9._-]{1,253}|\[[0-9A-Fa-f:.%a-z]{2,64}\]):(\d{1,5})$/.exec(item)?.[1];
   return port !== undefined && Number(port) >= 1 && Number(port) <= 65_535;
 }

@@ -9,14 +9,19 @@ import { nodeReceiver } from '../protocols/common/node-receiver.js';
 import type { ListenerName } from '../config/index.js';
 import type { Listener, ListenerParts } from '../protocols/common/listener.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
+import type { KafkaNode } from '../protocols/kafka/server/kafka-listener.js';
 
 /** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
-const makers: Record<ListenerName, (parts: ListenerParts) => Promise<Listener>> = {
+const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise<Listener>> = {
   api: async (parts) => {
     const { apiListener } = await import('../protocols/http/api-listener.js');
     const { otlpRoutes } = await import('../protocols/otlp/routes.js');
     const { lokiRoutes } = await import('../protocols/loki/routes.js');
     return apiListener(parts, [...otlpRoutes(parts.sink), ...lokiRoutes(parts)]);
+  },
+  kafka: async (parts) => {
+    const { KafkaListener } = await import('../protocols/kafka/server/kafka-listener.js');
+    return new KafkaListener(parts);
   },
   syslog: async (parts) => {
     const { SyslogListener } = await import('../protocols/syslog/syslog-listener.js');
@@ -33,14 +38,12 @@ const workerModule = new URL('../../dist/node/worker.js', import.meta.url);
 
 const wording = { section: 'workers', advice: 'send less at a time' };
 
-export interface ListenersParts extends Omit<ListenerParts, 'sink' | 'workers'> {
-  readonly featureLevel: () => number;
-}
+export interface ListenersParts extends Omit<ListenerParts, 'sink' | 'workers'>, KafkaNode {}
 
 export class Listeners {
   /** Of those that run. */
   readonly addresses: Partial<Record<ListenerName, string>> = {};
-  readonly parts: ListenerParts;
+  readonly parts: ListenerParts & KafkaNode;
   readonly #workers: WorkerPool;
   readonly #running: Listener[] = [];
 

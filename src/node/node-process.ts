@@ -13,6 +13,7 @@ import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
+import { kafkaCluster } from './kafka-cluster.js';
 import { Listeners } from './listeners.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
@@ -285,6 +286,7 @@ class NodeProcess implements RunningNode {
       tls,
       isReady: () => server.health.readiness.healthy,
       featureLevel: () => opened(server.storage.member).view.featureLevel,
+      cluster: kafkaCluster(opened(server.storage.member), this.#environment.crc32),
       version,
     });
     this.#listeners = listeners;

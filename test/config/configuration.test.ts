@@ -59,6 +59,10 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'syslog.timeZone': ['Europe/Berlin', 'Europe/Berlin'],
   'syslog.messageBytes': ['8KiB', 8192],
   'syslog.queueBytes': ['1MiB', 2 ** 20],
+  'kafka.enabled': ['yes', true],
+  'kafka.host': ['127.0.0.3', '127.0.0.3'],
+  'kafka.port': ['9092', 9092],
+  'kafka.advertisedAddress': ['logs.example:9092', 'logs.example:9092'],
   'lumberjack.tls': ['false', false],
   'syslog.tokenFile': ['/etc/syslog.token', '/etc/syslog.token'],
   'lumberjack.enabled': ['yes', true],
@@ -243,6 +247,7 @@ describe('precedence', () => {
       'http',
       'links',
       'api',
+      'kafka',
       'syslog',
       'lumberjack',
     ]);

@@ -2,6 +2,7 @@
 
 const settings = {
   'api-enabled': 'auto',
+  'kafka-enabled': 'auto',
   'syslog-enabled': 'auto',
   'lumberjack-enabled': 'auto',
   'otlp-grpc': 'true',

@@ -40,7 +40,7 @@ export function nodeReceiver(
   };
 }
 
-function withPeer(error: unknown, peer: string | undefined): unknown {
+export function withPeer(error: unknown, peer: string | undefined): unknown {
   if (!(error instanceof LogboomError) || peer === undefined) return error;
   return new LogboomError(error.reason, `${peer}: ${error.message}`, { facts: error.facts });
 }

@@ -8,7 +8,7 @@ import { formatAddress, listenError } from '../../platform/listen.js';
 import { emptyKernelQueue } from './kernel-queue.js';
 import type { AddressInfo, Server, Socket } from 'node:net';
 import type { Clock } from '../../base/ports/clock.js';
-import type { ReceiverParts } from './receiver.js';
+import type { ReceiverParts, ReceiverSink } from './receiver.js';
 
 /** Senders keep idle connections for days, so dead peers are found by TCP keep-alive and not by a timeout. */
 const socketOptions = { allowHalfOpen: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
@@ -115,10 +115,14 @@ export class Connection {
   }
 }
 
+export interface TcpServerParts extends Omit<ReceiverParts, 'sink' | 'workers' | 'drainMs'> {
+  readonly sink: Pick<ReceiverSink, 'refused'>;
+}
+
 export class TcpServer {
   readonly isTls: boolean;
-  readonly #parts: ReceiverParts;
-  readonly #name: 'syslog' | 'lumberjack';
+  readonly #parts: TcpServerParts;
+  readonly #name: string;
   readonly #server: Server;
   /** Those in a TLS handshake too. */
   readonly #sockets = new Set<Socket>();
@@ -127,7 +131,7 @@ export class TcpServer {
   #onDrain: ((connection: Connection) => void) | undefined;
 
   /** @param serve the connection is closed when it settles; a rejection is counted and logged */
-  constructor(parts: ReceiverParts, name: 'syslog' | 'lumberjack', serve: (connection: Connection) => Promise<void>) {
+  constructor(parts: TcpServerParts, name: string, serve: (connection: Connection) => Promise<void>) {
     this.#parts = parts;
     this.#name = name;
     const { connections, receiveTimeoutMs, tls } = parts;

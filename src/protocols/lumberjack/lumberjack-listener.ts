@@ -5,11 +5,11 @@
 import { Rounds } from '../../base/rounds.js';
 import { Slots } from '../../base/slots.js';
 import { formatAddress } from '../../platform/listen.js';
+import { GrowingMemory } from '../common/growing-memory.js';
 import { StallWatch } from '../common/stall-watch.js';
 import { TcpServer } from '../common/tcp-server.js';
 import { lumberjackFormat } from './format.js';
 import { ackFrame, countEvents } from './frames.js';
-import { WindowMemory } from './window-memory.js';
 import { WindowReader } from './window-reader.js';
 import type { LogboomError } from '../../base/errors.js';
 import type { Listener } from '../common/listener.js';
@@ -53,7 +53,7 @@ export class LumberjackListener implements Listener {
     const { clock, sink, workers } = this.#parts;
     const { socket } = connection;
     const bytesMax = sink.bodyBytes;
-    const memory = new WindowMemory({ sink, clock, overdraft: this.#overdraft });
+    const memory = new GrowingMemory({ sink, clock, overdraft: this.#overdraft });
     let isIdle = true;
     let isReading = false;
     let stall: LogboomError | undefined;

@@ -14,7 +14,7 @@ export interface Brokers {
   /** This node. */
   self(): Promise<Broker>;
   /** Undefined if the node is unknown, seems dead, or has no Kafka listener. */
-  ofNode(nodeId: string): Promise<Broker | undefined>;
+  ofNode(nodeId: string | number): Promise<Broker | undefined>;
 }
 
 export interface KafkaParts extends ListenerParts {
@@ -45,7 +45,7 @@ export interface KafkaCall {
 
 export interface Handler {
   readonly api: AnyApi;
-  serve(request: unknown, call: KafkaCall): Promise<unknown>;
+  readonly serve: (request: unknown, call: KafkaCall) => Promise<unknown>;
 }
 
 /**

@@ -1,14 +1,14 @@
 /**
- * The share of `ingest.inFlightBytes` that a connection's window has. No frame announces the size of a window, so the share
- * grows with it. Half-read windows could then hold the whole budget and wait for one another. To rule that out, one window at
- * a time may be finished beyond the budget.
+ * The share of `ingest.inFlightBytes` that one request or Lumberjack window has. It grows as the bytes arrive, so half-read
+ * requests could hold the whole budget and wait for one another. To rule that out, one at a time may be finished beyond the
+ * budget.
  */
 import { sleep } from '../../base/ports/clock.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Slots } from '../../base/slots.js';
-import type { ReceiverSink } from '../common/receiver.js';
+import type { ReceiverSink } from './receiver.js';
 
-export interface WindowMemoryParts {
+export interface GrowingMemoryParts {
   readonly sink: Pick<ReceiverSink, 'reserve'>;
   readonly clock: Clock;
   /** One slot for all connections. */
@@ -18,12 +18,12 @@ export interface WindowMemoryParts {
 /** A shorter wait is ordinary load. */
 const overdraftAfterMs = 50;
 
-export class WindowMemory {
-  readonly #parts: WindowMemoryParts;
+export class GrowingMemory {
+  readonly #parts: GrowingMemoryParts;
   readonly #releases: (() => void)[] = [];
   #hasOverdraft = false;
 
-  constructor(parts: WindowMemoryParts) {
+  constructor(parts: GrowingMemoryParts) {
     this.#parts = parts;
   }
 

@@ -1,0 +1,32 @@
+/** The messages with which a connection begins. */
+import { array, bytes, defineApi, int16, int32, int64, string } from '../wire/schema.js';
+
+export const apiVersions = defineApi({
+  key: 18,
+  name: 'ApiVersions',
+  versions: [0, 4],
+  flexibleFrom: 3,
+  request: { clientSoftwareName: string.from(3), clientSoftwareVersion: string.from(3) },
+  response: {
+    errorCode: int16,
+    apiKeys: array({ apiKey: int16, minVersion: int16, maxVersion: int16 }),
+    throttleTimeMs: int32.from(1),
+  },
+});
+
+export const saslHandshake = defineApi({
+  key: 17,
+  name: 'SaslHandshake',
+  versions: [0, 1],
+  request: { mechanism: string },
+  response: { errorCode: int16, mechanisms: array(string) },
+});
+
+export const saslAuthenticate = defineApi({
+  key: 36,
+  name: 'SaslAuthenticate',
+  versions: [0, 2],
+  flexibleFrom: 2,
+  request: { authBytes: bytes },
+  response: { errorCode: int16, errorMessage: string.nullable(), authBytes: bytes, sessionLifetimeMs: int64.from(1) },
+});
