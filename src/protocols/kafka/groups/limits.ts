@@ -1,0 +1,57 @@
+/** Limits of classic groups, whose members are kept in the coordinator's memory. */
+import { Refusal } from './refusal.js';
+
+export interface GroupLimits {
+  readonly sessionTimeoutMsMin: number;
+  readonly sessionTimeoutMsMax: number;
+  /** A longer timeout is cut to this, for some clients send the greatest integer. */
+  readonly rebalanceTimeoutMsMax: number;
+  /** An empty group waits so long for further members, so that a fleet that starts together needs one generation. */
+  readonly firstJoinDelayMs: number;
+  /** Member ids that were handed out and are not used yet count as members. */
+  readonly membersPerGroup: number;
+  /** Of all groups. It also limits the groups in memory, for each has a member. */
+  readonly members: number;
+  readonly protocolsPerMember: number;
+  readonly topicsPerMember: number;
+  /** Of an instance id and a protocol's name, in characters. A client id is cut to it. */
+  readonly nameLength: number;
+  /** Of the metadata of a member's protocols together, and of its assignment. */
+  readonly memberBytes: number;
+  /** Of the metadata and the assignments of all groups. */
+  readonly bytes: number;
+}
+
+export const groupLimits: GroupLimits = {
+  sessionTimeoutMsMin: 1000,
+  sessionTimeoutMsMax: 30 * 60_000,
+  rebalanceTimeoutMsMax: 24 * 3_600_000,
+  firstJoinDelayMs: 300,
+  membersPerGroup: 1000,
+  members: 10_000,
+  protocolsPerMember: 16,
+  topicsPerMember: 1000,
+  nameLength: 255,
+  memberBytes: 256 * 1024,
+  bytes: 64 * 1024 * 1024,
+};
+
+/** What all groups of a coordinator hold. */
+export class Usage {
+  members = 0;
+  bytes = 0;
+  readonly #limits: GroupLimits;
+
+  constructor(limits: GroupLimits) {
+    this.#limits = limits;
+  }
+
+  /** Negative numbers give back. @throws Refusal GROUP_MAX_SIZE_REACHED, and then changes nothing */
+  add(members: number, bytes: number): void {
+    if (this.members + members > this.#limits.members || this.bytes + bytes > this.#limits.bytes) {
+      throw new Refusal('groupMaxSizeReached');
+    }
+    this.members += members;
+    this.bytes += bytes;
+  }
+}

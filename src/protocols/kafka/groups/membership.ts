@@ -1,0 +1,136 @@
+/** JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
+import { ErrorCode } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import type { Handler, KafkaCall } from '../wire/handler.js';
+import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { ClassicGroup, Sender } from './classic-group.js';
+import { consumerProtocolType, decodeSubscription } from './consumer-protocol.js';
+import type { Coordinator } from './coordinator.js';
+import { groupLimits } from './limits.js';
+import { metadataBytes, ownCopy } from './member.js';
+import type { Profile } from './member.js';
+import { heartbeat, joinGroup, leaveGroup, syncGroup } from './messages.js';
+import { groupErrorCode, Refusal } from './refusal.js';
+
+export function membershipHandlers(coordinator: Coordinator): Handler[] {
+  const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(error) });
+  return [
+    handler(joinGroup, (request, call) =>
+      join(coordinator, request, call).catch((error: unknown) => ({ ...failed(error), memberId: request.memberId })),
+    ),
+    handler(syncGroup, (request, { context }) =>
+      coordinator
+        .withGroup(request.groupId, [], context, (group) => sync(group, request, context.signal))
+        .catch(failed),
+    ),
+    handler(heartbeat, (request, { context }) =>
+      coordinator
+        .withGroup(request.groupId, [], context, (group) => group.heartbeat(senderOf(request)))
+        .then(() => ({}), failed),
+    ),
+    handler(leaveGroup, (request, { context, version }) =>
+      coordinator.withGroup(request.groupId, [], context, (group) => leave(group, request, version)).catch(failed),
+    ),
+  ];
+}
+
+export function senderOf({ memberId, groupInstanceId, generationId }: RequestOf<typeof heartbeat>): Sender {
+  return { memberId, instanceId: groupInstanceId, generation: generationId };
+}
+
+/** @throws Refusal if the request is beyond a limit, or not a consumer's */
+function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profile {
+  const { sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request;
+  const limits = groupLimits;
+  if (sessionTimeoutMs < limits.sessionTimeoutMsMin || sessionTimeoutMs > limits.sessionTimeoutMsMax) {
+    throw new Refusal('invalidSessionTimeout');
+  }
+  const names = [request.groupInstanceId ?? '', ...protocols.map(({ name }) => name)];
+  const isTooLarge =
+    protocols.length > limits.protocolsPerMember ||
+    metadataBytes(request) > limits.memberBytes ||
+    names.some((name) => name.length > limits.nameLength);
+  if (isTooLarge) throw new Refusal('invalidRequest');
+  // The rights on a group are those on its topics, so a member must say which these are.
+  if (request.protocolType !== consumerProtocolType) throw new Refusal('inconsistentGroupProtocol');
+  const topics = new Set<string>();
+  for (const { metadata } of protocols) {
+    const subscribed = decodeSubscription(metadata);
+    if (subscribed === undefined) throw new Refusal('inconsistentGroupProtocol');
+    for (const topic of subscribed) topics.add(topic);
+  }
+  if (topics.size > limits.topicsPerMember) throw new Refusal('invalidRequest');
+  return {
+    clientId: call.clientId.slice(0, limits.nameLength),
+    clientHost: call.host,
+    sessionTimeoutMs,
+    rebalanceTimeoutMs: Math.min(
+      rebalanceTimeoutMs > 0 ? rebalanceTimeoutMs : sessionTimeoutMs,
+      limits.rebalanceTimeoutMsMax,
+    ),
+    protocols: protocols.map(({ name, metadata }) => ({ name, metadata: ownCopy(metadata) })),
+    topics: [...topics],
+  };
+}
+
+async function join(
+  coordinator: Coordinator,
+  request: RequestOf<typeof joinGroup>,
+  call: KafkaCall,
+): Promise<ResponseInit<typeof joinGroup>> {
+  const { groupId, memberId, groupInstanceId: instanceId } = request;
+  const { context, version } = call;
+  const profile = profileOf(request, call);
+  if (version >= 4 && memberId === '' && instanceId === null) {
+    const promised = await coordinator.withGroup(groupId, profile.topics, context, (group) =>
+      group.promiseMemberId(profile),
+    );
+    return { errorCode: ErrorCode.memberIdRequired, memberId: promised };
+  }
+  const beginGeneration = coordinator.beginGeneration.bind(coordinator, groupId, context);
+  const joined = await coordinator.withGroup(groupId, profile.topics, context, (group) =>
+    group.join({ memberId, instanceId, profile, beginGeneration }, context.signal),
+  );
+  const answer = {
+    generationId: joined.generation,
+    protocolType: consumerProtocolType,
+    protocolName: joined.protocolName,
+    memberId: joined.memberId,
+  };
+  // Older clients cannot be told to skip the assignment, so they are told that an earlier run of theirs leads.
+  if (joined.skipAssignment && version < 9) return { ...answer, leader: `${instanceId}-replaced` };
+  const members = joined.members.map((member) => ({ ...member, groupInstanceId: member.instanceId }));
+  return { ...answer, leader: joined.leaderId, skipAssignment: joined.skipAssignment, members };
+}
+
+async function sync(
+  group: ClassicGroup,
+  request: RequestOf<typeof syncGroup>,
+  closed: AbortSignal,
+): Promise<ResponseInit<typeof syncGroup>> {
+  const { protocolName } = group;
+  const assignments = new Map(request.assignments.map(({ memberId, assignment }) => [memberId, assignment]));
+  const assignment = await group.sync({ ...senderOf(request), assignments }, closed);
+  return { protocolType: consumerProtocolType, protocolName, assignment };
+}
+
+function leave(
+  group: ClassicGroup,
+  request: RequestOf<typeof leaveGroup>,
+  version: number,
+): ResponseInit<typeof leaveGroup> {
+  if (version < 3) {
+    group.leave({ memberId: request.memberId, instanceId: null });
+    return {};
+  }
+  if (request.members.length > groupLimits.membersPerGroup) throw new Refusal('invalidRequest');
+  const members = request.members.map(({ memberId, groupInstanceId }) => {
+    try {
+      group.leave({ memberId, instanceId: groupInstanceId });
+      return { memberId, groupInstanceId };
+    } catch (error) {
+      return { memberId, groupInstanceId, errorCode: groupErrorCode(error) };
+    }
+  });
+  return { members };
+}

@@ -1,0 +1,170 @@
+/** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
+import type { Api, RequestContext } from '../../../api/api.js';
+import { isLogboomError, LogboomError } from '../../../base/errors.js';
+import type { Reason } from '../../../base/errors.js';
+import { shardName, topicShardsMax } from '../../../base/shards.js';
+import type { CommitResult, GroupCheckpoint } from '../../../proto/generated/logboom/v1/groups.js';
+import { ErrorCode } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
+import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import { byTopic } from './consumer-protocol.js';
+import type { Coordinator } from './coordinator.js';
+import { senderOf } from './membership.js';
+import { offsetCommit, offsetFetch } from './messages.js';
+import { groupErrorCode } from './refusal.js';
+
+type CommitRequest = RequestOf<typeof offsetCommit>;
+type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
+
+export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
+  return [
+    handler(offsetCommit, (request, { context }) => commit(parts, coordinator, request, coordinator.bounded(context))),
+    handler(offsetFetch, (request, { context }) => fetchOffsets(parts.api, request, coordinator.bounded(context))),
+  ];
+}
+
+const commitCodes = {
+  // Kafka's answer to a commit from outside a group that has members.
+  GROUP_IN_USE: ErrorCode.unknownMemberId,
+  GROUP_LIMIT_REACHED: ErrorCode.invalidCommitOffsetSize,
+};
+
+function codeOfResult({ reason, message }: CommitResult): ErrorCode {
+  if (reason === '') return ErrorCode.none;
+  const codes = { ...commitCodes, PERMISSION_DENIED: ErrorCode.topicAuthorizationFailed };
+  return groupErrorCode(new LogboomError(reason as Reason, message), codes);
+}
+
+/** For numbers that no checkpoint can hold. */
+function refusalOf({ partitionIndex, committedOffset }: PartitionCommit): ErrorCode | undefined {
+  if (partitionIndex < 0 || partitionIndex >= topicShardsMax) return ErrorCode.unknownTopicOrPartition;
+  return committedOffset < 0 ? ErrorCode.offsetOutOfRange : undefined;
+}
+
+async function commit(
+  parts: KafkaParts,
+  coordinator: Coordinator,
+  request: CommitRequest,
+  context: RequestContext,
+): Promise<ResponseInit<typeof offsetCommit>> {
+  const checkpoints = request.topics.flatMap(({ name, partitions }) =>
+    partitions
+      .filter((partition) => refusalOf(partition) === undefined)
+      .map((partition) => ({
+        topic: name,
+        shard: partition.partitionIndex,
+        nextSeq: partition.committedOffset,
+        streamEpoch: 0,
+        metadata: partition.committedMetadata ?? '',
+        commitTimeUnixMs: 0,
+      })),
+  );
+  const codes = await store(parts, coordinator, request, checkpoints, context).then(
+    (results) => results.map(codeOfResult),
+    (error: unknown) => checkpoints.map(() => groupErrorCode(error, commitCodes)),
+  );
+  let next = 0;
+  return {
+    topics: request.topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map((partition) => ({
+        partitionIndex: partition.partitionIndex,
+        errorCode: refusalOf(partition) ?? codes[next++] ?? ErrorCode.unknownServerError,
+      })),
+    })),
+  };
+}
+
+async function store(
+  { api, groups }: KafkaParts,
+  coordinator: Coordinator,
+  request: CommitRequest,
+  checkpoints: readonly GroupCheckpoint[],
+  context: RequestContext,
+): Promise<readonly CommitResult[]> {
+  const { groupId, generationId } = request;
+  if (checkpoints.length === 0) return [];
+  // A consumer that chooses its partitions itself, as Flink does, has no generation. Any node takes its commits.
+  if (generationId < 0) {
+    const commits = checkpoints.map((checkpoint) => ({ checkpoint }));
+    return (await api.call('CommitCheckpoints', { group: groupId, commits }, context)).results;
+  }
+  return await coordinator.withGroup(groupId, [], context, (group) => {
+    group.admitCommit(senderOf(request));
+    return groups.commit(groupId, generationId, checkpoints, context);
+  });
+}
+
+/** Offset -1 without an error makes a consumer start anew, so it is given only for a shard that is known to have no checkpoint. */
+async function fetchOffsets(
+  api: Api,
+  request: RequestOf<typeof offsetFetch>,
+  context: RequestContext,
+): Promise<ResponseInit<typeof offsetFetch>> {
+  const asked = request.topics === null ? undefined : distinctShards(request.topics);
+  if (asked?.size === 0) return {};
+  try {
+    const topics = [...(asked?.keys() ?? [])];
+    const { checkpoints } = await api.call('GetCheckpoints', { group: request.groupId, topics }, context);
+    const found = new Map<string, Map<number, GroupCheckpoint>>();
+    const wanted = checkpoints.filter(({ topic, shard }) => asked === undefined || asked.get(topic)?.has(shard));
+    for (const [topic, stored] of byTopic(wanted)) {
+      const valid = (await Promise.all(stored.map((checkpoint) => inPresentEpoch(api, checkpoint, context)))).flat();
+      if (valid.length > 0) found.set(topic, new Map(valid.map((checkpoint) => [checkpoint.shard, checkpoint])));
+    }
+    return {
+      topics: [...(asked ?? found)].map(([name, shards]) => ({
+        name,
+        partitions: [...shards.keys()].map((partitionIndex) => {
+          const checkpoint = found.get(name)?.get(partitionIndex);
+          return { partitionIndex, committedOffset: checkpoint?.nextSeq, metadata: checkpoint?.metadata };
+        }),
+      })),
+    };
+  } catch (error) {
+    const code = groupErrorCode(error);
+    // Older Java clients retry only NOT_COORDINATOR here.
+    const errorCode = code === ErrorCode.coordinatorNotAvailable ? ErrorCode.notCoordinator : code;
+    const topics = [...(asked ?? [])].map(([name, shards]) => ({
+      name,
+      partitions: [...shards].map((partitionIndex) => ({ partitionIndex, errorCode })),
+    }));
+    return { errorCode, topics };
+  }
+}
+
+/** A shard that is asked for many times must not cost its metadata each time. */
+function distinctShards(topics: NonNullable<RequestOf<typeof offsetFetch>['topics']>): Map<string, Set<number>> {
+  const shards = new Map<string, Set<number>>();
+  for (const { name, partitionIndexes } of topics) {
+    const own = shards.get(name) ?? new Set();
+    for (const index of partitionIndexes) own.add(index);
+    shards.set(name, own);
+  }
+  return shards;
+}
+
+/**
+ * Kafka's consumers know no stream epochs. So a checkpoint of a deleted topic is none, as in Kafka, and one beyond the snapshot
+ * that its shard was restored from goes back to the end of that snapshot.
+ */
+async function inPresentEpoch(
+  api: Api,
+  checkpoint: GroupCheckpoint,
+  context: RequestContext,
+): Promise<GroupCheckpoint[]> {
+  const name = shardName(checkpoint.topic, checkpoint.shard);
+  try {
+    const { stream } = await api.call('GetStream', { name }, context);
+    if (stream?.epoch === checkpoint.streamEpoch) return [checkpoint];
+    // Only the refusal of a read tells a restore from a new topic.
+    await api.callEncoded('Read', { stream: name, expectedEpoch: checkpoint.streamEpoch, limit: 1 }, context);
+    return [checkpoint];
+  } catch (error) {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND')) return [];
+    if (!isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
+    const forkSeq = error.facts['fork_seq'];
+    return forkSeq === undefined ? [] : [{ ...checkpoint, nextSeq: Math.min(checkpoint.nextSeq, Number(forkSeq)) }];
+  }
+}
