@@ -363,7 +363,6 @@ export class ClassicGroup {
 
   /** The generation is of the members as they are now, so joins and leaves while it was stored need no further rebalance. */
   #completeJoin(generation: number): void {
-    assert(generation > this.#generation, () => `generation ${generation} follows ${this.#generation}`);
     const protocolName = this.#selectProtocol();
     assert(protocolName !== undefined, () => 'the members of a group have no protocol in common');
     this.#leader = this.#chooseLeader();

@@ -9,6 +9,7 @@ import { TcpServer } from '../../common/tcp-server.js';
 import { BrokerDirectory } from '../cluster/brokers.js';
 import { metadataHandler } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
+import { groupHandlers } from '../groups/index.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { Session } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
@@ -24,7 +25,7 @@ export interface KafkaNode {
 
 /** These are advertised, with ApiVersions and SASL. */
 function allHandlers(parts: ClusterParts): Handler[] {
-  return [metadataHandler(parts), ...topicAdminHandlers(parts)];
+  return [metadataHandler(parts), ...topicAdminHandlers(parts), ...groupHandlers(parts)];
 }
 
 export class KafkaListener implements Listener {
