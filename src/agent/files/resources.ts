@@ -36,6 +36,8 @@ export interface Polled {
 
 /** A poll takes some 200 µs of processor time. With these gaps between two polls, many files cost no more than few. */
 const pollGapMs = { watched: 40, unwatched: 5 };
+/** All logs are asked whether they are watched, at an interval of this much for each log. */
+const askGapMs = 5;
 /** Each reader holds a chunk of its file. */
 const readersMax = 16;
 
@@ -45,8 +47,12 @@ export class FileResources {
   readonly watcher: DirectoryWatcher;
   readonly descriptors: Descriptors;
   readonly #directories = new WeakMap<FileSystem, Directories>();
-  /** With the time of the last poll; Infinity during one. */
+  /** In the order of their turns, with the time of the last poll; Infinity during one. */
   readonly #polled = new Map<Polled, number>();
+  #turnsDue = 0;
+  /** Those that are polled out of turn too. */
+  #unwatched: Polled[] = [];
+  #askedAtMs = -Infinity;
   /** With the time of their last turns, oldest first. */
   readonly #readers = { plain: new Map<() => void, number>(), archive: new Map<() => void, number>() };
   #timer: NodeJS.Timeout | undefined;
@@ -70,8 +76,8 @@ export class FileResources {
 
   startPolling(polled: Polled): void {
     // Logs that begin together are not polled together.
-    this.#polled.set(polled, performance.now() - this.#polled.size * pollGapMs.watched);
-    this.#timer ??= setInterval(() => this.#poll(), this.timings.pollMs / 2).unref();
+    this.#polled.set(polled, performance.now() - this.#polled.size * pollGapMs.unwatched);
+    this.#timer ??= setInterval(() => this.#pollDue(), this.timings.pollMs / 2).unref();
   }
 
   stopPolling(polled: Polled): void {
@@ -103,15 +109,31 @@ export class FileResources {
     this.watcher.close();
   }
 
-  #poll(): void {
-    const unwatched = new Set([...this.#polled.keys()].filter(({ isUnwatched }) => isUnwatched));
+  /** It touches only the logs that are due: merely to visit a thousand twice a second would take 0.5 % of a core. */
+  #pollDue(): void {
     const nowMs = performance.now();
-    const { pollMs } = this.timings;
-    const watchedMs = Math.max(pollMs, this.#polled.size * pollGapMs.watched);
-    for (const [polled, atMs] of this.#polled) {
-      if (nowMs - atMs < (unwatched.has(polled) ? unwatched.size * pollGapMs.unwatched : watchedMs)) continue;
-      this.#polled.set(polled, Infinity);
-      void polled.poll().finally(() => this.#polled.has(polled) && this.#polled.set(polled, nowMs));
+    const { size } = this.#polled;
+    if (nowMs - this.#askedAtMs >= size * askGapMs) {
+      this.#askedAtMs = nowMs;
+      this.#unwatched = [...this.#polled.keys()].filter(({ isUnwatched }) => isUnwatched);
     }
+    for (const polled of this.#unwatched)
+      if (nowMs - (this.#polled.get(polled) ?? Infinity) >= this.#unwatched.length * pollGapMs.unwatched)
+        this.#poll(polled, nowMs);
+
+    const { pollMs } = this.timings;
+    this.#turnsDue += (size * pollMs) / 2 / Math.max(pollMs, size * pollGapMs.watched);
+    for (const [polled, atMs] of this.#polled) {
+      if (this.#turnsDue < 1) break;
+      this.#turnsDue -= 1;
+      this.#polled.delete(polled);
+      this.#polled.set(polled, atMs);
+      if (atMs !== Infinity) this.#poll(polled, nowMs);
+    }
+  }
+
+  #poll(polled: Polled, nowMs: number): void {
+    this.#polled.set(polled, Infinity);
+    void polled.poll().finally(() => this.#polled.has(polled) && this.#polled.set(polled, nowMs));
   }
 }
