@@ -4,6 +4,8 @@ import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
 import { addCompletionCommands } from './commands/completion.js';
 import { addContextCommand } from './commands/context.js';
+import { addConsumeCommand } from './commands/groups/consume.js';
+import { addGroupCommands } from './commands/groups/group.js';
 import { addNodeCommands } from './commands/node.js';
 import { addPartitionCommands } from './commands/partition.js';
 import { addPipelineCommands } from './commands/pipeline.js';
@@ -30,6 +32,8 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addReadCommand(program, io);
   addTailCommand(program, io);
   addContextCommand(program, io);
+  addConsumeCommand(program, io);
+  addGroupCommands(program, io);
   addSearchCommands(program, io);
   addPipelineCommands(program, io);
   addStatusCommand(program, io);

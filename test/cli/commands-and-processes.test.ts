@@ -167,7 +167,10 @@ describe('commands', () => {
     [['read', 's', '--output', 'xml'], '--output <format>: "xml" is not valid: it must be one of text, json, raw\n'],
     [['context', 's', 'x'], '<seq>: "x" is not valid: it is not a whole number\nSee `logboom context --help`.\n'],
     [['logs', 's'], 'unknown command logs; did you mean read?\n'],
-    [['describe', 's'], 'unknown command describe; did you mean stream describe or topic describe?\n'],
+    [
+      ['describe', 's'],
+      'unknown command describe; did you mean stream describe or topic describe or group describe?\n',
+    ],
     [['read', 's', '-o', 'json', '-f', '-r'], '"reason":"USAGE"'],
     [['reed', 's'], 'unknown command reed; did you mean read?\nSee `logboom --help`.\n'],
     [

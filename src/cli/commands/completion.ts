@@ -4,9 +4,9 @@ import type { Command, Option } from 'commander';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
-import { NameArgument } from '../common/name-arguments.js';
+import { NameArgument, NameOption } from '../common/name-arguments.js';
 import type { NameKind } from '../common/name-arguments.js';
-import { someStreamNames, someTopicNames } from '../common/stream-names.js';
+import { someGroupNames, someStreamNames, someTopicNames } from '../common/stream-names.js';
 
 const scripts = {
   // COMP_WORDS is split at ":" and "=" too, and bash replaces only the part behind them.
@@ -41,7 +41,7 @@ complete -c logboom -f -a '(__logboom_complete)'
 };
 
 const examples = `
-Completes commands, options, their choices, and names of streams and topics.
+Completes commands, options, their choices, and stream, topic and group names.
 
 Examples:
   logboom completion fish > ~/.config/fish/completions/logboom.fish
@@ -52,6 +52,7 @@ Examples:
 const namesByKind: Readonly<Record<NameKind, typeof someStreamNames>> = {
   stream: someStreamNames,
   topic: someTopicNames,
+  group: someGroupNames,
   topics: async (client, word = '') => {
     const earlier = word.slice(0, word.lastIndexOf(',') + 1);
     return (await someTopicNames(client, word.slice(earlier.length))).map((name) => earlier + name);
@@ -87,6 +88,10 @@ async function candidatesOf(command: Command, before: string[], word: string): P
   const optionNamed = (flag = ''): Option | undefined =>
     options.find(({ short, long }) => flag === short || flag === long);
   const open = optionNamed(before.at(-1));
+  if (open instanceof NameOption) {
+    command.parseOptions(before.slice(0, -1));
+    return namesOf(command, open.kind, word);
+  }
   if (open?.required || (open?.optional && !word.startsWith('-'))) return open.argChoices ?? [];
   const [, flag] = /^(--[^=]+)=/.exec(word) ?? [];
   if (flag !== undefined) return optionNamed(flag)?.argChoices?.map((choice) => `${flag}=${choice}`) ?? [];
@@ -97,7 +102,11 @@ async function candidatesOf(command: Command, before: string[], word: string): P
   // Parsing also takes --address and the credentials from the line.
   const argument = command.registeredArguments[command.parseOptions(before).operands.length];
   if (!(argument instanceof NameArgument)) return argument?.argChoices ?? [];
-  const someNames = namesByKind[argument.kind];
+  return namesOf(command, argument.kind, word);
+}
+
+function namesOf(command: Command, kind: NameKind, word: string): Promise<string[]> {
+  const someNames = namesByKind[kind];
   return withClient(command.opts<CommonOptions>(), (client) => someNames(client, word), {
     retry: { attemptsMax: 1 },
   });

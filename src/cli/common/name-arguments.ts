@@ -1,14 +1,24 @@
-import { Argument } from 'commander';
+import { Argument, Option } from 'commander';
 
 /** `topics` is a comma-separated list. */
-export type NameKind = 'stream' | 'topic' | 'topics';
+export type NameKind = 'stream' | 'topic' | 'topics' | 'group';
 
-/** An argument that names existing streams or topics, which shell completion gets from the server. */
+/** An argument that names existing streams, topics or groups, which shell completion gets from the server. */
 export class NameArgument extends Argument {
   readonly kind: NameKind;
 
   constructor(name: string, description: string, kind: NameKind) {
     super(name, description);
+    this.kind = kind;
+  }
+}
+
+/** The same as the value of an option. */
+export class NameOption extends Option {
+  readonly kind: NameKind;
+
+  constructor(flags: string, description: string, kind: NameKind) {
+    super(flags, description);
     this.kind = kind;
   }
 }

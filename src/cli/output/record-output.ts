@@ -12,6 +12,9 @@ interface RecordStyle {
   readonly marked?: number;
   /** With more than one, each record is shown with its shard. */
   readonly shardCount?: number;
+  /** The same whatever the count. */
+  readonly withShard?: boolean;
+  readonly withTopic?: boolean;
 }
 
 export interface PrintOptions {
@@ -51,13 +54,15 @@ export class RecordPrinter {
     if (bytes > 0) await output.write(Buffer.concat(parts, bytes));
   }
 
-  #parts(record: LogRecord, format: OutputFormat, { marked, shardCount = 1 }: RecordStyle): Uint8Array[] {
+  #parts(record: LogRecord, format: OutputFormat, style: RecordStyle): Uint8Array[] {
     if (format === 'raw') return [record.value, lineFeed];
-    const shard = shardCount > 1 ? record.shard : undefined;
-    if (format === 'json') return [Buffer.from(toJsonLine({ shard, ...recordJson(record) }))];
+    const { marked, shardCount = 1, withShard = shardCount > 1 } = style;
+    const shard = withShard ? record.shard : undefined;
+    const topic = style.withTopic ? record.topic : undefined;
+    if (format === 'json') return [Buffer.from(toJsonLine({ topic, shard, ...recordJson(record) }))];
     const { palette } = this.#context;
     const mark = marked === undefined ? '' : record.seq === marked ? palette.bold('> ') : '  ';
-    const place = shard === undefined ? record.seq : `#${shard} ${record.seq}`;
+    const place = shard === undefined ? record.seq : `${topic ?? ''}#${shard} ${record.seq}`;
     const head = Buffer.from(`${mark}${palette.dim(`${place} ${formatTime(record.appendTimeMs)}`)} `);
     // The CR of a CRLF line end is stored, but is no part of the text.
     const value = this.#forTerminal ? Buffer.from(escapeControls(record.text.replace(/\r$/, ''))) : record.value;

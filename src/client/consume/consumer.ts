@@ -21,12 +21,15 @@ export interface ConsumerParts {
   readonly open: Set<Consumer>;
 }
 
-/** After so long the next shard has its turn, and the event loop too: a loop that awaits nothing would starve the heartbeats. */
+/** After so long the next shard has its turn. */
 const turnMs = 20;
-const pageBytesMin = 64 * 1024;
+/** The event loop runs between turns, at most so often: a loop that awaits nothing would starve heartbeats and reads. */
+const yieldMs = 2;
+/** The server has to unpack and cut a batch that is larger than a page. */
+const pageBytesMin = 256 * 1024;
 const pageBytesMax = 3 * 1024 * 1024;
-/** A shard has up to two pages in its queue, and a third on its way. */
-const pagesPerShard = 3;
+/** The next page is asked for while less than one is queued. */
+const pagesPerShard = 2;
 /** How often a member that waits for the end asks how far the others are. */
 const endsRefreshMs = 250;
 
@@ -188,7 +191,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     if (!this.#isStarted) await this.#start();
     if (this.#nowMs() >= this.#yieldAtMs) {
       await this.#ports.letSend();
-      this.#yieldAtMs = this.#nowMs() + turnMs;
+      this.#yieldAtMs = this.#nowMs() + yieldMs;
     }
     while (this.#closing === undefined) {
       if (this.#failure) throw this.#failure;
@@ -200,7 +203,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
         const lease = this.#nextLease();
         const item = lease && take(lease);
         if (lease === undefined) await this.#idle();
-        else if (item === undefined) await this.#tellNotice(lease);
+        else if (item === undefined) await this.#advance(lease);
         else {
           this.#inHand = lease;
           this.#busySinceMs = this.#nowMs();
@@ -247,9 +250,11 @@ export class Consumer implements AsyncIterable<LogRecord> {
     this.#endsRefreshAtMs = this.#nowMs() + endsRefreshMs;
   }
 
-  async #tellNotice(lease: Lease): Promise<void> {
-    const notice = lease.takeNotice();
-    if (notice === undefined) return;
+  /** The lease keeps its turn. */
+  async #advance(lease: Lease): Promise<void> {
+    this.#turn -= 1;
+    const notice = await lease.advance(this.#parts.reader.compressor);
+    if (notice === undefined || lease.state !== 'owned') return;
     if (notice instanceof Error) throw notice;
     const { onLoss, group } = this.#settings;
     if (!onLoss) throw lossError(group, notice);

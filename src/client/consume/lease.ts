@@ -1,13 +1,22 @@
+import type { Compressor } from '../../base/ports/compressor.js';
 import type { AssignedShard } from '../../proto/generated/logboom/v1/groups.js';
+import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 import { ClientError } from '../common/errors.js';
 import { expectListeners } from '../common/retry.js';
-import { BatchRecords } from '../wire/records.js';
-import type { LogRecord } from '../wire/records.js';
+import { unpackBatches } from '../wire/records.js';
+import type { BatchRecords, LogRecord } from '../wire/records.js';
 import type { OwnedShard, RecordLoss } from './options.js';
 import { Wakeup } from './wakeup.js';
 
+type Notice = RecordLoss | Error;
+
 /** What a batch costs in memory beside its bytes. */
 const batchOverheadBytes = 256;
+/** What is read ahead stays compressed, for log text grows tenfold. So much is unpacked at a time, or else one batch. */
+const unpackBytesMax = 256 * 1024;
+
+const bytesOf = ({ batch }: BatchSliceMessage): number =>
+  ((batch?.compressed?.length ?? 0) || (batch?.records?.length ?? 0)) + batchOverheadBytes;
 
 /**
  * One ownership of one shard: what is read ahead, and how far the loop has come.
@@ -28,9 +37,11 @@ export class Lease {
   processedSeq: number;
   committedSeq: number;
   /** In the order of the shard. An error is the last item. */
-  #queue: (BatchRecords | RecordLoss | Error)[] = [];
+  #queue: (BatchSliceMessage | { readonly notice: Notice })[] = [];
   #queuedBytes = 0;
-  /** Of the next record in the first batch of the queue. */
+  /** What comes before the queue. */
+  #unpacked: BatchRecords[] = [];
+  /** Of the next record in the first unpacked batch. */
   #index = 0;
   readonly #reading = new AbortController();
   readonly #drained = new Wakeup();
@@ -57,21 +68,21 @@ export class Lease {
   }
 
   get hasQueued(): boolean {
-    return this.#queue.length > 0;
+    return this.#unpacked.length > 0 || this.#queue.length > 0;
   }
 
   describe(): OwnedShard {
     return { topic: this.topic, shard: this.shard, generation: this.generation, nextSeq: this.deliveredSeq };
   }
 
-  push(item: BatchRecords | RecordLoss | Error): void {
-    if (this.state !== 'owned') return;
-    if (item instanceof BatchRecords) {
-      if (item.recordCount === 0) return;
-      item.origin = this;
-      this.#queuedBytes += item.bytes.length + batchOverheadBytes;
-    }
-    this.#queue.push(item);
+  pushSlice(slice: BatchSliceMessage): void {
+    if (this.state !== 'owned' || slice.windowCount === 0) return;
+    this.#queue.push(slice);
+    this.#queuedBytes += bytesOf(slice);
+  }
+
+  pushNotice(notice: Notice): void {
+    if (this.state === 'owned') this.#queue.push({ notice });
   }
 
   /** Resolves when fewer than `bytes` are queued. */
@@ -80,26 +91,39 @@ export class Lease {
     while (this.#queuedBytes >= bytes) await this.#drained.wait();
   }
 
-  /** The next record, unless nothing or something else comes next. */
+  /** The next record, if it is unpacked. */
   takeRecord(): LogRecord | undefined {
-    const batch = this.#queue[0];
-    if (!(batch instanceof BatchRecords)) return undefined;
+    const batch = this.#unpacked[0];
+    if (batch === undefined) return undefined;
     const record = batch.at(this.#index);
     this.deliveredSeq = record.seq + 1;
     if (++this.#index < batch.recordCount) return record;
     this.#index = 0;
-    this.#queue.shift();
-    this.#queuedBytes -= batch.bytes.length + batchOverheadBytes;
-    if (this.#queuedBytes < this.#wakeBelowBytes) this.#drained.notify();
+    this.#unpacked.shift();
     return record;
   }
 
-  /** The loss or the error that comes next, if one does. */
-  takeNotice(): RecordLoss | Error | undefined {
-    const item = this.#queue[0];
-    if (item instanceof BatchRecords) return undefined;
-    this.#queue.shift();
-    return item;
+  /** For when no record is unpacked: unpacks the next ones, or answers the loss or the error that comes in their place. */
+  async advance(compressor: Compressor): Promise<Notice | undefined> {
+    const slices: BatchSliceMessage[] = [];
+    let unpackedBytes = 0;
+    for (const item of this.#queue) {
+      if ('notice' in item) {
+        if (slices.length > 0) break;
+        this.#queue.shift();
+        return item.notice;
+      }
+      unpackedBytes += Math.max(item.batch?.uncompressedBytes ?? 0, bytesOf(item));
+      if (unpackedBytes > unpackBytesMax && slices.length > 0) break;
+      slices.push(item);
+      this.#queuedBytes -= bytesOf(item);
+    }
+    this.#queue.splice(0, slices.length);
+    if (this.#queuedBytes < this.#wakeBelowBytes) this.#drained.notify();
+    const batches = await unpackBatches(slices, compressor);
+    for (const batch of batches) batch.origin = this;
+    if (this.state === 'owned') this.#unpacked = batches;
+    return undefined;
   }
 
   /** Goes past lost records. The checkpoint follows only if that skips no record that is still being processed. */
@@ -112,6 +136,7 @@ export class Lease {
   stop(state: 'revoked' | 'ended'): void {
     if (this.state !== 'ended') this.state = state;
     this.#queue = [];
+    this.#unpacked = [];
     this.#queuedBytes = 0;
     this.#reading.abort();
     this.#drained.notify();

@@ -41,7 +41,7 @@ export interface ConsumeOptions {
   readonly sessionTimeoutMs?: number | undefined;
   /** A member whose loop takes longer over one record or page leaves the group until it goes on; 300,000 ms by default. */
   readonly processingTimeoutMs?: number | undefined;
-  /** What is read ahead, over all shards; 64 MiB by default. A shard may hold two batches, however large they are. */
+  /** What is read ahead, compressed, over all shards; 64 MiB by default, and at least 512 KiB for each shard. */
   readonly bufferBytes?: number | undefined;
   /** Ends the loop when the group has got all that the topics held when the loop began. */
   readonly untilEnd?: boolean | undefined;

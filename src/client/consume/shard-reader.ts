@@ -1,10 +1,11 @@
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { isTransient } from '../common/errors.js';
 import { pause, retryDelayMs } from '../common/retry.js';
-import { readPages } from '../read/reader.js';
-import type { Page, ReaderSetup } from '../read/reader.js';
-import { tailPages } from '../read/tail.js';
-import type { TailPage } from '../read/tail.js';
+import { fetchPage, pageRecordsMax } from '../read/reader.js';
+import type { ReaderSetup } from '../read/reader.js';
+import { resuming } from '../read/resuming.js';
+import { tailResponses } from '../read/tail.js';
+import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 import type { Lease } from './lease.js';
 
 export interface ShardReaderParts {
@@ -16,6 +17,13 @@ export interface ShardReaderParts {
   onQueued(): void;
   /** Undefined when the shard answers. */
   onHealth(lease: Lease, error: Error | undefined): void;
+}
+
+/** What a page and a message of a tail have in common. */
+interface Portion {
+  readonly batches: readonly BatchSliceMessage[];
+  readonly recordCount: number;
+  readonly streamEpoch: number;
 }
 
 /**
@@ -41,39 +49,47 @@ export class ShardReader {
     try {
       while (lease.state === 'owned') await this.#read().catch((error: unknown) => this.#recover(error));
     } catch (error) {
-      lease.push(error as Error);
+      lease.pushNotice(error as Error);
       this.#parts.onQueued();
     }
     this.#parts.onHealth(lease, undefined);
   }
 
-  /** Returns when the queue is full at the end of the shard. */
+  /** Reads one page; at the end of the shard it then tails until the queue is full. */
   async #read(): Promise<void> {
     const lease = this.#lease;
+    const { signal, stream } = lease;
     const { setup } = this.#parts;
-    const source = { name: lease.stream, isTopic: false };
+    const source = { name: stream, isTopic: false };
     const maxBytes = this.#parts.pageBytes();
-    const options = (): object => ({
+    const position = (): { fromSeq: number; expectedEpoch: number } => ({
       fromSeq: this.#nextSeq,
-      expectedEpoch: lease.streamEpoch || undefined,
-      maxBytes,
-      signal: lease.signal,
+      expectedEpoch: lease.streamEpoch,
     });
     await lease.drainedBelow(maxBytes);
-    for await (const page of readPages(setup, source, options())) {
-      this.#queue(page);
-      await lease.drainedBelow(maxBytes);
-    }
+    const expectedEpoch = lease.streamEpoch || undefined;
+    const page = await fetchPage(setup, source, {
+      ...position(),
+      expectedEpoch,
+      limit: pageRecordsMax,
+      maxBytes,
+      signal,
+    });
+    this.#queue(page);
+    if (this.#nextSeq < page.nextSeq || lease.queuedBytes >= maxBytes) return;
     // A lost connection ends the tail, and a read finds out when the shard is back.
-    for await (const page of tailPages(setup, source, { ...options(), resumeForMs: -1 })) {
-      this.#queue(page);
+    const responses = resuming(setup.connection, stream, { signal, resumeForMs: -1 }, (route) =>
+      tailResponses(setup, source, position(), { maxBytes, signal }, route),
+    );
+    for await (const response of responses) {
+      this.#queue(response);
       if (lease.queuedBytes >= maxBytes) return;
     }
   }
 
-  #queue({ batches, recordCount, streamEpoch }: Page | TailPage): void {
+  #queue({ batches, recordCount, streamEpoch }: Portion): void {
     const lease = this.#lease;
-    for (const batch of batches) lease.push(batch);
+    for (const slice of batches) lease.pushSlice(slice);
     this.#nextSeq += recordCount;
     lease.streamEpoch = streamEpoch;
     lease.isConfirmed = true;
@@ -99,7 +115,7 @@ export class ShardReader {
     const { topic, shard } = this.#lease;
     const nextSeq = Number(error.facts['first_seq']);
     if (!(nextSeq > this.#nextSeq)) throw error;
-    this.#lease.push({ topic, shard, firstSeq: this.#nextSeq, nextSeq });
+    this.#lease.pushNotice({ topic, shard, firstSeq: this.#nextSeq, nextSeq });
     this.#nextSeq = nextSeq;
     this.#parts.onQueued();
   }

@@ -117,7 +117,7 @@ export interface ReaderSetup {
   readonly acceptCodecs: readonly number[];
 }
 
-const pageRecordsMax = 10_000;
+export const pageRecordsMax = 10_000;
 
 /** @throws RangeError when more than one start is given */
 export function checkStart(start: ReadStart): void {
@@ -129,7 +129,8 @@ export async function readPage(setup: ReaderSetup, source: Source, options: Read
   return pageOf(setup, await fetchPage(setup, source, options), options);
 }
 
-async function fetchPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<ReadResponse> {
+/** A page as it comes, compressed. */
+export async function fetchPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<ReadResponse> {
   checkStart(options);
   const value = {
     fromSeq: options.fromSeq,

@@ -13,7 +13,7 @@ import { abortError, expectListeners } from '../common/retry.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import type { CallFailure } from '../wire/status.js';
-import { methods } from '../../proto/methods.js';
+import { methods, type ResponseOf } from '../../proto/methods.js';
 
 /** A bound holds for where the tail begins; what comes later comes as the replica applies it. */
 export interface TailOptions extends ReadStart, ReadBound, ResumeOptions {
@@ -35,9 +35,6 @@ export interface TailPage extends Iterable<LogRecord> {
   readonly appliedLsn: number;
 }
 
-/** With both `fromSeq` and `expectedEpoch`, the stream need not be asked for first. */
-type StartOptions = TailOptions & { readonly expectedEpoch?: number | undefined };
-
 type Position =
   { readonly fromSeq: number; readonly expectedEpoch: number } | { readonly pageToken: string } | ReadStart;
 
@@ -52,7 +49,7 @@ type Position =
  *
  * @throws LogboomError RECORD_TRIMMED when retention overtook the reader, STREAM_NOT_FOUND when the stream was deleted
  */
-export async function* tailPages(setup: ReaderSetup, source: Source, options: StartOptions): AsyncGenerator<TailPage> {
+export async function* tailPages(setup: ReaderSetup, source: Source, options: TailOptions): AsyncGenerator<TailPage> {
   checkStart(options);
   const { connection } = setup;
   const stream = leaderNeeded(source.name, options);
@@ -68,12 +65,11 @@ export async function* tailPages(setup: ReaderSetup, source: Source, options: St
 }
 
 /** A position that means the same on every attempt. */
-async function resolveStart(setup: ReaderSetup, source: Source, options: StartOptions): Promise<Position> {
-  const { fromSeq, expectedEpoch, sinceMs, pageToken, last, signal, deadlineMs } = options;
+async function resolveStart(setup: ReaderSetup, source: Source, options: TailOptions): Promise<Position> {
+  const { fromSeq, sinceMs, pageToken, last, signal, deadlineMs } = options;
   if (pageToken !== undefined) return { pageToken };
   if (sinceMs !== undefined) return { sinceMs: Math.trunc(sinceMs) };
   if (source.isTopic) return { fromSeq, last };
-  if (fromSeq !== undefined && expectedEpoch !== undefined) return { fromSeq, expectedEpoch };
   const request = { name: source.name, bound: boundMessage(options) };
   const bounds = { stream: leaderNeeded(source.name, options), signal, deadlineMs, idempotent: true };
   const { stream: found } = await setup.connection.unary(methods.GetStream, request, bounds);
@@ -92,13 +88,34 @@ async function* tailAt(...[setup, source, ...rest]: Parameters<typeof tailOnce>)
   }
 }
 
-async function* tailOnce(
+async function* tailOnce(...args: Parameters<typeof tailResponses>): AsyncGenerator<TailPage> {
+  const [{ compressor }] = args;
+  for await (const response of tailResponses(...args)) {
+    const batches = await unpackBatches(response.batches, compressor);
+    yield {
+      batches,
+      recordCount: response.recordCount,
+      nextPageToken: response.nextPageToken,
+      shardCount: Math.max(1, response.shardCount),
+      firstSeq: response.firstSeq,
+      nextSeq: response.nextSeq,
+      streamEpoch: response.streamEpoch,
+      appliedLsn: response.appliedLsn,
+      *[Symbol.iterator]() {
+        for (const batch of batches) yield* batch.records();
+      },
+    };
+  }
+}
+
+/** The messages of one call as they come, compressed. */
+export async function* tailResponses(
   setup: ReaderSetup,
   { name, isTopic }: Source,
   position: Position,
   options: TailOptions,
   route: Route,
-): AsyncGenerator<TailPage> {
+): AsyncGenerator<ResponseOf<'TailTopic'>> {
   const { sinceMs, ...start } = position as ReadStart & { expectedEpoch?: number };
   const { maxBytes, signal } = options;
   // From here on it is listened to.
@@ -115,21 +132,7 @@ async function* tailOnce(
   try {
     for await (const bytes of messages(setup.connection, call, route.address)) {
       watch.heard();
-      const response = decodeResponse(responseCodec, bytes);
-      const batches = await unpackBatches(response.batches, setup.compressor);
-      yield {
-        batches,
-        recordCount: response.recordCount,
-        nextPageToken: response.nextPageToken,
-        shardCount: Math.max(1, response.shardCount),
-        firstSeq: response.firstSeq,
-        nextSeq: response.nextSeq,
-        streamEpoch: response.streamEpoch,
-        appliedLsn: response.appliedLsn,
-        *[Symbol.iterator]() {
-          for (const batch of batches) yield* batch.records();
-        },
-      };
+      yield decodeResponse(responseCodec, bytes);
     }
   } finally {
     watch.end();

@@ -1,0 +1,148 @@
+import { Option } from 'commander';
+import type { Command } from 'commander';
+import { orAborted } from '../../../base/abort.js';
+import type { Consumer, LogboomClient, RecordLoss } from '../../../client/index.js';
+import {
+  durationArgument,
+  makeContext,
+  positiveArgument,
+  toJsonLine,
+  withCommonOptions,
+} from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { UsageError } from '../../common/failure.js';
+import { plural } from '../../common/format.js';
+import { written } from '../../common/io.js';
+import type { CommandIo } from '../../common/io.js';
+import { NameArgument, NameOption } from '../../common/name-arguments.js';
+import { attributesOption, RecordPrinter, type PrintOptions } from '../../output/record-output.js';
+import { withGroupClient } from './hints.js';
+
+interface ConsumeCommandOptions extends CommonOptions, PrintOptions {
+  readonly group: string;
+  readonly start: 'oldest' | 'newest';
+  readonly limit?: number;
+  readonly untilEnd?: boolean;
+  readonly sessionTimeout: number;
+  readonly clientId: string;
+}
+
+/** At most so many records are written twice when the output breaks off. */
+const pageRecords = 500;
+/** After an interrupt, a reader that takes nothing is waited for so long. */
+const outputGraceMs = 2000;
+
+const examples = `
+Commands with the same --group share the shards of the topics, and the next one
+goes on where the group stopped. Each record is printed at least once, in the
+order of its shard. Ctrl-C and SIGTERM commit and leave the group.
+
+A record is committed once it is written to standard output. A pipe takes more
+than its reader may use, so take a number of records with -n, not with head.
+Records that retention deleted first are reported on standard error.
+
+Examples:
+  logboom consume web --group billing
+  logboom consume web,api --group audit --output json
+  logboom consume web --group alerts --start newest
+  logboom consume web --group billing -n 100
+  logboom consume web --group backup --until-end --output raw >> web.log
+`;
+
+export function addConsumeCommand(program: Command, io: CommandIo): void {
+  const command = program
+    .command('consume')
+    .description('print the records of topics as a member of a consumer group')
+    .addArgument(new NameArgument('<topics>', 'name of the topic, or several with commas between them', 'topics'))
+    .addOption(
+      new NameOption('-g, --group <name>', 'the group; it is created if it is missing', 'group').makeOptionMandatory(),
+    )
+    .addOption(
+      new Option('--start <end>', 'where a group without checkpoints begins')
+        .choices(['oldest', 'newest'])
+        .default('oldest'),
+    )
+    .option('-n, --limit <n>', 'exit after this many records', positiveArgument)
+    .option('--until-end', 'exit when the group has all that is stored now')
+    .addOption(
+      new Option('--session-timeout <duration>', 'how long the group waits for this member if it dies')
+        .argParser(durationArgument)
+        .default(10_000, '10s'),
+    )
+    .option('--client-id <name>', 'name of this member in `group describe`', 'logboom-cli')
+    .addOption(attributesOption())
+    .addHelpText('after', examples)
+    .action((list: string, options: ConsumeCommandOptions) => {
+      const topics = [...new Set(list.split(',').filter((topic) => topic !== ''))];
+      if (topics.length === 0) throw new UsageError('no topic is given');
+      if (options.sessionTimeout < 1) throw new UsageError('--session-timeout must be more than 0');
+      return withGroupClient(options, (client) => consume(client, makeContext(io, options.output), topics, options));
+    });
+  withCommonOptions(command, io, ['text', 'json', 'raw']);
+}
+
+async function consume(
+  client: LogboomClient,
+  context: CommandContext,
+  topics: readonly string[],
+  options: ConsumeCommandOptions,
+): Promise<void> {
+  const { group, start, untilEnd, clientId, sessionTimeout: sessionTimeoutMs } = options;
+  const { messagePalette: palette, signal } = context;
+  const consumer = client.consume(topics, {
+    group,
+    start,
+    untilEnd,
+    clientId,
+    sessionTimeoutMs,
+    commit: 'manual',
+    onLoss: (loss) => tellLoss(context, loss),
+    onInterruption: (error) => context.note(palette.yellow(`${error.message}; resuming`)),
+    onResumption: () => context.note(palette.green('resumed')),
+  });
+  const impatience = new AbortController();
+  let timer: NodeJS.Timeout | undefined;
+  const stop = (): void => {
+    consumer.stop();
+    timer = setTimeout(() => impatience.abort(), outputGraceMs);
+  };
+  if (signal.aborted) return;
+  signal.addEventListener('abort', stop, { once: true });
+  try {
+    await printAll(consumer, context, { ...options, hasSeveralTopics: topics.length > 1 }, impatience.signal);
+  } finally {
+    signal.removeEventListener('abort', stop);
+    clearTimeout(timer);
+  }
+}
+
+async function printAll(
+  consumer: Consumer,
+  context: CommandContext,
+  options: ConsumeCommandOptions & { readonly hasSeveralTopics: boolean },
+  impatience: AbortSignal,
+): Promise<void> {
+  const printer = new RecordPrinter(context, options);
+  // A topic may grow at any time, so the shard is always shown.
+  const style = { withShard: true, withTopic: options.hasSeveralTopics || context.format === 'json' };
+  let left = options.limit ?? Number.POSITIVE_INFINITY;
+  for await (const page of consumer.pages({ recordsMax: pageRecords })) {
+    const records = page.records.slice(0, left);
+    const printing = printer.print(records, style).then(() => written(context.io.stdout));
+    await orAborted(printing, impatience).catch((error: unknown) => {
+      if (!impatience.aborted) throw error;
+    });
+    const last = records.at(-1);
+    if (last === undefined || impatience.aborted || context.output.closed.aborted) return;
+    consumer.markProcessed(last);
+    left -= records.length;
+    if (left === 0) return;
+  }
+}
+
+/** In every format: a loss is never silent. */
+function tellLoss({ io, format, messagePalette }: CommandContext, loss: RecordLoss): void {
+  const { topic, shard, firstSeq, nextSeq } = loss;
+  const text = `lost ${plural(nextSeq - firstSeq, 'record')} to retention: ${topic} shard ${shard}, seq ${firstSeq} to ${nextSeq - 1}`;
+  io.stderr.write(format === 'json' ? toJsonLine({ lost: loss }) : `${messagePalette.yellow(text)}\n`);
+}

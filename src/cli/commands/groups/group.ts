@@ -1,0 +1,193 @@
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import type { GroupInfo, LogboomClient, ResetGroupOptions } from '../../../client/index.js';
+import {
+  countArgument,
+  makeContext,
+  sizeArgument,
+  timeArgument,
+  toJsonLine,
+  withCommonOptions,
+} from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { UsageError } from '../../common/failure.js';
+import { escapeControls, formatBytes, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { NameArgument, NameOption } from '../../common/name-arguments.js';
+import { groupDescription, groupTable, resetTable } from '../../output/group-view.js';
+import { print } from '../stream.js';
+import { withGroupClient } from './hints.js';
+
+interface GroupOptions extends CommonOptions {
+  readonly topic?: string;
+  readonly shard?: readonly number[];
+  readonly to?: 'oldest' | 'newest';
+  readonly toSeq?: number;
+  readonly toTime?: number;
+  readonly dryRun?: boolean;
+  readonly bytes?: number;
+}
+
+type Action = (client: LogboomClient, context: CommandContext, group: string, options: GroupOptions) => Promise<void>;
+
+const overview = `
+The members of a consumer group share the shards of its topics, and the group
+has a checkpoint in each shard. Its first member or a reset creates it.
+
+Examples:
+  logboom group list
+  logboom group describe billing
+  logboom group reset billing --to-time 1h --dry-run
+  logboom group hold billing --topic web --bytes 10GiB
+  logboom group delete billing
+`;
+
+const topicOption = (description: string): Option => new NameOption('--topic <name>', description, 'topic');
+
+export function addGroupCommands(program: Command, io: CommandIo): void {
+  const parent = program
+    .command('group')
+    .description('list, describe, reset and delete consumer groups')
+    .addHelpText('after', overview);
+  const named = (name: string, description: string): Command =>
+    parent
+      .command(name)
+      .description(description)
+      .addArgument(new NameArgument('<name>', 'name of the group', 'group'));
+  const finish = (command: Command, action: Action, help: string): void => {
+    withCommonOptions(command, io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action((group: string, options: GroupOptions) =>
+        withGroupClient({ ...options, group }, (client) =>
+          action(client, makeContext(io, options.output), group, options),
+        ),
+      );
+  };
+
+  const listing = parent.command('list').alias('ls').description('list groups with their lag');
+  withCommonOptions(listing.addOption(topicOption('only groups that consume this topic')), io, ['text', 'json'])
+    .addHelpText('after', listHelp)
+    .action((options: GroupOptions) =>
+      withGroupClient(options, (client) => list(client, makeContext(io, options.output), options)),
+    );
+  finish(named('describe', 'show a group: members, checkpoints and lag'), describe, describeHelp);
+  const resetting = named('reset', 'move the checkpoints of a group')
+    .addOption(
+      new Option('--to <end>', 'an end of each shard').choices(['oldest', 'newest']).conflicts(['toSeq', 'toTime']),
+    )
+    .addOption(new Option('--to-seq <seq>', 'this record').argParser(countArgument).conflicts('toTime'))
+    .option('--to-time <time>', 'the first record appended at or after this time', timeArgument)
+    .addOption(topicOption('only this topic (default: all of the group)'))
+    .option('--shard <n,...>', 'only these shards of --topic', shardsArgument)
+    .option('--dry-run', 'only show where the checkpoints would go');
+  finish(resetting, reset, resetHelp);
+  const holding = named('hold', 'keep records from retention until a group has them')
+    .addOption(topicOption('the topic').makeOptionMandatory())
+    .requiredOption('--bytes <size>', 'most that is kept of each shard; 0 ends the hold', sizeArgument);
+  finish(holding, hold, holdHelp);
+  finish(named('delete', 'delete a group with its checkpoints'), remove, deleteHelp);
+}
+
+function shardsArgument(text: string, earlier: readonly number[] = []): number[] {
+  if (!/^\d{1,3}(,\d{1,3})*$/.test(text)) throw new InvalidArgumentError('it is not a list of shards, such as 0,2');
+  return [...new Set([...earlier, ...text.split(',').map(Number)])];
+}
+
+const listHelp = `
+LAG is the number of stored records that the group has not processed, and BEHIND
+is the age of the oldest of them.
+
+Examples:
+  logboom group list
+  logboom group list --topic web --output json
+`;
+
+async function list(
+  client: LogboomClient,
+  context: CommandContext,
+  { topic, token, tokenFile }: GroupOptions,
+): Promise<void> {
+  const groups: GroupInfo[] = [];
+  for await (const group of client.groups.list({ topic, withLag: true, signal: context.signal })) groups.push(group);
+  if (context.format === 'json') return context.output.write(groups.map(toJsonLine).join(''));
+  if (groups.length > 0) return context.output.write(groupTable(groups, context.columns));
+  const which = topic === undefined ? '' : ` of topic ${topic}`;
+  const isLimited = token !== undefined || tokenFile !== undefined;
+  context.note(
+    `no groups${which}${isLimited ? ' that this token may see' : '; `logboom consume TOPIC --group NAME` makes one'}`,
+  );
+}
+
+const describeHelp = `
+CHECKPOINT is the first record that the group has not processed. LAG counts the
+stored records from there on, and BEHIND is the age of the oldest of them. LOST
+counts records that retention deleted before the group got them.
+
+Examples:
+  logboom group describe billing
+  logboom group describe billing --output json | jq .lag_records
+`;
+
+const describe: Action = async (client, context, group) => {
+  const description = await client.groups.describe(group, { signal: context.signal });
+  await print(context, description, groupDescription(description, Date.now(), context.columns));
+};
+
+const resetHelp = `
+Running members go on from the new checkpoints; Kafka consumers must be stopped
+first. With --topic, a missing group is created. TIME is as for read --since.
+
+Examples:
+  logboom group reset billing --to oldest
+  logboom group reset billing --to-time 2026-01-31T12:00Z --dry-run
+  logboom group reset billing --topic web --shard 2 --to-seq 1500
+  logboom group reset alerts --topic web --to newest
+`;
+
+function targetOf({ to, toSeq, toTime }: GroupOptions): ResetGroupOptions['to'] {
+  if (toSeq !== undefined) return { seq: toSeq };
+  if (toTime !== undefined) return { timeMs: toTime };
+  if (to !== undefined) return to;
+  throw new UsageError('say where to: give --to oldest, --to newest, --to-seq or --to-time');
+}
+
+const reset: Action = async (client, context, group, options) => {
+  const { topic, shard: shards, dryRun = false } = options;
+  if (shards !== undefined && topic === undefined) throw new UsageError('--shard needs --topic');
+  const resets = await client.groups.reset(group, {
+    to: targetOf(options),
+    topic,
+    shards,
+    dryRun,
+    signal: context.signal,
+  });
+  const what = `${plural(resets.length, 'checkpoint')} of group ${escapeControls(group)}`;
+  const outcome = dryRun ? `nothing was changed; this would reset ${what}` : `reset ${what}`;
+  await print(context, { name: group, dryRun, resets }, `${resetTable(resets, context.columns)}${outcome}`);
+};
+
+const holdHelp = `
+Retention does not delete what the group has not processed, as long as that is
+at most --bytes of a shard, as stored.
+
+Examples:
+  logboom group hold billing --topic web --bytes 10GiB
+  logboom group hold billing --topic web --bytes 0
+`;
+
+const hold: Action = async (client, context, group, { topic = '', bytes = 0 }) => {
+  const holds = await client.groups.hold(group, { topic, bytes }, { signal: context.signal });
+  const what = bytes === 0 ? 'nothing' : `up to ${formatBytes(bytes)} of each shard`;
+  await print(context, { name: group, holds }, `group ${escapeControls(group)} holds ${what} of topic ${topic}`);
+};
+
+const deleteHelp = `
+The group must have no members. No record is deleted, but its holds end.
+
+Examples:
+  logboom group delete billing
+`;
+
+const remove: Action = async (client, context, group) => {
+  await client.groups.delete(group, { signal: context.signal });
+  await print(context, { name: group }, `deleted group ${escapeControls(group)}`);
+};

@@ -1,0 +1,38 @@
+import { isLogboomError } from '../../../base/errors.js';
+import type { LogboomError, Reason } from '../../../base/errors.js';
+import type { LogboomClient } from '../../../client/index.js';
+import { withClient } from '../../common/context.js';
+import type { CommonOptions } from '../../common/context.js';
+import { setHint } from '../../common/failure.js';
+import { suggestGroupName, suggestName } from '../../common/stream-names.js';
+
+const hints: Partial<Record<Reason, string>> = {
+  STREAM_NOT_FOUND: 'See `logboom topic list`, or make it with `logboom topic create NAME`.',
+  STREAM_EPOCH_MISMATCH: 'Say where the group goes on with `logboom group reset NAME`.',
+  GROUP_NOT_FOUND: 'See `logboom group list`.',
+  GROUP_IN_USE: 'See `logboom group describe NAME` for its members, and stop them first.',
+  GROUP_LIMIT_REACHED: 'See `logboom group list`, and `logboom group delete NAME`.',
+  RECORD_TRIMMED: 'See `logboom topic describe NAME` for the positions of each shard.',
+  SEQ_BEYOND_END: 'See `logboom topic describe NAME` for the positions of each shard.',
+};
+
+/** As `withClient`, with the hints that fit groups. */
+export function withGroupClient(
+  options: CommonOptions & { readonly group?: string | undefined },
+  action: (client: LogboomClient) => Promise<void>,
+): Promise<void> {
+  const suggest = (client: LogboomClient, error: LogboomError): Promise<string | undefined> =>
+    error.reason === 'GROUP_NOT_FOUND' && options.group !== undefined
+      ? suggestGroupName(client, options.group)
+      : suggestName(client, error, 'topic');
+  return withClient(options, async (client) => {
+    try {
+      await action(client);
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+      const hint = hints[error.reason];
+      if (hint !== undefined) setHint(error, (await suggest(client, error)) ?? hint);
+      throw error;
+    }
+  });
+}
