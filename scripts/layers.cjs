@@ -45,7 +45,7 @@ const layers = {
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster', 'pipelines/central.ts'],
   ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
-  groups: ['base', 'streams', 'retention', 'proto', 'auth', 'cluster', 'api'],
+  groups: ['base', 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
   query: [
     'base',
     'streams',
@@ -142,6 +142,7 @@ const rooms = {
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
+  groups: ['table', 'shards', 'members'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka'],
   agent: [

@@ -20,6 +20,7 @@ const components: readonly (readonly [prefix: string, title: string])[] = [
   ['logboom_ingest_', 'Ingest'],
   ['logboom_read_', 'Reads'],
   ['logboom_tail', 'Tails'],
+  ['logboom_group', 'Consumer groups'],
   ['logboom_query_', 'Queries'],
   ['logboom_index_', 'Search index'],
   ['logboom_grpc_', 'gRPC'],

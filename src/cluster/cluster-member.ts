@@ -37,7 +37,7 @@ import type { Partitions } from './common/partitions.js';
 import type { NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
 import type { Membership } from './membership/membership.js';
 import type { RegistrationParts } from './membership/registration.js';
-import type { LinkSecurity } from './peers/cluster-links.js';
+import type { LinkSecurity, PeerCalls } from './peers/cluster-links.js';
 
 /** It takes milliseconds; on a full disk it takes until there is room, and the node serves reads meanwhile. */
 const singleNodeLeadMs = 1000;
@@ -162,6 +162,11 @@ export class ClusterMember {
   /** No other node has confirmed since the start that this one is still a member. */
   get isUnconfirmed(): boolean {
     return this.#tables.isUnconfirmed;
+  }
+
+  /** For calls between nodes that no client has asked for, and that therefore have no token. */
+  get peerCalls(): PeerCalls {
+    return this.#links;
   }
 
   /** What the admin API reads and changes; it works on the metadata leader only. */

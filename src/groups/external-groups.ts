@@ -25,7 +25,7 @@ export interface ExternalGroups {
   coordinator(signal: AbortSignal): Promise<string>;
   readonly isCoordinator: boolean;
   attach(membership: ExternalMembership): void;
-  /** @throws LogboomError unless the name is valid, and the caller may consume in this group, and these topics */
+  /** @throws LogboomError unless the name is valid, and the caller may read these topics and those that the group has stored */
   authorize(group: string, topics: readonly string[], context: RequestContext): Promise<void>;
   /**
    * Stores a generation above all earlier ones of the group, which fits 31 bits. It creates the group if it is missing.
@@ -33,7 +33,7 @@ export interface ExternalGroups {
    * @throws LogboomError NOT_LEADER; GROUP_IN_USE if the group has native members
    */
   beginGeneration(group: string, context: RequestContext): Promise<number>;
-  /** Checkpoints may go back, as after a consumer's seek. @throws LogboomError NOT_LEADER; MEMBER_FENCED if the generation is not the newest */
+  /** Checkpoints may go back, as after a seek, or beyond the end. @throws LogboomError NOT_LEADER; MEMBER_FENCED if the generation is not the newest */
   commit(
     group: string,
     generation: number,

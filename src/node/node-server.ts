@@ -34,7 +34,7 @@ import type { NodeFacts } from '../api/admin/cluster-service.js';
 /** How long clients that were asked to leave may take before their connections are closed. */
 const leaveMs = 500;
 
-export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddresses'> {
+export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddresses' | 'holdsOf'> {
   readonly security: NodeStorageParts['security'] &
     Pick<NodeSecurity, 'authenticator' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'>;
   readonly makeGrpcServer: MakeGrpcServer;
@@ -75,6 +75,7 @@ export class NodeServer {
     this.#storage = new NodeStorage({
       ...parts,
       advertisedAddresses: this.#addressesAt(configuration.port),
+      holdsOf: async (stream) => this.#groups?.holds.of(stream),
       onDirectory: async () => {
         // Long before the node serves, if it has to wait for others: whoever watches over it is to find it alive, and not ready.
         this.#health.run();
@@ -179,7 +180,10 @@ export class NodeServer {
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
-    this.#groups = new Groups();
+    const groups = new Groups({ ...shared, ...cluster.access, peers: member.peerCalls });
+    this.#groups = groups;
+    groups.run();
+    this.#stops.push(() => groups.stop());
     this.#search = this.#parts.startSearch?.({ ...shared, cluster: cluster.access, api: this.#api });
     this.#stops.push(() => this.#search?.stop());
     return encodedApi;

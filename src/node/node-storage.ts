@@ -8,7 +8,7 @@ import { asNodeId } from '../base/ids.js';
 import { isDiskError } from '../base/ports/disk.js';
 import { PartitionManager } from '../partition/index.js';
 import { RetentionSchedule } from '../retention/retention-schedule.js';
-import { RetentionTask } from '../retention/retention-task.js';
+import { RetentionTask, type RetentionOptions } from '../retention/retention-task.js';
 import { ClusterMember } from '../cluster/cluster-member.js';
 import { openDataDirectory } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions, streamsLimitsOf } from '../cluster/common/partition-options.js';
@@ -49,6 +49,7 @@ export interface NodeStorageParts {
   readonly onFatal: (error: Error, what: string) => void;
   /** Last word on the options; the simulator's sizes, and what it watches replicas with. */
   readonly adjust?: (options: ManagerOptions) => ManagerOptions;
+  readonly holdsOf?: RetentionOptions['holdsOf'];
 }
 
 export class NodeStorage {
@@ -195,6 +196,7 @@ export class NodeStorage {
     const retention = new RetentionTask(environment, replica, {
       limits: streamsLimitsOf(configuration),
       featureLevel: () => this.#member?.view.featureLevel ?? firstFeatureLevel,
+      holdsOf: this.#parts.holdsOf ?? (() => Promise.resolve([])),
     });
     return this.#retention.add(retention);
   }

@@ -6,14 +6,22 @@
 import { InvariantViolation } from '../base/assert.js';
 import { isLogboomError, type LogboomError } from '../base/errors.js';
 import { sleep } from '../base/ports/clock.js';
-import { encodeCommand, expiredProducers, nextPhysicalDeletion, retentionCommand } from '../streams/index.js';
+import {
+  encodeCommand,
+  expiredProducers,
+  firstSeqHeld,
+  nextPhysicalDeletion,
+  retentionCommand,
+} from '../streams/index.js';
 import type { PartitionId } from '../base/ids.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Counter } from '../base/ports/metrics.js';
 import type { StateReader } from '../base/state-machine.js';
 import type { StateStore } from '../state-store/common/types.js';
 import type {
+  Hold,
   OldestBatches,
+  StreamView,
   StreamsCommand,
   StreamsLimits,
   StreamsResult,
@@ -25,6 +33,8 @@ export interface RetentionOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
   /** The cluster's: what may be written to the log. */
   readonly featureLevel?: () => number;
+  /** What consumer groups keep of a stream; undefined while that is not known. Asked only when something is due. */
+  readonly holdsOf?: (stream: StreamView) => Promise<readonly Hold[] | undefined>;
   /** Between two steps of physical deletion. */
   readonly stepPauseMs?: number;
   /** Batches of one step. */
@@ -204,13 +214,22 @@ export class RetentionTask {
         const stream = this.#replica.machine.streamById(streamId);
         if (!stream) return;
         const command = await retentionCommand(this.#replica.store, stream, nowMs, this.#oldest);
+        if (!command) return;
+        const firstSeq = Math.min(command.firstSeq, await this.#firstSeqHeld(stream));
         // As far as is known by now, it may be kept for longer.
         const isAsBefore = this.#replica.machine.streamById(streamId)?.config === stream.config;
-        if (!command || !isAsBefore) return;
-        const result = await this.#propose(command);
+        if (firstSeq <= stream.firstSeq || !isAsBefore) return;
+        const result = await this.#propose({ ...command, firstSeq });
         if (result.type === 'first-seq-set') this.#trimmedRecords.add(Math.max(0, result.firstSeq - stream.firstSeq));
       });
     }
+  }
+
+  async #firstSeqHeld(stream: StreamView): Promise<number> {
+    const { holdsOf } = this.#options;
+    const holds = holdsOf === undefined ? [] : await holdsOf(stream);
+    if (holds === undefined) return stream.firstSeq;
+    return holds.length === 0 ? stream.nextSeq : firstSeqHeld(this.#replica.store, stream, holds);
   }
 
   #producersAreDue(): boolean {

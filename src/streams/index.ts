@@ -42,6 +42,8 @@ export {
 export { verifyCheckpointChange } from './checkpoint-admission.js';
 export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
+export { forkSeqOf } from './common/fork.js';
+export type { StreamFork } from './common/fork.js';
 export { clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../base/hash-slot.js';
 export { validateStreamName, validateTopicName } from './common/stream-name.js';
@@ -52,11 +54,11 @@ export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';
 export { encodePageToken, parsePageToken, requireDirection } from './read/page-token.js';
 export { pageBytes, pageLimit } from './read/read-options.js';
 export { recordOffsets, sliceRecords } from './format/record-walk.js';
-export { batchHolding } from './state/batch-index.js';
+export { batchHolding, seqAtTime } from './state/batch-index.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
 export { getProducer } from './state/producer-table.js';
 
-export { countIdleProducers, expiredProducers, retentionCommand } from './retention/retention.js';
-export type { OldestBatches } from './retention/retention.js';
+export { countIdleProducers, expiredProducers, firstSeqHeld, retentionCommand } from './retention/retention.js';
+export type { Hold, OldestBatches } from './retention/retention.js';
 export { nextPhysicalDeletion } from './retention/physical-deletion.js';

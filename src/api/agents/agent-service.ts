@@ -6,16 +6,19 @@ import { sleep } from '../../base/ports/clock.js';
 import { systemStreams } from '../../base/shards.js';
 import type { CheckedPipeline, NewPipeline } from '../../pipelines/central.js';
 import type * as messages from '../../proto/generated/logboom/v1/agents.js';
+import type { AppendAdmission } from '../common/admission.js';
 import { Budget } from '../common/budget.js';
 import type { CallContext } from '../common/context.js';
-import { SystemTable, type SystemTableParts, type TableState } from '../streams/system-table.js';
+import type { SystemStreamParts } from '../streams/system-stream.js';
+import { SystemTable } from '../streams/system-table.js';
 import { AgentRegistry } from './agent-registry.js';
 import { PipelineHistory, type Plan, type Stamp, type StoredVersion } from './pipeline-history.js';
 
 /** `checkPipelines` of pipelines/central.ts, off this thread. */
 export type CheckPipelines = (given: readonly NewPipeline[], signal: AbortSignal) => Promise<CheckedPipeline[]>;
 
-export interface AgentServiceParts extends SystemTableParts {
+export interface AgentServiceParts extends SystemStreamParts {
+  readonly admission: AppendAdmission;
   readonly checkPipelines: CheckPipelines;
   /** Aborts when the node drains. */
   readonly drain: AbortSignal;
@@ -43,7 +46,7 @@ export class AgentMethods {
 
   constructor(parts: AgentServiceParts) {
     this.#parts = parts;
-    this.#table = new SystemTable(systemStreams.pipelines, parts);
+    this.#table = new SystemTable(systemStreams.pipelines, parts, { newEntries: () => new Map(), waitingMax: 100 });
   }
 
   async apply(
@@ -129,11 +132,14 @@ export class AgentMethods {
     { signal, caller }: CallContext,
     plan: (history: PipelineHistory, stamp: Stamp) => Plan<Result>,
   ): Promise<Result> {
-    const { environment, featureLevel } = this.#parts;
+    const { environment, featureLevel, admission } = this.#parts;
     requireFeatureLevel('central configuration', secondFeatureLevel, featureLevel());
-    const result = await this.#table.change(signal, (state) =>
-      plan(this.#historyOf(state), { timeUnixMs: Math.floor(environment.clock.wallMs()), author: caller.name ?? '' }),
-    );
+    const result = await this.#table.change(signal, (state) => {
+      const stamp = { timeUnixMs: Math.floor(environment.clock.wallMs()), author: caller.name ?? '' };
+      const planned = plan(this.#historyOf(state), stamp);
+      if (planned.edits.size > 0) admission.assertDiskHasRoom();
+      return planned;
+    });
     // The change is stored whatever happens here. A read fails when the leadership is lost, which wakes the waiters too.
     this.#read().catch(() => {});
     return result;
@@ -144,7 +150,7 @@ export class AgentMethods {
   }
 
   /** Wakes the agents whose pipelines a new state changes. */
-  #historyOf(state: TableState<StoredVersion>): PipelineHistory {
+  #historyOf(state: PipelineHistory['state']): PipelineHistory {
     if (this.#history?.state === state) return this.#history;
     const history = new PipelineHistory(state);
     this.#history = history;

@@ -36,7 +36,7 @@ export const historyLimits = {
 type Content = Omit<PipelineVersion, 'version' | keyof Stamp>;
 
 export class PipelineHistory {
-  readonly state: TableState<StoredVersion>;
+  readonly state: TableState<ReadonlyMap<string, StoredVersion>>;
   /** Ascending by name. */
   readonly current: readonly StoredVersion[];
   /** The newest first. */
@@ -44,7 +44,7 @@ export class PipelineHistory {
   /** Has every group that a kept version names. */
   readonly #groups = new Map<string, StoredVersion[]>();
 
-  constructor(state: TableState<StoredVersion>) {
+  constructor(state: TableState<ReadonlyMap<string, StoredVersion>>) {
     this.state = state;
     for (const stored of [...state.entries.values()].sort((one, other) => other.version - one.version)) {
       this.#versions.set(stored.name, [...(this.#versions.get(stored.name) ?? []), stored]);

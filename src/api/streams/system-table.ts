@@ -1,72 +1,108 @@
 /**
- * A small map from text to JSON values, stored as the records of a system stream and cached where that stream is led.
+ * A map from text to JSON values, stored as the records of a system stream and cached where that stream is led.
  *
- * A record is `{"key":K,"value":V}`, or `{"key":K}` for a removal. A change is one batch, appended only if the stream still ends
- * where the state that it was planned on ends. So changes are atomic and serial, whoever believes that they lead.
+ * A change is appended only if the stream still ends where the state that it was planned on ends. So changes are atomic and
+ * serial, whoever believes that they lead. Changes that arrive while an append is in flight share the next one.
  */
+import { orAborted } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
-import { requireFeatureLevel, secondFeatureLevel } from '../../base/feature-level.js';
-import { Codec } from '../../base/ports/compressor.js';
-import type { Environment } from '../../base/ports/environment.js';
-import { nextIdentity } from '../../base/ports/random.js';
-import { ProtobufReader, ProtobufWriter } from '../../base/protobuf.js';
 import type { SystemStream } from '../../base/shards.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-import { appendCommand, encodeCommand, expectResult, PageReader } from '../../streams/index.js';
-import type { StreamsCommand, StreamsLimits, StreamsResult, StreamView } from '../../streams/index.js';
-import type { AppendAdmission } from '../common/admission.js';
-import { Budget } from '../common/budget.js';
-import type { Router } from '../common/routing.js';
+import { chunkBytes, encodeRecord, SystemRecords, type Edit, type SystemStreamParts } from './system-stream.js';
 
-export interface SystemTableParts {
-  readonly environment: Environment;
-  readonly router: Router;
-  readonly admission: AppendAdmission;
-  readonly limits: StreamsLimits;
-  readonly featureLevel: () => number;
+/** A `Map`, or a class that also indexes its entries. */
+export interface TableEntries<Value> {
+  readonly size: number;
+  get(key: string): Value | undefined;
+  set(key: string, value: Value): unknown;
+  delete(key: string): unknown;
+  keys(): Iterable<string>;
 }
 
-/** The table after a whole number of changes. It is never modified. */
-export interface TableState<Value> {
+/** The table after a whole number of changes. */
+export interface TableState<Entries> {
   /** Of the stream; 0 while there is none. A restore gives another. */
   readonly epoch: number;
   /** Grows with every change. */
   readonly revision: number;
-  readonly entries: ReadonlyMap<string, Value>;
+  /** Later changes modify it in place, never in the middle of a turn of the caller. Only the table writes to it. */
+  readonly entries: Entries;
 }
 
 /** Undefined removes the key. */
 export type Edits<Value> = ReadonlyMap<string, Value | undefined>;
 
-/** Read or rewritten at a time, so that no turn of the event loop is long. It fits a log entry whatever limits.batchBytes is. */
-const chunkBytes = 60 * 1024;
-/** The stream is compacted when it has more than twice as many records as the table has entries, and these. */
-const spareRecords = 100;
+export interface SystemTableOptions<Entries> {
+  readonly newEntries: () => Entries;
+  /** Of changes that wait for their append. */
+  readonly waitingMax: number;
+}
 
-const empty: TableState<never> = { epoch: 0, revision: 0, entries: new Map<string, never>() };
+interface Change<Value, Entries> {
+  readonly signal: AbortSignal;
+  /** `finish` gives the caller its result. */
+  readonly plan: (state: TableState<Entries>) => { readonly edits: Edits<Value>; readonly finish: () => void };
+  readonly reject: (error: unknown) => void;
+}
 
-export class SystemTable<Value> {
-  readonly #name: SystemStream;
-  readonly #parts: SystemTableParts;
-  readonly #turns = new Budget(1, { max: 100, setting: 'a fixed limit', what: 'changes' });
-  #cached: TableState<Value> = empty;
+/** The first changes of the queue, planned one after the other. */
+interface Batch<Value> {
+  readonly edits: Edit<Value>[];
+  readonly records: Uint8Array[];
+  /** One for each change. Even a refusal waits for the append, because it may rest on the changes before it. */
+  readonly outcomes: (() => void)[];
+}
+
+/** All entries are appended again, and only then is dropped what is before them: to stop at any step changes nothing. */
+interface Compaction {
+  readonly fromSeq: number;
+  /** Those that the table had at `fromSeq`, and that are not yet appended again. */
+  readonly keys: string[];
+}
+
+/** The stream is compacted when it has more than twice the records or bytes that the table needs, and these. */
+const spare = { records: 100, bytes: 64 * 1024 * 1024 };
+/** A batch that has so much takes no further change. */
+const batchBytesEnough = 256 * 1024;
+
+export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string, Value>> {
+  readonly #records: SystemRecords<Value>;
+  readonly #options: SystemTableOptions<Entries>;
+  readonly #empty: TableState<Entries>;
+  readonly #queue: Change<Value, Entries>[] = [];
+  #cached: TableState<Entries>;
   #loading: Promise<void> | undefined;
+  #isWriting = false;
+  #compaction: Compaction | undefined;
+  /** Of the stream, after the last compaction by this node. */
+  #compactedBytes = 0;
 
-  constructor(name: SystemStream, parts: SystemTableParts) {
-    this.#name = name;
-    this.#parts = parts;
+  constructor(name: SystemStream, parts: SystemStreamParts, options: SystemTableOptions<Entries>) {
+    this.#records = new SystemRecords(name, parts);
+    this.#options = options;
+    this.#empty = { epoch: 0, revision: 0, entries: options.newEntries() };
+    this.#cached = this.#empty;
   }
 
   get replica(): StreamsReplica {
-    const { router } = this.#parts;
-    return router.replica(router.partitionOf(this.#name));
+    return this.#records.replica;
+  }
+
+  /** Of the records of one change. */
+  get changeBytesMax(): number {
+    return this.#records.appendBytesMax;
   }
 
   /** With every change that was acknowledged before the call. @throws LogboomError NOT_LEADER and others of a replica */
-  async read(signal?: AbortSignal): Promise<TableState<Value>> {
+  async read(signal?: AbortSignal): Promise<TableState<Entries>> {
     await this.replica.awaitLinearizable(signal);
-    const stream = this.#stream();
-    if (stream === undefined) return empty;
+    return this.readApplied();
+  }
+
+  /** As far as the replica here has applied, whoever leads. It sends no message. */
+  async readApplied(): Promise<TableState<Entries>> {
+    const { stream } = this.#records;
+    if (stream === undefined) return this.#empty;
     while (this.#cached.epoch !== stream.epoch || this.#cached.revision < stream.nextSeq) {
       this.#loading ??= this.#load().finally(() => (this.#loading = undefined));
       await this.#loading;
@@ -75,139 +111,166 @@ export class SystemTable<Value> {
   }
 
   /**
-   * Stores what `plan` makes of the newest state. `plan` is called again if another change comes between.
+   * Stores what `plan` makes of the newest state. `plan` is called again if another writer comes between, and never after
+   * `signal` has aborted.
    *
-   * @throws LogboomError of `plan`; FEATURE_LEVEL_UNSUPPORTED, BATCH_TOO_LARGE, and as an append
+   * @throws LogboomError of `plan`; FEATURE_LEVEL_UNSUPPORTED, BATCH_TOO_LARGE, QUEUE_FULL, and as an append
    */
   async change<Result>(
     signal: AbortSignal,
-    plan: (state: TableState<Value>) => { readonly edits: Edits<Value>; readonly result: Result },
+    plan: (state: TableState<Entries>) => { readonly edits: Edits<Value>; readonly result: Result },
   ): Promise<Result> {
-    const release = await this.#turns.acquire(1, signal);
-    try {
-      for (;;) {
-        const state = await this.read(signal);
+    const { waitingMax: max } = this.#options;
+    if (this.#queue.length >= max) {
+      const message = `${max} changes wait already (a fixed limit); send again after the hint`;
+      throw new LogboomError('QUEUE_FULL', message, { facts: { max }, retryAfterMs: 50 });
+    }
+    const stored = new Promise<Result>((resolve, reject) => {
+      const planned: Change<Value, Entries>['plan'] = (state) => {
         const { edits, result } = plan(state);
-        if (edits.size === 0) return result;
-        this.#parts.admission.assertDiskHasRoom();
-        try {
-          const stream = this.#stream() ?? (await this.#create());
-          const isWasteful = stream.nextSeq - stream.firstSeq > 2 * state.entries.size + spareRecords;
-          if (isWasteful) {
-            await this.#compact(stream, state);
-            continue;
-          }
-          await this.#append(stream, state.revision, [...edits].map(encodeRecord));
-          return result;
-        } catch (error) {
-          if (!isLogboomError(error, 'SEQ_MISMATCH')) throw error;
-        }
+        return { edits, finish: () => resolve(result) };
+      };
+      this.#queue.push({ signal, plan: planned, reject });
+    });
+    if (!this.#isWriting) void this.#write();
+    return orAborted(stored, signal);
+  }
+
+  /** Batches and steps of a compaction take turns, so that a large table holds up no change for long. */
+  async #write(): Promise<void> {
+    this.#isWriting = true;
+    while (this.#queue.length > 0 || this.#compaction !== undefined) {
+      if (this.#queue.length > 0) await this.#writeBatch();
+      await this.#compactSome().catch((error: unknown) => {
+        // After any other failure a later change begins again.
+        if (!isLogboomError(error, 'SEQ_MISMATCH')) this.#compaction = undefined;
+      });
+    }
+    this.#isWriting = false;
+  }
+
+  async #writeBatch(): Promise<void> {
+    // The read is linearizable only for the changes that came before it.
+    let count = this.#queue.length;
+    try {
+      const isStored = (await this.read()) !== this.#empty;
+      const state = isStored ? this.#cached : this.#empty;
+      const { edits, records, outcomes } = this.#plan(state, this.#queue.slice(0, count));
+      count = outcomes.length;
+      if (edits.length > 0) {
+        // They are planned again, with the stream's epoch.
+        if (!isStored) return await this.#records.create();
+        await this.#records.append(state.revision, records);
+        this.#advance(state, edits);
       }
-    } finally {
-      release();
+      this.#queue.splice(0, count);
+      for (const outcome of outcomes) outcome();
+    } catch (error) {
+      if (!isLogboomError(error, 'SEQ_MISMATCH')) for (const { reject } of this.#queue.splice(0, count)) reject(error);
     }
   }
 
-  #stream(): StreamView | undefined {
-    return this.replica.machine.streamByName(this.#name);
+  /** Each plan sees the edits of those before it. They are taken back before anybody else can look. */
+  #plan(state: TableState<Entries>, changes: readonly Change<Value, Entries>[]): Batch<Value> {
+    const batch: Batch<Value> = { edits: [], records: [], outcomes: [] };
+    const undo: Edit<Value>[] = [];
+    let bytes = 0;
+    for (const { signal, plan, reject } of changes) {
+      try {
+        signal.throwIfAborted();
+        const { edits, finish } = plan(bytes === 0 ? state : { ...state, revision: state.revision + undo.length });
+        const records = [...edits].map(encodeRecord);
+        const changeBytes = records.reduce((sum, { length }) => sum + length, 0);
+        if (changeBytes > this.changeBytesMax) throw tooLarge(changeBytes);
+        if (bytes + changeBytes > this.changeBytesMax) break;
+        bytes += changeBytes;
+        for (const record of records) batch.records.push(record);
+        for (const edit of edits) {
+          batch.edits.push(edit);
+          undo.push([edit[0], state.entries.get(edit[0])]);
+          apply(state.entries, edit);
+        }
+        batch.outcomes.push(finish);
+      } catch (error) {
+        batch.outcomes.push(() => reject(error));
+      }
+      if (bytes >= batchBytesEnough) break;
+    }
+    for (const edit of undo.reverse()) apply(state.entries, edit);
+    return batch;
+  }
+
+  /** `edits` follow `base` in the stream. The writer and a load may both bring them, and the first one counts. */
+  #advance(base: TableState<Entries>, edits: readonly Edit<Value>[]): void {
+    if (this.#cached !== base) return;
+    for (const edit of edits) apply(base.entries, edit);
+    this.#cached = { ...base, revision: base.revision + edits.length };
   }
 
   async #load(): Promise<void> {
-    const { replica } = this;
-    const stream = this.#stream();
-    if (stream === undefined) throw new LogboomError('NOT_LEADER', `the replica of ${this.#name} is being rebuilt`);
-    const isBase = this.#cached.epoch === stream.epoch && this.#cached.revision >= stream.firstSeq;
-    const entries = new Map(isBase ? this.#cached.entries : []);
-    let seq = isBase ? this.#cached.revision : stream.firstSeq;
-    const pages = new PageReader({ ...this.#parts.environment, machine: replica.machine });
+    const { epoch, firstSeq } = this.#records.requireStream();
+    const base = this.#cached;
     try {
-      // A page may end inside a batch; the stream never does.
-      for (let isAtEnd = false; !isAtEnd;) {
-        const request = { start: { type: 'seq', seq }, direction: 'forward', maxBytes: chunkBytes } as const;
-        const page = await pages.readPage(replica.reader, this.#name, request);
-        for (const { payload } of page.slices) applyRecords(payload, entries);
-        seq += page.recordCount;
-        isAtEnd = page.end === 'stream';
+      if (base.epoch === epoch && base.revision >= firstSeq) {
+        const edits: Edit<Value>[] = [];
+        await this.#records.read(base.revision, (edit) => edits.push(edit));
+        this.#advance(base, edits);
+      } else {
+        const entries = this.#options.newEntries();
+        const revision = await this.#records.read(firstSeq, (edit) => apply(entries, edit));
+        this.#cached = { epoch, revision, entries };
       }
     } catch (error) {
-      // Another leader has compacted meanwhile. The next load begins at the new first record.
-      if (isLogboomError(error, 'RECORD_TRIMMED')) return;
-      throw error;
+      // The stream was compacted meanwhile. The next load begins at the new first record.
+      if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
     }
-    this.#cached = { epoch: stream.epoch, revision: seq, entries };
   }
 
-  /** Appends all entries again, and only then drops what is before them: to stop at any step changes nothing. */
-  async #compact(stream: StreamView, { revision, entries }: TableState<Value>): Promise<void> {
-    let seq = revision;
-    let chunk: Uint8Array[] = [];
-    let bytes = 0;
-    const flush = async (): Promise<void> => {
-      if (chunk.length > 0) await this.#append(stream, seq, chunk);
-      [seq, chunk, bytes] = [seq + chunk.length, [], 0];
-    };
-    for (const entry of entries) {
-      const record = encodeRecord(entry);
-      if (bytes + record.length > chunkBytes) await flush();
-      chunk.push(record);
+  async #compactSome(): Promise<void> {
+    if (this.#compaction === undefined && !this.#isWasteful()) return;
+    await this.readApplied();
+    const state = this.#cached;
+    this.#compaction ??= { fromSeq: state.revision, keys: [...state.entries.keys()] };
+    const { fromSeq, keys } = this.#compaction;
+    const edits: Edit<Value>[] = [];
+    const records: Uint8Array[] = [];
+    let left = keys.length;
+    for (let bytes = 0; left > 0; left--) {
+      const key = keys[left - 1] as string;
+      const edit = [key, state.entries.get(key)] as const;
+      const record = encodeRecord(edit);
       bytes += record.length;
+      if (bytes > chunkBytes && records.length > 0) break;
+      edits.push(edit);
+      records.push(record);
     }
-    await flush();
-    expectResult(
-      await this.#propose({ type: 'set-first-seq', streamId: stream.id, firstSeq: revision }),
-      'first-seq-set',
+    if (records.length > 0) {
+      await this.#records.append(state.revision, records);
+      this.#advance(state, edits);
+    }
+    keys.length = left;
+    if (left > 0) return;
+    await this.#records.dropBefore(fromSeq);
+    this.#compaction = undefined;
+    this.#compactedBytes = this.#records.requireStream().storedBytes;
+  }
+
+  #isWasteful(): boolean {
+    const { stream, replica } = this.#records;
+    if (stream === undefined || !replica.isLeader || stream.epoch !== this.#cached.epoch) return false;
+    return (
+      stream.nextSeq - stream.firstSeq > 2 * this.#cached.entries.size + spare.records ||
+      stream.storedBytes > 2 * this.#compactedBytes + spare.bytes
     );
   }
-
-  async #create(): Promise<StreamView> {
-    const result = await this.#propose({
-      type: 'create-stream',
-      name: this.#name,
-      epoch: nextIdentity(this.#parts.environment.random),
-      config: { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: true },
-      fencingToken: '',
-      ifNotExists: true,
-      streamsMax: Number.MAX_SAFE_INTEGER,
-    });
-    return expectResult(result, 'stream-created').stream;
-  }
-
-  async #append(stream: StreamView, expectedNextSeq: number, records: readonly Uint8Array[]): Promise<void> {
-    const { environment, limits } = this.#parts;
-    const payload = Buffer.concat(records);
-    if (payload.length > Math.max(chunkBytes, limits.batchBytesMax)) {
-      const message = `the change takes ${payload.length} bytes, more than limits.batchBytes allows; split it`;
-      throw new LogboomError('BATCH_TOO_LARGE', message, { facts: { bytes: payload.length } });
-    }
-    const batch = {
-      codec: Codec.none,
-      recordCount: records.length,
-      uncompressedBytes: payload.length,
-      contentCrc: environment.crc32(payload),
-      payload,
-    };
-    expectResult(await this.#propose(appendCommand(stream, batch, { expectedNextSeq }, limits)), 'appended');
-  }
-
-  async #propose(command: StreamsCommand): Promise<StreamsResult> {
-    const featureLevel = this.#parts.featureLevel();
-    requireFeatureLevel(`the system stream ${this.#name}`, secondFeatureLevel, featureLevel);
-    const stamp = { timeMs: Math.floor(this.#parts.environment.clock.wallMs()), featureLevel };
-    return (await this.replica.propose(encodeCommand(command, stamp))).result;
-  }
 }
 
-/** A RecordSet of one Record, which has only a value. Joined, they are a RecordSet of several. */
-function encodeRecord([key, value]: readonly [string, unknown]): Uint8Array {
-  return new ProtobufWriter().message(1, new ProtobufWriter().string(1, JSON.stringify({ key, value }))).finish();
+function apply<Value>(entries: TableEntries<Value>, [key, value]: Edit<Value>): void {
+  if (value === undefined) entries.delete(key);
+  else entries.set(key, value);
 }
 
-function applyRecords<Value>(recordSet: Uint8Array, entries: Map<string, Value>): void {
-  for (const records = new ProtobufReader(recordSet); records.next();) {
-    const record = records.message();
-    record.next();
-    const { key, value } = JSON.parse(record.string()) as { key: string; value?: Value };
-    if (value === undefined) entries.delete(key);
-    else entries.set(key, value);
-  }
+function tooLarge(bytes: number): LogboomError {
+  const message = `the change takes ${bytes} bytes, more than limits.batchBytes allows; split it`;
+  return new LogboomError('BATCH_TOO_LARGE', message, { facts: { bytes } });
 }

@@ -34,6 +34,8 @@ const askTimeoutMs = 2000;
 /** What links need of the node's certificates and tokens. */
 export type LinkSecurity = Pick<NodeSecurity, 'linkTls' | 'onLinkRenewal' | 'followNodes'>;
 
+export type PeerCalls = Pick<ClusterLinks, 'handle' | 'call'>;
+
 export interface ClusterLinksParts {
   readonly environment: Environment;
   readonly configuration: Configuration;

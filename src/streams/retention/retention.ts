@@ -38,7 +38,9 @@ export async function retentionCommand(
   known.set(stream.id, { firstSeq: oldest.firstSeq, appendTimeMs: oldest.appendTimeMs });
   const byAge =
     retentionAgeMs === 0 ? stream.firstSeq : await firstSeqByAge(reader, stream, oldest, nowMs - retentionAgeMs);
-  const byBytes = isTooLarge ? await firstSeqByBytes(reader, stream, oldest) : stream.firstSeq;
+  const byBytes = isTooLarge
+    ? await firstSeqByBytes(reader, stream, oldest, [{ seq: 0, bytes: retentionBytes }])
+    : stream.firstSeq;
   const firstSeq = Math.max(byAge, byBytes);
   return firstSeq > stream.firstSeq ? { type: 'set-first-seq', streamId: stream.id, firstSeq } : undefined;
 }
@@ -56,11 +58,31 @@ async function firstSeqByAge(
   return timeOf(stream, oldest) >= fromMs ? stream.firstSeq : seqAtTime(reader, stream, fromMs);
 }
 
-async function firstSeqByBytes(reader: StateReader, stream: StreamView, oldest: BatchEntry): Promise<number> {
+/** Keeps the records from `seq` on, and of those the newest `bytes` at most. */
+export interface Hold {
+  readonly seq: number;
+  readonly bytes: number;
+}
+
+/** The first seq of the oldest batch that one of the holds keeps, or the end of the stream. */
+export async function firstSeqHeld(reader: StateReader, stream: StreamView, holds: readonly Hold[]): Promise<number> {
+  const [oldest] = await scanBatches(reader, stream.id, stream.firstSeq, stream.nextSeq, 1);
+  if (oldest?.firstSeq !== stream.firstSeq) return stream.firstSeq;
+  return firstSeqByBytes(reader, stream, oldest, holds);
+}
+
+async function firstSeqByBytes(
+  reader: StateReader,
+  stream: StreamView,
+  oldest: BatchEntry,
+  kept: readonly Hold[],
+): Promise<number> {
   /** Counted like `bytesThrough`, over all batches that the stream ever had. */
   const bytesThroughEnd = oldest.bytesThrough - oldest.storedBytes + stream.storedBytes;
   const bytesFrom = (batch: BatchEntry): number => bytesThroughEnd - (batch.bytesThrough - batch.storedBytes);
-  return findBatch(reader, stream, (batch) => bytesFrom(batch) <= stream.config.retentionBytes);
+  return findBatch(reader, stream, (batch) =>
+    kept.some(({ seq, bytes }) => batch.endSeq > seq && bytesFrom(batch) <= bytes),
+  );
 }
 
 export interface ExpiredProducers {

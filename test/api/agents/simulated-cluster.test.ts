@@ -8,7 +8,6 @@ import { Cluster } from '../../../cluster-sim/nodes/cluster.js';
 import { Counts } from '../../../cluster-sim/report/counts.js';
 import { TimeLine } from '../../../cluster-sim/report/time-line.js';
 import { settleLater } from '../../../cluster-sim/simulated-clock.js';
-import { AppendAdmission } from '../../../src/api/common/admission.js';
 import { Router } from '../../../src/api/common/routing.js';
 import { SystemTable } from '../../../src/api/streams/system-table.js';
 import type { Environment } from '../../../src/base/ports/environment.js';
@@ -158,13 +157,16 @@ test('two writers that each believe they are alone lose no change, also while th
   simulate(1, async ({ world, router }) => {
     const clock = { wallMs: () => world.nowMs };
     const newTable = (): SystemTable<number> =>
-      new SystemTable(systemStreams.pipelines, {
-        environment: { ...nodeEnvironmentParts, clock } as Environment,
-        router: router(),
-        admission: new AppendAdmission({ inFlightBytesMax: 1, inFlightItemsMax: 1 }),
-        limits: defaultStreamsLimits,
-        featureLevel: () => 2,
-      });
+      new SystemTable(
+        systemStreams.pipelines,
+        {
+          environment: { ...nodeEnvironmentParts, clock } as Environment,
+          router: router(),
+          limits: defaultStreamsLimits,
+          featureLevel: () => 2,
+        },
+        { newEntries: () => new Map(), waitingMax: 100 },
+      );
     const { signal } = new AbortController();
     const seen: number[] = [];
     const writing = ['one', 'other'].map(async (writer) => {

@@ -69,7 +69,7 @@ export interface GroupHeartbeatRequest {
   readonly clientId: string;
   readonly topics: readonly string[];
   readonly start: GroupStart;
-  /** The member loses its shards if it sends no heartbeat for so long. 0 is 10 s. */
+  /** The member loses its shards if it sends no heartbeat for so long. 1 s to 30 min; 0 is 10 s. */
   readonly sessionTimeoutMs: number;
   /**
    * The leases that the member still works on. A shard that is taken from a member gets its next owner only when it is missing
@@ -105,10 +105,13 @@ export interface CommitCheckpointsRequest {
   readonly group: string;
   /**
    * Empty for a consumer that chooses its shards itself. Such a commit is accepted only while the group has no members. It
-   * creates the group if it is missing, and may move a checkpoint back. A member's commit never does.
+   * creates the group if it is missing, and may move a checkpoint back. A member's commit never does: one below the
+   * checkpoint is accepted and changes nothing.
    */
   readonly memberId: string;
   readonly commits: readonly CheckpointCommit[];
+  /** Without a member: a position beyond the shard's end is stored, as Kafka does, and not refused with SEQ_BEYOND_END. */
+  readonly allowBeyondEnd: boolean;
 }
 
 export interface CommitResult {
@@ -136,6 +139,7 @@ export interface GetCheckpointsResponse {
 export interface ListGroupsRequest {
   /** Only groups with a checkpoint or a member on this topic. */
   readonly topic: string;
+  /** At most 1,000; 0 is 100. */
   readonly pageSize: number;
   readonly pageToken: string;
   /** Asks the shards for their ends, to fill in lag_records and lag_ms. */
@@ -168,6 +172,7 @@ export interface GroupMember {
   readonly memberId: string;
   readonly clientId: string;
   readonly topics: readonly string[];
+  /** 0 for an owner that a new coordinator has not heard yet. */
   readonly lastHeartbeatUnixMs: number;
 }
 
@@ -202,7 +207,7 @@ export interface RetentionHold {
 export interface DescribeGroupResponse {
   readonly group: GroupSummary | undefined;
   readonly members: readonly GroupMember[];
-  /** Ascending by topic and shard. */
+  /** Ascending by topic and shard. A topic that does not exist has none. */
   readonly shards: readonly GroupShard[];
   readonly holds: readonly RetentionHold[];
 }
@@ -915,7 +920,7 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
 };
 
 function createBaseCommitCheckpointsRequest(): CommitCheckpointsRequest {
-  return { group: "", memberId: "", commits: [] };
+  return { group: "", memberId: "", commits: [], allowBeyondEnd: false };
 }
 
 export const CommitCheckpointsRequest: MessageFns<CommitCheckpointsRequest> = {
@@ -928,6 +933,9 @@ export const CommitCheckpointsRequest: MessageFns<CommitCheckpointsRequest> = {
     }
     for (const v of message.commits) {
       CheckpointCommit.encode(v!, writer.uint32(26).fork()).join();
+    }
+    if (message.allowBeyondEnd !== false) {
+      writer.uint32(32).bool(message.allowBeyondEnd);
     }
     return writer;
   },
@@ -969,6 +977,14 @@ export const CommitCheckpointsRequest: MessageFns<CommitCheckpointsRequest> = {
             message.commits.push(CheckpointCommit.decode(reader, reader.uint32()));
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.allowBeyondEnd = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -989,6 +1005,7 @@ export const CommitCheckpointsRequest: MessageFns<CommitCheckpointsRequest> = {
     message.group = object.group ?? "";
     message.memberId = object.memberId ?? "";
     message.commits = object.commits?.map((e) => CheckpointCommit.fromPartial(e)) || [];
+    message.allowBeyondEnd = object.allowBeyondEnd ?? false;
     return message;
   },
 };
@@ -2537,7 +2554,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The stored checkpoints. It asks no shard, so it is cheaper than DescribeGroup. */
+    /** The checkpoints as they apply now: after a restore they are at most the fork, and a topic that was created again has none. */
     getCheckpoints: {
       name: "GetCheckpoints",
       requestType: GetCheckpointsRequest as typeof GetCheckpointsRequest,
@@ -2564,7 +2581,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Sets how much of a topic the group keeps from retention. */
+    /** Sets how much of a topic the group keeps from retention. Both must exist. */
     updateGroup: {
       name: "UpdateGroup",
       requestType: UpdateGroupRequest as typeof UpdateGroupRequest,

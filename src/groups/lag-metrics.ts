@@ -1,0 +1,92 @@
+/** The lag of groups as metrics. Only the coordinator reports them. */
+import type { Gauge, MetricLabels, Metrics } from '../base/ports/metrics.js';
+import type { Coordination, GroupView } from './coordination.js';
+import { measureLag, totalLag } from './lag.js';
+import type { ShardProbe } from './shards/shard-probe.js';
+import type { GroupsState } from './table/draft.js';
+
+/** Of pairs of a group and a topic. Groups with members come first. */
+const reportedMax = 500;
+
+export class LagMetrics {
+  readonly #coordination: Coordination;
+  readonly #probe: ShardProbe;
+  readonly #metrics: Metrics;
+  readonly #gauges: Readonly<Record<'records' | 'seconds' | 'lost' | 'members' | 'groups' | 'unreported', Gauge>>;
+  #reported = new Map<string, MetricLabels>();
+  #isReporting = false;
+
+  constructor(coordination: Coordination, probe: ShardProbe, metrics: Metrics) {
+    this.#coordination = coordination;
+    this.#probe = probe;
+    this.#metrics = metrics;
+    this.#gauges = {
+      records: metrics.gauge(
+        'logboom_group_lag_records',
+        'Stored records that a group has not processed, by group and topic.',
+      ),
+      seconds: metrics.gauge(
+        'logboom_group_lag_seconds',
+        'Age of the oldest record that a group has not processed, by group and topic.',
+      ),
+      lost: metrics.gauge(
+        'logboom_group_lost_records',
+        "Records after a group's checkpoints that retention has deleted, by group and topic.",
+      ),
+      members: metrics.gauge(
+        'logboom_group_members',
+        'Members of a group that subscribe to a topic, by group and topic.',
+      ),
+      groups: metrics.gauge('logboom_groups', 'Consumer groups. Only the node that coordinates them reports groups.'),
+      unreported: metrics.gauge(
+        'logboom_group_unreported_topics',
+        'Pairs of a group and a topic without lag metrics, because only 500 get them or a shard did not answer.',
+      ),
+    };
+  }
+
+  /** It does not confirm leaders, so an abandoned group keeps no partition from quiescing. */
+  async report(state: GroupsState, signal: AbortSignal): Promise<void> {
+    const all = this.#coordination.groupNames(state).flatMap((name) => this.#coordination.view(state, name) ?? []);
+    if (all.length === 0) return this.clear();
+    let room = reportedMax;
+    const groups: GroupView[] = [];
+    for (const group of all.toSorted((one, other) => Math.sign(other.members.length) - Math.sign(one.members.length))) {
+      if (room > 0) groups.push({ ...group, topics: group.topics.slice(0, room) });
+      room -= group.topics.length;
+    }
+    const measured = await measureLag(this.#probe, state.entries, groups, { signal, isConfirmed: false });
+    signal.throwIfAborted();
+    const reported = new Map<string, MetricLabels>();
+    let unreported = Math.max(0, -room);
+    for (const [index, { name, topics, members }] of groups.entries()) {
+      for (const topic of topics) {
+        const shards = measured[index]?.filter((shard) => shard.topic === topic) ?? [];
+        const lag = totalLag(shards);
+        if (lag === undefined) unreported += 1;
+        if (lag === undefined || shards.length === 0) continue;
+        const labels = { group: name, topic };
+        const lost = shards.reduce((sum, { lostRecords }) => sum + lostRecords, 0);
+        reported.set(`${topic} ${name}`, labels);
+        this.#gauges.records.set(lag.lagRecords, labels);
+        this.#gauges.seconds.set(lag.lagMs / 1000, labels);
+        this.#gauges.lost.set(lost, labels);
+        this.#gauges.members.set(members.filter((member) => member.topics.includes(topic)).length, labels);
+      }
+    }
+    this.#keepOnly(reported, all.length, unreported);
+    this.#isReporting = true;
+  }
+
+  clear(): void {
+    if (this.#isReporting) this.#keepOnly(new Map(), 0, 0);
+    this.#isReporting = false;
+  }
+
+  #keepOnly(reported: Map<string, MetricLabels>, groups: number, unreported: number): void {
+    for (const [key, labels] of this.#reported) if (!reported.has(key)) this.#metrics.forget(labels);
+    this.#reported = reported;
+    this.#gauges.groups.set(groups);
+    this.#gauges.unreported.set(unreported);
+  }
+}

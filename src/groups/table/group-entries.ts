@@ -1,0 +1,147 @@
+/**
+ * The entries of the system stream `@groups`, indexed by group. A key is `KIND SUBJECT GROUP`, and only the group can have
+ * spaces. A group exists while it has an entry. docs/decisions/0037-consumer-groups.md lists the kinds.
+ */
+import type { TableEntries } from '../../api/streams/system-table.js';
+import { topicOfStream } from '../../base/shards.js';
+
+export interface Position {
+  readonly seq: number;
+  /** Of the shard's stream. */
+  readonly epoch: number;
+}
+
+export interface Checkpoint extends Position {
+  readonly timeMs: number;
+  readonly metadata?: string;
+}
+
+export interface Generation {
+  readonly generation: number;
+  /** A generation counts only in the epoch of `@groups` that it was given in, so a restore ends it. */
+  readonly tableEpoch: number;
+}
+
+export interface Lease extends Generation {
+  readonly member: string;
+  /** How long a new coordinator waits for the member. */
+  readonly timeoutMs: number;
+}
+
+/** The value of each kind of entry. */
+export interface Values {
+  /** By stream. */
+  readonly checkpoint: Checkpoint;
+  /** By stream. */
+  readonly lease: Lease;
+  /** By topic: its number of shards when the group's first member subscribed to it. */
+  readonly subscribed: number;
+  /** By topic, in bytes. */
+  readonly hold: number;
+  /** By protocol: the newest. Under the group `''` it is the highest of those that no group keeps. */
+  readonly generation: Generation;
+}
+
+export type Kind = keyof Values;
+export type Value = Values[Kind];
+
+type Maps = { readonly [Each in Kind]: Map<string, Values[Each]> };
+/** By kind and subject. */
+export type StoredGroup = { readonly [Each in Kind]: ReadonlyMap<string, Values[Each]> };
+
+const newMaps = (): Maps => ({
+  checkpoint: new Map(),
+  lease: new Map(),
+  subscribed: new Map(),
+  hold: new Map(),
+  generation: new Map(),
+});
+const noGroup: StoredGroup = newMaps();
+
+export const kinds = Object.keys(noGroup) as readonly Kind[];
+
+export const keyOf = (kind: Kind, subject: string, group: string): string => `${kind} ${subject} ${group}`;
+
+function parseKey(key: string): { readonly kind: Kind; readonly subject: string; readonly group: string } {
+  const first = key.indexOf(' ');
+  const second = key.indexOf(' ', first + 1);
+  return { kind: key.slice(0, first) as Kind, subject: key.slice(first + 1, second), group: key.slice(second + 1) };
+}
+
+/** Ascending. */
+export function topicsOf({ checkpoint, subscribed, hold }: StoredGroup): string[] {
+  return [...new Set([...Array.from(checkpoint.keys(), topicOfStream), ...subscribed.keys(), ...hold.keys()])].sort();
+}
+
+export const metadataBytesOf = (checkpoint: Checkpoint | undefined): number =>
+  Buffer.byteLength(checkpoint?.metadata ?? '');
+
+export class GroupEntries implements TableEntries<Value> {
+  readonly #groups = new Map<string, Maps>();
+  readonly #counts: Record<Kind, number> = { checkpoint: 0, lease: 0, subscribed: 0, hold: 0, generation: 0 };
+  #metadataBytes = 0;
+
+  get size(): number {
+    return kinds.reduce((sum, kind) => sum + this.#counts[kind], 0);
+  }
+
+  get counts(): Readonly<Record<Kind, number>> {
+    return this.#counts;
+  }
+
+  get metadataBytes(): number {
+    return this.#metadataBytes;
+  }
+
+  get groupCount(): number {
+    return this.#groups.size - Number(this.#groups.has(''));
+  }
+
+  groupNames(): string[] {
+    return [...this.#groups.keys()].filter((name) => name !== '');
+  }
+
+  hasGroup(name: string): boolean {
+    return this.#groups.has(name);
+  }
+
+  /** Empty if it does not exist. */
+  group(name: string): StoredGroup {
+    return this.#groups.get(name) ?? noGroup;
+  }
+
+  get(key: string): Value | undefined {
+    const { kind, subject, group } = parseKey(key);
+    return this.group(group)[kind].get(subject);
+  }
+
+  set(key: string, value: Value): void {
+    const { kind, subject, group } = parseKey(key);
+    const maps = this.#groups.get(group) ?? newMaps();
+    this.#groups.set(group, maps);
+    this.#count(kind, maps[kind].get(subject), -1);
+    this.#count(kind, value, 1);
+    (maps[kind] as Map<string, Value>).set(subject, value);
+  }
+
+  delete(key: string): void {
+    const { kind, subject, group } = parseKey(key);
+    const maps = this.#groups.get(group);
+    if (maps === undefined) return;
+    this.#count(kind, maps[kind].get(subject), -1);
+    maps[kind].delete(subject);
+    if (kinds.every((each) => maps[each].size === 0)) this.#groups.delete(group);
+  }
+
+  *keys(): Iterable<string> {
+    for (const [group, maps] of this.#groups) {
+      for (const kind of kinds) for (const subject of maps[kind].keys()) yield keyOf(kind, subject, group);
+    }
+  }
+
+  #count(kind: Kind, value: Value | undefined, sign: 1 | -1): void {
+    if (value === undefined) return;
+    this.#counts[kind] += sign;
+    if (kind === 'checkpoint') this.#metadataBytes += sign * metadataBytesOf(value as Checkpoint);
+  }
+}
