@@ -1,0 +1,106 @@
+/** The header of Kafka's RecordBatch, version 2. Integers are big-endian and signed, except the checksum. */
+import { crc32c } from '@node-rs/crc32';
+import { ErrorCode } from '../wire/error-codes.js';
+import { invalidBatch, noTransactions, Refusal } from './refusal.js';
+
+const at = {
+  baseOffset: 0,
+  /** Of all that follows this field. */
+  length: 8,
+  leaderEpoch: 12,
+  /** Older formats have theirs in the same place. */
+  magic: 16,
+  /** CRC-32C of all that follows this field. */
+  crc: 17,
+  attributes: 21,
+  lastOffsetDelta: 23,
+  baseTimestamp: 27,
+  maxTimestamp: 35,
+  producerId: 43,
+  producerEpoch: 51,
+  baseSequence: 53,
+  recordCount: 57,
+} as const;
+export const headerBytes = 61;
+
+const magic = 2;
+const bits = { codec: 0x07, logAppendTime: 0x08, transactional: 0x10, control: 0x20 } as const;
+
+/** Where a batch stands in the numbering of an idempotent producer. */
+export interface Sequence {
+  /** In decimal. */
+  readonly producerId: string;
+  readonly epoch: number;
+  readonly first: number;
+}
+
+export interface BatchHeader {
+  readonly codec: number;
+  readonly recordCount: number;
+  readonly baseTimestamp: bigint;
+  readonly sequence: Sequence | undefined;
+}
+
+/**
+ * @param batch all that a Produce request has for one partition, which must be exactly one batch
+ * @throws Refusal
+ */
+export function readHeader(batch: Buffer): BatchHeader {
+  if (batch.length > at.magic && batch.readUInt8(at.magic) < magic) {
+    const message = `Message format ${batch.readUInt8(at.magic)} is not supported; configure the client for Kafka 0.11 or newer.`;
+    throw new Refusal(ErrorCode.unsupportedForMessageFormat, 'BATCH_MALFORMED', message);
+  }
+  if (batch.length < headerBytes) throw invalidBatch(`its ${batch.length} bytes are less than a header`);
+  if (batch.readUInt8(at.magic) !== magic) throw invalidBatch(`its format ${batch.readUInt8(at.magic)} is unknown`);
+  const declared = batch.readInt32BE(at.length) + at.leaderEpoch;
+  if (declared !== batch.length) {
+    throw invalidBatch(`it declares ${declared} of the partition's ${batch.length} bytes; send exactly one batch`);
+  }
+  if (batch.readUInt32BE(at.crc) !== crc32c(batch.subarray(at.attributes))) {
+    throw new Refusal(ErrorCode.corruptMessage, 'BATCH_MALFORMED', 'The record batch fails its CRC; send it again.');
+  }
+  const attributes = batch.readInt16BE(at.attributes);
+  if (attributes & bits.control) throw invalidBatch('clients may not write control records');
+  if (attributes & bits.transactional) throw noTransactions(ErrorCode.invalidTxnState);
+  if (attributes & bits.logAppendTime) {
+    const message = 'A producer may not set the timestamp type LogAppendTime; use CreateTime.';
+    throw new Refusal(ErrorCode.invalidTimestamp, 'BATCH_MALFORMED', message);
+  }
+  const recordCount = batch.readInt32BE(at.recordCount);
+  const lastOffsetDelta = batch.readInt32BE(at.lastOffsetDelta);
+  if (recordCount < 1 || lastOffsetDelta !== recordCount - 1) {
+    throw invalidBatch(`it declares ${recordCount} records and a last offset delta of ${lastOffsetDelta}`);
+  }
+  const baseTimestamp = batch.readBigInt64BE(at.baseTimestamp);
+  return { codec: attributes & bits.codec, recordCount, baseTimestamp, sequence: readSequence(batch) };
+}
+
+function readSequence(batch: Buffer): Sequence | undefined {
+  const producerId = batch.readBigInt64BE(at.producerId);
+  if (producerId < 0n) return undefined;
+  const epoch = batch.readInt16BE(at.producerEpoch);
+  const first = batch.readInt32BE(at.baseSequence);
+  if (epoch < 0 || first < 0) throw invalidBatch(`it has a producer id, with epoch ${epoch} and sequence ${first}`);
+  return { producerId: String(producerId), epoch, first };
+}
+
+export interface WrittenBatch {
+  readonly baseOffset: number;
+  readonly recordCount: number;
+  readonly baseTimestamp: number;
+  readonly maxTimestamp: bigint;
+}
+
+/** Completes an uncompressed batch whose records are in place. It has no producer and no leader epoch. */
+export function writeHeader(batch: Buffer, written: WrittenBatch): void {
+  batch.fill(0xff, 0, headerBytes);
+  batch.writeBigInt64BE(BigInt(written.baseOffset), at.baseOffset);
+  batch.writeInt32BE(batch.length - at.leaderEpoch, at.length);
+  batch.writeUInt8(magic, at.magic);
+  batch.writeInt16BE(0, at.attributes);
+  batch.writeInt32BE(written.recordCount - 1, at.lastOffsetDelta);
+  batch.writeBigInt64BE(BigInt(written.baseTimestamp), at.baseTimestamp);
+  batch.writeBigInt64BE(written.maxTimestamp, at.maxTimestamp);
+  batch.writeInt32BE(written.recordCount, at.recordCount);
+  batch.writeUInt32BE(crc32c(batch.subarray(at.attributes)), at.crc);
+}

@@ -1,0 +1,75 @@
+/** Fetch: finds where each shard ends, waits for enough records, and answers them. There are no fetch sessions. */
+import { withAnySignal } from '../../../base/abort.js';
+import { LogboomError } from '../../../base/errors.js';
+import { inParallel } from '../../../query/fan-out/in-parallel.js';
+import { ErrorCode } from '../wire/error-codes.js';
+import { handler } from '../wire/handler.js';
+import { fail, longPoll } from './long-poll.js';
+import { fetchApi } from './messages.js';
+import { RecordLoader, shardTimeoutMs } from './record-loader.js';
+import { codeOf } from './refusal.js';
+import { currentState, streamOf } from './shards.js';
+import { Watches } from './watches.js';
+import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
+import type { ResponseInit } from '../wire/schema.js';
+import type { Wanted } from './long-poll.js';
+
+interface WantedPartition extends Wanted {
+  readonly topic: string;
+  readonly partition: number;
+}
+
+type TopicAnswer = NonNullable<ResponseInit<typeof fetchApi>['responses']>[number];
+type PartitionAnswer = NonNullable<TopicAnswer['partitions']>[number];
+
+/** Calls at the same time share a round of confirmation that their leader still leads. */
+const looksAtOnce = 128;
+
+export function fetchHandler(parts: KafkaParts): Handler {
+  const { clock } = parts.environment;
+  const watches = new Watches(parts);
+  const loader = new RecordLoader(parts);
+  return handler(fetchApi, async (request, call) => {
+    // An answer with session id 0 tells the client that it has no session, and must name its partitions every time.
+    if (request.sessionEpoch > 0) return { errorCode: ErrorCode.fetchSessionIdNotFound };
+    const untilMs = clock.monotonicMs() + request.maxWaitMs;
+    const topics = request.topics.map(({ topic, partitions }) => ({
+      topic,
+      wanted: partitions.map(({ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }): WantedPartition => ({
+        topic,
+        partition,
+        offset,
+        bytesMax,
+      })),
+    }));
+    const all = topics.flatMap(({ wanted }) => wanted);
+    await lookAt(all, parts, call);
+    const { authorization } = call.context;
+    await withAnySignal([call.context.signal, parts.draining], (signal) =>
+      longPoll(all, { minBytes: request.minBytes, untilMs, authorization, signal }, watches, clock),
+    );
+    await loader.load(all, request.maxBytes, call);
+    return { responses: topics.map(({ topic, wanted }) => ({ topic, partitions: wanted.map(answerOf) })) };
+  });
+}
+
+async function lookAt(all: readonly WantedPartition[], parts: KafkaParts, call: KafkaCall): Promise<void> {
+  const context = { ...call.context, deadlineUnixMs: parts.environment.clock.wallMs() + shardTimeoutMs };
+  await inParallel(all, { width: looksAtOnce, signal: parts.stopped }, async (wanted) => {
+    try {
+      const shard = await currentState(parts.api, streamOf(wanted.topic, wanted.partition), context);
+      if (wanted.offset < shard.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'The offset is below the start.');
+      if (wanted.offset > shard.nextSeq) throw new LogboomError('SEQ_BEYOND_END', 'The offset is beyond the end.');
+      wanted.shard = shard;
+    } catch (error) {
+      fail(wanted, error);
+    }
+  });
+}
+
+function answerOf({ partition: partitionIndex, shard, failure, records }: WantedPartition): PartitionAnswer {
+  if (shard === undefined) return { partitionIndex, errorCode: codeOf(failure) };
+  // Without transactions every record is stable, and consumers of either isolation level read to the end.
+  const { nextSeq, firstSeq } = shard;
+  return { partitionIndex, highWatermark: nextSeq, lastStableOffset: nextSeq, logStartOffset: firstSeq, records };
+}

@@ -1,0 +1,9 @@
+/** The requests that write and read records. */
+import { fetchHandler } from './fetch.js';
+import { listOffsetsHandler } from './list-offsets.js';
+import { initProducerIdHandler, produceHandler } from './produce.js';
+import type { Handler, KafkaParts } from '../wire/handler.js';
+
+export function recordHandlers(parts: KafkaParts): Handler[] {
+  return [produceHandler(parts), initProducerIdHandler(parts), fetchHandler(parts), listOffsetsHandler(parts)];
+}

@@ -1,0 +1,246 @@
+/** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
+import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../base/varint.js';
+import { ByteBuffer } from '../../../ingest/byte-buffer.js';
+import { asBuffer } from '../../../proto/codec.js';
+import { headerBytes, writeHeader } from './batch-header.js';
+import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
+import { StoredRecords } from './stored-records.js';
+import type { AttributeVisitor, StoredBatch } from './stored-records.js';
+
+export interface FetchedBatch extends StoredBatch {
+  /** Its records before the fetch offset. */
+  readonly skip: number;
+  /** Where it ends in `payloads`; it begins at the end of the one before. */
+  readonly end: number;
+}
+
+/** Consecutive batches of one shard. */
+export interface FetchedPartition {
+  readonly offset: number;
+  readonly bytesMax: number;
+  readonly batches: readonly FetchedBatch[];
+  readonly payloads: Uint8Array<ArrayBuffer>;
+}
+
+export interface FetchJob {
+  readonly partitions: readonly FetchedPartition[];
+  readonly bytesMax: number;
+}
+
+export interface KafkaBatches {
+  readonly bytes: Uint8Array;
+  /** For each partition, its range of `bytes`, which is empty if no record fits. */
+  readonly partitions: readonly { readonly start: number; readonly end: number; readonly recordCount: number }[];
+}
+
+/** The first batch of an answer is exempt from the client's limits, up to this size. Labels can make it any size. */
+const firstBatchBytesMax = 8 * 2 ** 20;
+
+/** @throws LogboomError DATA_CORRUPT */
+export function toKafka({ partitions, bytesMax }: FetchJob): KafkaBatches {
+  let expectedBytes = 0;
+  for (const { batches } of partitions) for (const batch of batches) expectedBytes += batch.uncompressedBytes;
+  const out = new ByteBuffer(Math.min(expectedBytes, bytesMax) + partitions.length * headerBytes);
+  const ranges = partitions.map((partition) => {
+    const start = out.length;
+    const recordCount = writePartition(out, partition, Math.min(start + partition.bytesMax, bytesMax));
+    return { start, end: out.length, recordCount };
+  });
+  return { bytes: out.written, partitions: ranges };
+}
+
+/** Answers the number of records that fit below `endMax`. They have no gap, so the next fetch goes on with the rest. */
+function writePartition(out: ByteBuffer, { offset, batches, payloads }: FetchedPartition, endMax: number): number {
+  const writer = new BatchWriter(out);
+  let start = 0;
+  for (const batch of batches) {
+    const isFirst = writer.start === 0 && writer.recordCount === 0;
+    if (!isFirst && out.length >= endMax) break;
+    const records = new StoredRecords(batch, asBuffer(payloads.subarray(start, batch.end)));
+    for (let skipped = 0; skipped < batch.skip; skipped += 1) records.next();
+    if (!writer.addAll(records, isFirst ? Math.max(endMax, firstBatchBytesMax) : endMax)) break;
+    start = batch.end;
+  }
+  return writer.finish(offset);
+}
+
+// Of one record, as Kafka encodes them.
+const key = new ByteBuffer(256);
+const headers = new ByteBuffer(1024);
+
+const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
+const nullLength = zigzag(-1);
+const lengthBytesMax = 5;
+
+class BatchWriter implements AttributeVisitor {
+  readonly start: number;
+  recordCount = 0;
+  readonly #out: ByteBuffer;
+  #baseMs = 0;
+  #maxMs = -Infinity;
+  /** Of the timestamps that attributes hold. */
+  #maxExactMs: bigint | undefined;
+  // Of one record.
+  #headerCount = 0;
+  #isValueEmpty = false;
+  #isValueNull = false;
+  #exactMs: bigint | undefined;
+
+  constructor(out: ByteBuffer) {
+    this.#out = out;
+    this.start = out.length;
+    out.reserve(headerBytes);
+    out.length += headerBytes;
+  }
+
+  /** False if a record did not fit. */
+  addAll(records: StoredRecords, endMax: number): boolean {
+    while (records.next()) if (!this.#add(records, endMax)) return false;
+    return true;
+  }
+
+  finish(baseOffset: number): number {
+    const { recordCount } = this;
+    const out = this.#out;
+    if (recordCount === 0) {
+      out.length = this.start;
+      return 0;
+    }
+    const exact = this.#maxExactMs;
+    const maxTimestamp = exact !== undefined && exact > this.#maxMs ? exact : BigInt(this.#maxMs);
+    const batch = out.bytes.subarray(this.start, out.length);
+    writeHeader(batch, { baseOffset, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
+    return recordCount;
+  }
+
+  attribute(bytes: Buffer, nameStart: number, nameEnd: number, start: number, end: number): void {
+    const name = reservedOf(bytes, nameStart, nameEnd);
+    if (name !== undefined && this.#takeReserved(name, bytes, nameStart + name.length, nameEnd, start, end)) return;
+    this.#beginHeader(bytes, nameStart, nameEnd);
+    writeBytes(headers, bytes, start, end);
+  }
+
+  #add(records: StoredRecords, endMax: number): boolean {
+    records.enter();
+    const { valueStart, valueEnd, timeMs } = records;
+    const valueBytes = valueEnd - valueStart;
+    const exactMs = this.#readAttributes(records);
+    if (key.length === 0) writeLength(key, nullLength, 0);
+    if (this.recordCount === 0) this.#baseMs = timeMs;
+    const timeDelta = exactMs === undefined ? zigzag(timeMs - this.#baseMs) : bigZigzag(exactMs, this.#baseMs);
+    const valueLength = this.#isValueNull ? nullLength : zigzag(valueBytes);
+    const length =
+      1 +
+      (typeof timeDelta === 'number' ? varintBytes(timeDelta) : bigVarintBytes(timeDelta)) +
+      varintBytes(zigzag(this.recordCount)) +
+      key.length +
+      varintBytes(valueLength) +
+      valueBytes +
+      varintBytes(zigzag(this.#headerCount)) +
+      headers.length;
+    const out = this.#out;
+    const total = varintBytes(zigzag(length)) + length;
+    if (out.length + total > endMax && (this.start > 0 || this.recordCount > 0)) return false;
+
+    out.reserve(total);
+    const { bytes } = out;
+    let at = writeVarint(bytes, out.length, zigzag(length));
+    bytes[at++] = 0;
+    at = typeof timeDelta === 'number' ? writeVarint(bytes, at, timeDelta) : writeBigVarint(bytes, at, timeDelta);
+    out.length = writeVarint(bytes, at, zigzag(this.recordCount));
+    out.copy(key.bytes, 0, key.length);
+    out.length = writeVarint(bytes, out.length, valueLength);
+    out.copy(records.bytes, valueStart, valueEnd);
+    out.length = writeVarint(bytes, out.length, zigzag(this.#headerCount));
+    out.copy(headers.bytes, 0, headers.length);
+
+    this.recordCount += 1;
+    if (exactMs === undefined) this.#maxMs = Math.max(this.#maxMs, timeMs);
+    else if (this.#maxExactMs === undefined || exactMs > this.#maxExactMs) this.#maxExactMs = exactMs;
+    return true;
+  }
+
+  /** Answers the timestamp, if an attribute holds it. */
+  #readAttributes(records: StoredRecords): bigint | undefined {
+    key.length = headers.length = this.#headerCount = 0;
+    this.#isValueEmpty = records.valueEnd === records.valueStart;
+    this.#isValueNull = false;
+    this.#exactMs = undefined;
+    records.visitAttributes(this);
+    return this.#exactMs;
+  }
+
+  /** False for an attribute of another sender that does not follow the rules: it stays a header, so that nothing is lost. */
+  #takeReserved(name: Buffer, bytes: Buffer, restStart: number, restEnd: number, start: number, end: number): boolean {
+    switch (name) {
+      case reserved.key:
+        if (key.length > 0) return false;
+        writeBytes(key, bytes, start, end);
+        return true;
+      case reserved.binaryKey:
+        if (key.length > 0 || !isBase64(bytes, start, end)) return false;
+        writeBase64(key, bytes, start, end);
+        return true;
+      case reserved.nullValue:
+        if (this.#isValueNull || !this.#isValueEmpty || !isSame(bytes, start, end, trueText)) return false;
+        this.#isValueNull = true;
+        return true;
+      case reserved.timestamp:
+        if (this.#exactMs !== undefined) return false;
+        this.#exactMs = int64Of(bytes.toString('latin1', start, end));
+        return this.#exactMs !== undefined;
+      case reserved.binaryHeader:
+        if (!isBase64(bytes, start, end)) return false;
+        this.#beginHeader(bytes, restStart, restEnd);
+        writeBase64(headers, bytes, start, end);
+        return true;
+      case reserved.nullHeader:
+        if (!isSame(bytes, start, end, trueText)) return false;
+        this.#beginHeader(bytes, restStart, restEnd);
+        writeLength(headers, nullLength, 0);
+        return true;
+      default:
+        this.#beginHeader(bytes, restStart, restEnd);
+        writeBytes(headers, bytes, start, end);
+        return true;
+    }
+  }
+
+  #beginHeader(bytes: Buffer, nameStart: number, nameEnd: number): void {
+    this.#headerCount += 1;
+    writeBytes(headers, bytes, nameStart, nameEnd);
+  }
+}
+
+/** Also makes room for the bytes that follow. */
+function writeLength(out: ByteBuffer, encoded: number, following: number): void {
+  out.reserve(lengthBytesMax + following);
+  out.length = writeVarint(out.bytes, out.length, encoded);
+}
+
+function writeBytes(out: ByteBuffer, bytes: Buffer, start: number, end: number): void {
+  writeLength(out, zigzag(end - start), end - start);
+  out.copy(bytes, start, end);
+}
+
+function isBase64(bytes: Buffer, start: number, end: number): boolean {
+  return (end - start) % 4 === 0 && /^[A-Za-z0-9+/]*={0,2}$/.test(bytes.toString('latin1', start, end));
+}
+
+function writeBase64(out: ByteBuffer, bytes: Buffer, start: number, end: number): void {
+  const text = bytes.toString('latin1', start, end);
+  const length = Buffer.byteLength(text, 'base64');
+  writeLength(out, zigzag(length), length);
+  out.length += out.bytes.write(text, out.length, length, 'base64');
+}
+
+function int64Of(text: string): bigint | undefined {
+  const value = /^-?\d{1,19}$/.test(text) ? BigInt(text) : undefined;
+  return value !== undefined && BigInt.asIntN(64, value) === value ? value : undefined;
+}
+
+/** The delta wraps around, as the addition does in clients. */
+function bigZigzag(exactMs: bigint, baseMs: number): bigint {
+  const delta = BigInt.asIntN(64, exactMs - BigInt(baseMs));
+  return (delta << 1n) ^ (delta >> 63n);
+}
