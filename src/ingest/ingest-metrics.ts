@@ -49,7 +49,10 @@ export class IngestMetrics {
     );
   }
 
-  stored({ protocol, topic, bodyBytes, seconds }: StoredRequest, written: WrittenRecords): void {
+  stored(
+    { protocol, topic, bodyBytes, seconds }: StoredRequest,
+    written: Pick<WrittenRecords, 'accepted' | 'rejectedByReason' | 'problems'>,
+  ): void {
     this.#accepted.add(written.accepted, { protocol });
     this.#bytes.add(bodyBytes, { protocol });
     this.#seconds.observe(seconds, { protocol });

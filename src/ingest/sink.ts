@@ -20,6 +20,7 @@ import type { Environment } from '../base/ports/environment.js';
 import type { Workers } from '../platform/worker-pool.js';
 import type { Decoded, DecodeJob } from './decode-task.js';
 import type { Format } from './format.js';
+import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
 import type { Problem, Routing, WrittenRecords } from './record-writer.js';
 
@@ -149,6 +150,11 @@ export class Sink {
     } finally {
       this.#writes.delete(write);
     }
+  }
+
+  /** Counts records that a listener has appended by itself, because its senders choose their shards. */
+  stored(request: StoredRequest, accepted: number): void {
+    this.#metrics.stored(request, { accepted, rejectedByReason: new Map(), problems: [] });
   }
 
   /** Counts and logs a request or connection that a listener refuses before it comes to `write`. */

@@ -4,6 +4,7 @@ import { serveTasks } from '../platform/worker-pool.js';
 import { jsonFormat } from '../protocols/http/records/json-format.js';
 import { linesFormat } from '../protocols/http/records/lines-format.js';
 import { renderTask } from '../protocols/http/records/render-task.js';
+import { fetchTask, produceTask } from '../protocols/kafka/records/tasks.js';
 import { lokiJson } from '../protocols/loki/json-format.js';
 import { lokiProtobuf } from '../protocols/loki/protobuf-format.js';
 import { otlpJson } from '../protocols/otlp/json-format.js';
@@ -24,4 +25,4 @@ const formats: readonly Format<never>[] = [
   lumberjackFormat,
 ];
 
-serveTasks([decodeTask(formats), renderTask, countEvents]);
+serveTasks([decodeTask(formats), renderTask, countEvents, produceTask, fetchTask]);

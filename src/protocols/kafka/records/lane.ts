@@ -170,7 +170,8 @@ function inKafkaTerms(error: unknown, sequence: Sequence, producer: Position, ba
   if (isLogboomError(error, 'PRODUCER_CONFLICT')) return outOfOrder(sequence, 'other records are stored under it');
   if (!isLogboomError(error, 'PRODUCER_GAP') && !isLogboomError(error, 'PRODUCER_OVERLAP')) return error;
   const stored = Number(error.facts['next_record_number']) - producer.firstRecordNumber;
-  if (stored < batch.recordCount) return outOfOrder(sequence, `sequence ${(sequence.first + stored) & 0x7fff_ffff} is next`);
+  if (stored < batch.recordCount)
+    return outOfOrder(sequence, `sequence ${(sequence.first + stored) & 0x7fff_ffff} is next`);
   // Clients take this for a success without an offset.
   const message = 'The records are stored already, in other batches, or were stored and deleted by retention.';
   return new Refusal(ErrorCode.duplicateSequenceNumber, 'PRODUCER_OVERLAP', message);

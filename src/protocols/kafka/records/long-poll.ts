@@ -34,7 +34,12 @@ export function fail(wanted: Wanted, failure: unknown): void {
 
 /** Takes the ends of the shard from a page, which is never older than the state that it was asked with. */
 export function learn(wanted: Wanted, shard: ShardState, { firstSeq, nextSeq, appliedLsn }: Page): ShardState {
-  wanted.shard = { ...shard, firstSeq, nextSeq: Math.max(nextSeq, shard.nextSeq), lsn: Math.max(appliedLsn, shard.lsn) };
+  wanted.shard = {
+    ...shard,
+    firstSeq,
+    nextSeq: Math.max(nextSeq, shard.nextSeq),
+    lsn: Math.max(appliedLsn, shard.lsn),
+  };
   return wanted.shard;
 }
 

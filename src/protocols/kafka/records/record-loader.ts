@@ -79,7 +79,8 @@ export class RecordLoader {
         bound: { atLeastLsn: shard.lsn },
       };
       bytesLeft -= expected;
-      const page = wanted.page ?? (await this.#parts.api.call('Read', request, { authorization, signal, deadlineUnixMs }));
+      const page =
+        wanted.page ?? (await this.#parts.api.call('Read', request, { authorization, signal, deadlineUnixMs }));
       learn(wanted, shard, page);
       const partition = pack(wanted, page, allowed);
       bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);

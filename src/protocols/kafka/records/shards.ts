@@ -25,7 +25,8 @@ export interface ShardState {
 /** With all that was acknowledged before the call: a stale end stalls consumers, and one that goes back fails Spark's jobs. */
 export async function currentState(api: Api, name: string, context: RequestContext): Promise<ShardState> {
   const { stream, appliedLsn } = await api.call('GetStream', { name }, context);
-  if (stream === undefined || stream.deleting) throw new LogboomError('STREAM_NOT_FOUND', 'The topic is being deleted.');
+  if (stream === undefined || stream.deleting)
+    throw new LogboomError('STREAM_NOT_FOUND', 'The topic is being deleted.');
   const { epoch, firstSeq, nextSeq, storedBytes } = stream;
   return { stream: name, epoch, firstSeq, nextSeq, storedBytes, lsn: appliedLsn };
 }

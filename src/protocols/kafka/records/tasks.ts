@@ -20,8 +20,7 @@ export interface ProduceJob {
 }
 
 export type Transcoded =
-  | ProducedBatch
-  | { readonly refusal: { readonly code: ErrorCode; readonly reason: Reason; readonly message: string } };
+  ProducedBatch | { readonly refusal: { readonly code: ErrorCode; readonly reason: Reason; readonly message: string } };
 
 export const produceTask: Task<ProduceJob, Transcoded[]> = {
   name: 'kafka-produce',

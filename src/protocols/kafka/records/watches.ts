@@ -64,7 +64,12 @@ export class Watches {
     return watch;
   }
 
-  async #firstPage(shard: ShardState, seq: number, authorization: string | undefined, signal: AbortSignal): Promise<Page> {
+  async #firstPage(
+    shard: ShardState,
+    seq: number,
+    authorization: string | undefined,
+    signal: AbortSignal,
+  ): Promise<Page> {
     const { api, configuration } = this.#parts;
     // The other half is left to other readers.
     if (this.#watches.size >= configuration.read.tails / 2) {

@@ -10,6 +10,7 @@ import { BrokerDirectory } from '../cluster/brokers.js';
 import { metadataHandler } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
 import { groupHandlers } from '../groups/index.js';
+import { recordHandlers } from '../records/index.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { Session } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
@@ -25,7 +26,7 @@ export interface KafkaNode {
 
 /** These are advertised, with ApiVersions and SASL. */
 function allHandlers(parts: ClusterParts): Handler[] {
-  return [metadataHandler(parts), ...topicAdminHandlers(parts), ...groupHandlers(parts)];
+  return [metadataHandler(parts), ...topicAdminHandlers(parts), ...recordHandlers(parts), ...groupHandlers(parts)];
 }
 
 export class KafkaListener implements Listener {

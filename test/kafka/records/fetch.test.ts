@@ -1,0 +1,169 @@
+import { expect, onTestFinished, test } from 'vitest';
+import { LogboomClient } from '../../../src/client/index.js';
+import { fetchApi } from '../../../src/protocols/kafka/records/messages.js';
+import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
+import { encodeBatch, recordOf } from '../support/batches.js';
+import { startKafkaNode } from '../support/kafka-node.js';
+import { fetchAll, fetchOne, listOffset, produce, textBatch } from '../support/record-calls.js';
+import type { KafkaNode } from '../support/kafka-node.js';
+
+/** Longer than a test may take. */
+const maxWaitMs = 600_000;
+
+const tailsOf = async ({ metrics }: KafkaNode): Promise<number> =>
+  Number(/^logboom_tails (\d+)/m.exec(await metrics())?.[1] ?? 0);
+const lines = (from: number, count: number): string[] =>
+  Array.from({ length: count }, (_, index) => String(from + index).padEnd(1000));
+
+test('a fetch begins at any offset, in every version, with labels and attributes as headers', async () => {
+  const { node, connect, append } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const client = await connect();
+  const native = new LogboomClient({ endpoints: [node.addresses.grpc] });
+  onTestFinished(() => native.close());
+  await produce(client, 'web', textBatch(['0', '1', '2']));
+  const { appendTimeUnixMs } = await append('web', ['3', '4']);
+  const labelled = { labels: { host: 'a' }, attributes: { level: 'warn', 'kafka.key': 'k' } };
+  await native.append('web', [
+    { value: '5', ...labelled, timestampNanos: 1_700_000_000_123_999_999n },
+    { value: '6', labels: { host: 'b' }, timestampNanos: -1_000_001n },
+  ]);
+
+  for (let offset = 0; offset <= 7; offset += 1) {
+    const answer = await fetchOne(client, 'web', offset, { version: 5 + offset, isolationLevel: offset % 2 });
+    expect(answer).toMatchObject({ errorCode: 0, highWatermark: 7, lastStableOffset: 7, logStartOffset: 0 });
+    const expected = [0, 1, 2, 3, 4, 5, 6].slice(offset);
+    expect([answer.values.map(Number), answer.read.map((record) => record.offset)]).toEqual([expected, expected]);
+  }
+  const headersOf = (pairs: object): unknown =>
+    Object.entries(pairs).map(([name, text]) => [name, Buffer.from(String(text))]);
+  expect((await fetchOne(client, 'web', 4, { version: 4 })).read).toMatchObject([
+    { key: null, headers: [], timestamp: BigInt(appendTimeUnixMs) },
+    { key: Buffer.from('k'), headers: headersOf({ host: 'a', level: 'warn' }), timestamp: 1_700_000_000_123n },
+    { key: null, headers: headersOf({ host: 'b' }), timestamp: -2n },
+  ]);
+
+  const outOfRange = { errorCode: ErrorCode.offsetOutOfRange, highWatermark: -1 };
+  expect(await fetchOne(client, 'web', 8, { maxWaitMs })).toMatchObject(outOfRange);
+  expect(await fetchOne(client, 'web', -1, { maxWaitMs })).toMatchObject(outOfRange);
+  const codes = (await fetchAll(client, 'web', [7, 0], { maxWaitMs })).map(({ errorCode }) => errorCode);
+  expect(codes).toEqual([0, ErrorCode.unknownTopicOrPartition]);
+  expect(await client.call(fetchApi, { sessionEpoch: 0 })).toMatchObject({ errorCode: 0, sessionId: 0 });
+  expect(await client.call(fetchApi, { sessionId: 5, sessionEpoch: 1 })).toMatchObject({ errorCode: 70 });
+
+  await node.api.call('UpdateTopic', { name: 'web', retentionAgeMs: 1 }, {});
+  await expect.poll(async () => (await listOffset(client, 'web', -2)).offset).toBe(7);
+  expect(await fetchOne(client, 'web', 6)).toMatchObject(outOfRange);
+  expect(await fetchOne(client, 'web', 7)).toMatchObject({ errorCode: 0, logStartOffset: 7, highWatermark: 7 });
+});
+
+test('limits on bytes lose no record and starve no partition, and the first batch comes whole', async () => {
+  const { node, connect } = await startKafkaNode(['--read-in-flight-bytes=1MiB']);
+  await node.api.call('CreateTopic', { name: 'web', shards: 3 }, {});
+  const client = await connect();
+  for (const partition of [0, 1, 2]) {
+    await Promise.all([0, 10, 20, 30].map((from) => produce(client, 'web', textBatch(lines(from, 10)), partition)));
+  }
+  const served = new Set<number>();
+  await expect
+    .poll(
+      async () => {
+        const counts = (await fetchAll(client, 'web', [0, 0, 0], { maxBytes: 1 })).map(({ read }) => read.length);
+        served.add(counts.toSorted().join() === '0,0,10' ? counts.indexOf(10) : -1);
+        return [...served].sort();
+      },
+      { interval: 1 },
+    )
+    .toEqual([0, 1, 2]);
+
+  const consume = async (limits: { maxBytes: number; partitionMaxBytes: number }): Promise<void> => {
+    const own = await connect();
+    const got: string[][] = [[], [], []];
+    while (got.some((values) => values.length < 40)) {
+      const offsets = got.map((values) => values.length);
+      const answers = await fetchAll(own, 'web', offsets, limits);
+      const sizes = answers.map(({ records }) => records?.length ?? 0);
+      const firstBatchBytes = 10_200;
+      expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(Math.max(limits.maxBytes, firstBatchBytes));
+      expect(Math.max(...sizes)).toBeLessThanOrEqual(Math.max(limits.partitionMaxBytes, firstBatchBytes));
+      expect(Math.max(...sizes)).toBeGreaterThan(0);
+      answers.forEach(({ values }, partition) => got[partition]?.push(...values));
+    }
+    expect(got).toEqual([lines(0, 40), lines(0, 40), lines(0, 40)]);
+  };
+  // Side by side, and the node's memory has room for one of them.
+  await Promise.all(
+    [0, 2500, 15_000, 100_000].flatMap((maxBytes) =>
+      [0, 3000, 25_000].map((partitionMaxBytes) => consume({ maxBytes, partitionMaxBytes })),
+    ),
+  );
+});
+
+test('a long poll ends with enough records, its time, a deletion or the node, and leaves no tail behind', async () => {
+  const started = await startKafkaNode(['--read-tails=40']);
+  const { node, connect } = started;
+  await node.api.call('CreateTopic', { name: 'web', shards: 16 }, {});
+  await node.api.call('CreateTopic', { name: 'wide', shards: 30 }, {});
+  const [writer, reader, second] = [await connect(), await connect(), await connect()];
+  const offsets = Array.from({ length: 16 }, () => 0);
+  const idle = await fetchAll(reader, 'web', offsets, { maxWaitMs: 20 });
+  expect(idle.map(({ errorCode, highWatermark, values }) => [errorCode, highWatermark, values])).toEqual(
+    offsets.map(() => [0, 0, []]),
+  );
+
+  const both = [reader, second].map((client) => fetchAll(client, 'web', offsets, { maxWaitMs }));
+  await expect.poll(() => tailsOf(started)).toBe(16);
+  await produce(writer, 'web', textBatch(['news']), 9);
+  for (const answers of await Promise.all(both)) {
+    expect(answers.flatMap(({ values }) => values)).toEqual(['news']);
+    expect(answers[9]?.highWatermark).toBe(1);
+  }
+
+  offsets[9] = 1;
+  await produce(writer, 'web', textBatch(lines(0, 1)), 0);
+  const gathering = fetchAll(reader, 'web', offsets, { maxWaitMs, minBytes: 3500 });
+  for (const partition of [0, 1, 0]) await produce(writer, 'web', textBatch(lines(0, 1)), partition);
+  expect((await gathering).slice(0, 3).map(({ values }) => values.length)).toEqual([3, 1, 0]);
+
+  // More partitions than it may watch: the fetch ends early, so that the client looks again.
+  const wide = await fetchAll(reader, 'wide', [...offsets, ...offsets].slice(0, 30).fill(0), { maxWaitMs });
+  expect(wide.map(({ errorCode }) => errorCode)).toEqual(wide.map(() => 0));
+  expect(await tailsOf(started)).toBeLessThanOrEqual(20);
+  await expect.poll(() => tailsOf(started)).toBe(0);
+
+  const deleted = fetchOne(reader, 'web', 3, { maxWaitMs });
+  const stopped = fetchOne(second, 'wide', 0, { maxWaitMs });
+  await expect.poll(() => tailsOf(started)).toBe(2);
+  await node.api.call('DeleteTopic', { name: 'web' }, {});
+  expect((await deleted).errorCode).toBe(ErrorCode.unknownTopicOrPartition);
+  await started.stop();
+  expect(await stopped).toMatchObject({ errorCode: 0, values: [] });
+});
+
+test('ListOffsets finds the lowest offset whose timestamp is at or after a time, in whatever order times are', async () => {
+  const { node, connect, append } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const client = await connect();
+  const none = { errorCode: 0, offset: -1, timestamp: -1 };
+  expect(await listOffset(client, 'web', 0)).toMatchObject(none);
+  const descending = Array.from({ length: 40 }, (_, index) => 500 - 10 * index);
+  const times = [10, 20, 20, 15, 40, 30, ...descending, 600];
+  for (let from = 0; from < times.length; from += 7) {
+    const records = times.slice(from, from + 7).map((time) => recordOf('', { timestamp: BigInt(time) }));
+    await produce(client, 'web', encodeBatch(records));
+  }
+  times.push(Number((await append('web', ['without a timestamp'])).appendTimeUnixMs));
+
+  for (const time of [0, 10, 11, 15, 21, 30, 41, 110, 500, 501, 601]) {
+    const offset = times.findIndex((each) => each >= time);
+    expect(await listOffset(client, 'web', time)).toMatchObject({ errorCode: 0, offset, timestamp: times[offset] });
+  }
+  expect(await listOffset(client, 'web', (times.at(-1) as number) + 1)).toMatchObject(none);
+  expect(await listOffset(client, 'web', Number.MAX_SAFE_INTEGER)).toMatchObject(none);
+  expect(await listOffset(client, 'web', -2)).toMatchObject({ offset: 0, timestamp: -1, leaderEpoch: -1 });
+  expect(await listOffset(client, 'web', -1)).toMatchObject({ offset: times.length, timestamp: -1 });
+  expect(await listOffset(client, 'web', -1, 1)).toMatchObject({
+    ...none,
+    errorCode: ErrorCode.unknownTopicOrPartition,
+  });
+});
