@@ -7,14 +7,16 @@
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
-//                   nginx, ripgrep, victoria-logs, containers or faults
+//                   nginx, ripgrep, victoria-logs, kcat, confluent, kafkajava, franzgo, franztests, flink, pyspark, sparkkafka,
+//                   containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
-import { nginx, rsyslog, syslogNg } from './services/debian-daemons.mjs';
+import { kcat, nginx, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
 import * as promtool from './services/promtool.mjs';
+import * as kafka from './services/kafka-programs.mjs';
 import * as logrotate from './services/logrotate.mjs';
 import * as npmSenders from './services/npm-senders.mjs';
 import * as otelCollector from './services/otel-collector.mjs';
@@ -39,6 +41,14 @@ const services = new Map([
   ['syslogng', syslogNg],
   ['nginx', nginx],
   ['lumber', goLumber],
+  ['kcat', kcat],
+  ['confluent', kafka.confluentKafka],
+  ['kafkajava', kafka.javaClients],
+  ['franzgo', kafka.franzGo],
+  ['franztests', kafka.franzGoTests],
+  ['flink', kafka.flink],
+  ['pyspark', kafka.pyspark],
+  ['sparkkafka', kafka.sparkConnector],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

@@ -1,5 +1,5 @@
-// rsyslog, syslog-ng and nginx from Debian's packages. They are unpacked into the cache, not installed: each would become a
-// service of the system, and the first two exclude each other.
+// rsyslog, syslog-ng, nginx and kcat from Debian's packages. They are unpacked into the cache, not installed: each daemon would
+// become a service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -49,3 +49,5 @@ export const syslogNg = unpackedDaemon(
 );
 
 export const nginx = unpackedDaemon('nginx', 'the agent', ['nginx'], '"$root/usr/sbin/nginx"');
+
+export const kcat = unpackedDaemon('kcat', 'the Kafka listener', ['kcat'], '"$root/usr/bin/kcat"');

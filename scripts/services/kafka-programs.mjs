@@ -1,0 +1,45 @@
+// Kafka clients and stream engines. Their versions are in the files named here. kcat is with Debian's programs.
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { cachedProgram } from './cached-program.mjs';
+import { mavenLibraries } from './maven-libraries.mjs';
+import { pythonEnvironment } from './python-environment.mjs';
+
+const drivers = path.resolve(import.meta.dirname, '../../test/integration/third-party/kafka');
+const examples = path.resolve(import.meta.dirname, '../../examples');
+
+const service = (name, installer, ...args) => ({
+  name,
+  consequence: `the Kafka listener is not tested with ${name}`,
+  ...installer(name, ...args),
+});
+
+/** A program that `go COMMAND` builds from a package, in the module of the franz-go driver. */
+function goProgram(name, command, target) {
+  const source = path.join(drivers, 'franz-go');
+  const hash = createHash('sha256');
+  for (const file of ['go.mod', 'main.go']) hash.update(readFileSync(path.join(source, file)));
+  return cachedProgram(name, hash.digest('hex').slice(0, 12), (run, directory) => {
+    const binary = path.join(directory, 'built');
+    run('go', '-C', source, ...command, '-buildvcs=false', '-o', binary, target);
+    return binary;
+  });
+}
+
+export const confluentKafka = service(
+  'confluent-kafka',
+  pythonEnvironment,
+  path.join(drivers, 'confluent-kafka/requirements.txt'),
+);
+export const javaClients = service('kafka-clients', mavenLibraries, path.join(drivers, 'java/pom.xml'));
+export const franzGo = service('franz-go', goProgram, ['build'], '.');
+export const franzGoTests = service(
+  'franz-go-tests',
+  goProgram,
+  ['test', '-c', '-vet=off'],
+  'github.com/twmb/franz-go/pkg/kgo',
+);
+export const flink = service('Flink', mavenLibraries, path.join(examples, 'flink/pom.xml'));
+export const pyspark = service('pyspark', pythonEnvironment, path.join(examples, 'spark/requirements.txt'));
+export const sparkConnector = service('spark-sql-kafka', mavenLibraries, path.join(drivers, 'spark/pom.xml'));
