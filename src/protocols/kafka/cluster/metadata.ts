@@ -68,7 +68,8 @@ function namedTopics(
       return shardCountOf(await findTopic(parts, name, { ...context, deadlineUnixMs }));
     } catch (error) {
       if (!isTransient(error)) throw error;
-      return shardCountOf(await findTopic(parts, name, context, true));
+      // A replica that lags must not make a client believe that its topic was deleted.
+      return findTopic(parts, name, context, true).then(shardCountOf, () => Promise.reject(error as Error));
     }
   };
   const findOrCreate = (name: string): Promise<number> =>
