@@ -47,14 +47,12 @@ test('Metadata names the node, its topics and their new shards, and creates topi
 });
 
 test.each([
-  [['--kafka-advertised-address=[2001:db8::1]:9092'], { host: '2001:db8::1', port: 9092 }],
-  [
-    ['--advertised-addresses=localhost:7400'],
-    { host: 'localhost', port: expect.not.toSatisfy((port) => port === 7400) as number },
-  ],
-])('with %j the broker is %j', async (flags, broker) => {
-  const client = await (await startKafkaNode(flags)).connect();
-  expect((await client.call(metadata, { topics: [] })).brokers).toMatchObject([broker]);
+  ['--kafka-advertised-address=[2001:db8::1]:9092', '2001:db8::1', 9092],
+  ['--advertised-addresses=localhost:7400', 'localhost', undefined],
+])('with %s the broker is at %s', async (flag, host, givenPort) => {
+  const { node, connect } = await startKafkaNode([flag]);
+  const port = givenPort ?? Number(node.addresses.kafka?.split(':')[1]);
+  expect((await (await connect()).call(metadata, { topics: [] })).brokers).toMatchObject([{ host, port }]);
 });
 
 test('a partition whose leader is unknown or no live broker is given to a live broker', () => {
