@@ -30,7 +30,7 @@ const behindPorts = [
 
 /** The parts of the simulator that run while time is simulated: all but its command line and its engine room. */
 const simulated = [
-  'cluster-sim/{checkers,clients,faults,network,nodes}/**/*.ts',
+  'cluster-sim/{checkers,clients,faults,groups,network,nodes}/**/*.ts',
   'cluster-sim/{memory-object-store,simulated-{compressor,disk,file-system,object-store,ordered-store,sha256}}.ts',
 ];
 

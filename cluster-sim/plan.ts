@@ -11,9 +11,19 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * never rest. In the others the simulator wires replicas together, and so reaches configurations that placement never asks for. `wired`:
  * every kind of fault; `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added;
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
- * far as is allowed, leaders that are cut off.
+ * far as is allowed, leaders that are cut off. `groups` is `swarm` with a consumer group in place of most other clients.
  */
-export const profiles = ['swarm', 'cluster', 'wired', 'calm', 'bootstrap', 'churn', 'single', 'lease'] as const;
+export const profiles = [
+  'swarm',
+  'cluster',
+  'wired',
+  'calm',
+  'bootstrap',
+  'churn',
+  'single',
+  'lease',
+  'groups',
+] as const;
 export type Profile = (typeof profiles)[number];
 
 /** Odds a million operations. */
@@ -244,6 +254,26 @@ export interface MembershipPlan {
   readonly zones: readonly string[];
 }
 
+/** One consumer group on one topic. */
+export interface GroupPlan {
+  /** At the start. */
+  readonly shards: number;
+  readonly shardsMax: number;
+  /** Processes that run `client.consume`. */
+  readonly members: number;
+  /** Processes that make the calls themselves, and go on committing with leases that they have lost. */
+  readonly rawMembers: number;
+  /** A run of a member meets its end or a mishap after so long, on average. */
+  readonly mishapEveryMs: number;
+  readonly startsAtNewest: boolean;
+  /** 0: the operator never resets the group, so no checkpoint may ever go back. */
+  readonly resetEveryMs: number;
+  /** Of each shard; 0 keeps everything. */
+  readonly retentionBytes: number;
+  /** Whether the group holds back retention by more than is ever written. */
+  readonly hasHold: boolean;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly profile: Profile;
@@ -271,6 +301,7 @@ export interface Plan {
   readonly clocks: readonly ClockWeather[];
   readonly streams: readonly StreamPlan[];
   readonly clients: ClientPlan;
+  readonly group?: GroupPlan;
   /** Undefined: no node has a repository, and nothing is archived. */
   readonly snapshots?: SnapshotPlan;
   readonly actions: readonly Action[];

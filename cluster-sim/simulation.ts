@@ -21,6 +21,7 @@ import { World } from './engine/world.js';
 import { Ending } from './faults/ending.js';
 import { noMemberYet } from './faults/operators.js';
 import { Nemesis } from './faults/nemesis.js';
+import { GroupWorkload } from './groups/group-workload.js';
 import { Cluster } from './nodes/cluster.js';
 import type { OperationCrash, Plan } from './plan.js';
 import { describeReplicas } from './report/describe-replicas.js';
@@ -163,6 +164,8 @@ class Simulation {
     // Where the whole server runs, so does the client that its users have.
     if ((membership?.applicationStreams ?? 0) > 0)
       working.push(new ApplicationGroup(cluster, this.#books, () => this.#clientsRun));
+    const { group } = this.#plan;
+    if (group !== undefined) working.push(new GroupWorkload(cluster, this.#books, group, () => this.#clientsRun));
     const left = new Set(working);
     const done = Promise.all(working.map((client) => client.run().then(() => left.delete(client))));
     for (const client of clients) if (client instanceof ElectionProbe) void client.run();

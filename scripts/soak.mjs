@@ -35,6 +35,7 @@ const parts = {
       range('wired', '1..80', '10m'),
       range('churn', '1..30', '1m'),
       range('cluster', '1..30', '2m'),
+      range('groups', '1..100', '2m'),
       range('bootstrap', '1..60', '1m'),
       range('single', '1..30', '1m'),
       range('lease', '1..30', '1m'),

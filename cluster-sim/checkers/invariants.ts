@@ -32,6 +32,12 @@ export const invariants = {
   'equal-lsn-equal-content':
     'Replicas that have applied the same LSN hold the same entries and records, read and compared one by one at the end, whether they applied them or imported them.',
   'equal-lsn-equal-state': 'Replicas that have applied the same LSN have the same state and the same configuration.',
+  'every-record-reaches-the-group':
+    'A consumer group is given every record of a shard in order, unless a reset skips it, or retention has deleted it and a member is told so; a hold keeps retention from doing that.',
+  'group-checkpoints-never-regress':
+    'A checkpoint of a consumer group that was acknowledged or read goes back only by a reset.',
+  'one-owner-a-shard':
+    'A generation of a shard is given to one member of a group, and its commits are refused once a later generation was given out or a reset was acknowledged.',
   'fences-hold':
     'Once a fencing token or a producer epoch is in force, no earlier one stores a record; and nobody is locked out who has no successor.',
   'labels-are-kept':

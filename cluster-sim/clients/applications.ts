@@ -45,7 +45,7 @@ export const streamsOf = ({ plan }: Cluster): readonly ApplicationStream[] =>
   );
 
 /** What any call may end with while the cluster has faults: the client has tried for as long as it was to. */
-function isOfFaults(error: unknown): boolean {
+export function isOfFaults(error: unknown): boolean {
   if (error instanceof RealityError) return false;
   if (isClientError(error)) return ['UNREACHABLE', 'CONNECTION_LOST'].includes(error.code);
   return isLogboomError(error) && (error.retryable || error.reason === 'DEADLINE_EXCEEDED');

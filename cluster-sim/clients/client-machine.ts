@@ -5,7 +5,7 @@ import { methods } from '../../src/proto/methods.js';
 import { appendSessionRequest } from '../../src/proto/hot-messages.js';
 import type { ClientCompressor, ClientPorts } from '../../src/client/common/ports.js';
 import type { RandomStream } from '../engine/random.js';
-import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
+import { clientAddressOf, grpcClientsOf, type CallWatcher } from '../network/grpc.js';
 import type { Cluster } from '../nodes/cluster.js';
 import { NodeClock } from '../nodes/node-clock.js';
 import { compressRuns, SimulatedCompressor } from '../simulated-compressor.js';
@@ -26,8 +26,25 @@ class ClientSideCompressor extends SimulatedCompressor implements ClientCompress
   close(): void {}
 }
 
+export interface ClientProcess {
+  readonly client: LogboomClient;
+  /** Pausing it stops the process. */
+  readonly clock: NodeClock;
+  readonly ports: ClientPorts;
+}
+
 /** A client that knows all nodes there will ever be, on a machine of its own. */
 export function clientOn(cluster: Cluster, id: number, random: RandomStream, name: string): LogboomClient {
+  return processOn(cluster, id, random, { name }).client;
+}
+
+/** The same, with the means to stop its process and to watch its calls. */
+export function processOn(
+  cluster: Cluster,
+  id: number,
+  random: RandomStream,
+  { name, watch }: { readonly name: string; readonly watch?: CallWatcher },
+): ClientProcess {
   const { world, sockets, nodes } = cluster;
   const clock = new NodeClock(world, random.between(-skewMsMax, skewMsMax), 0, id * 131);
   const setTimer = clock.setTimer.bind(clock);
@@ -39,13 +56,17 @@ export function clientOn(cluster: Cluster, id: number, random: RandomStream, nam
       setTimer,
       setAwaitedTimer: setTimer,
     },
-    makeGrpcClient: grpcClientsOf({ sockets, clock, endpoint }, (path, message) => {
-      if (path !== methods.AppendSession.path) return;
-      const { appends } = appendSessionRequest.decode(message);
-      if (appends.length > 1) cluster.count('messages with several appends');
-    }),
+    makeGrpcClient: grpcClientsOf(
+      { sockets, clock, endpoint },
+      (path, message) => {
+        if (path !== methods.AppendSession.path) return;
+        const { appends } = appendSessionRequest.decode(message);
+        if (appends.length > 1) cluster.count('messages with several appends');
+      },
+      watch,
+    ),
     makeCompressor: () => new ClientSideCompressor(clock),
-    endTurn: (callback) => void world.after(0, callback),
+    endTurn: (callback) => void world.after(0, () => clock.inProcess(callback)),
     letSend: () => world.sleep(0),
     random: () => random.fraction(),
     makeId: () => `${id}x${random.nextUint32().toString(16)}`,
@@ -59,7 +80,7 @@ export function clientOn(cluster: Cluster, id: number, random: RandomStream, nam
     addresses: random.shuffled(nodes).map((node) => clientAddressOf(node.id)),
     codec: random.pick(['zstd', 'none'] as const),
   };
-  return new LogboomClient(options, ports);
+  return { client: new LogboomClient(options, ports), clock, ports };
 }
 
 const textOf = (fields: object): string =>

@@ -256,6 +256,7 @@ const ofSnapshots: ReadonlySet<ActionKind> = new Set<ActionKind>([
 const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   calm: [],
   swarm: ['flush'],
+  groups: ['flush', 'transfer-leader'],
   wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],
   bootstrap: [

@@ -173,7 +173,8 @@ export class Ending {
 
   #loss(): string | undefined {
     const { cluster, history, books } = this.#parts;
-    if (cluster.plan.profile === 'calm') return undefined;
+    // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
+    if (cluster.plan.profile === 'calm' || cluster.plan.group !== undefined) return undefined;
     return loseForGood({
       cluster,
       history,

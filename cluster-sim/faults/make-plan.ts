@@ -34,6 +34,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return clusterPlan(seed, durationMs);
     case 'calm':
       return calmPlan(seed, durationMs);
+    case 'groups':
+      return withGroup(swarmPlan(seed, durationMs, profile));
     case 'swarm':
     case 'wired':
     case 'bootstrap':
@@ -128,8 +130,33 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
-  const base = profile === 'swarm' ? ofWholeServer(wired) : wired;
+  const base = profile === 'swarm' || profile === 'groups' ? ofWholeServer(wired) : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
+}
+
+/** Few other clients are left: the processor's time goes to the group. */
+function withGroup(plan: Plan): Plan {
+  const random = new RandomStream(plan.seed, 'group plan');
+  const shards = random.integer(1, 4);
+  const retentionBytes = random.pick([0, 300, 1000]);
+  const resetEveryMs = random.pick([0, 0, 8000, 25_000]);
+  return {
+    ...plan,
+    ...(plan.membership && { membership: { ...plan.membership, applicationStreams: 0 } }),
+    clients: { ...plan.clients, appendsPerSecond: 2, conditionalAppenders: 0, readers: 0, walkers: 0 },
+    group: {
+      shards,
+      shardsMax: shards + random.integer(0, 3),
+      members: random.integer(1, 4),
+      rawMembers: random.integer(0, 2),
+      mishapEveryMs: random.pick([4000, 15_000]),
+      startsAtNewest: random.chance(0.3),
+      resetEveryMs,
+      retentionBytes,
+      // A reset may go back to records that retention has already chosen.
+      hasHold: retentionBytes > 0 && resetEveryMs === 0 && random.chance(0.5),
+    },
+  };
 }
 
 function nodesOf(random: RandomStream, profile: Profile): number {

@@ -1,5 +1,5 @@
 /** gRPC of a simulated process, with which it calls others and is called. */
-import { Client } from '@grpc/grpc-js';
+import { Client, InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import type { MakeGrpcClient } from '../../src/client/common/channels.js';
 import { SimulatedChannel } from './grpc-channel.js';
 import type { GrpcMachine } from './grpc-server.js';
@@ -7,10 +7,37 @@ import type { GrpcMachine } from './grpc-server.js';
 /** Where a node listens for clients. */
 export const clientAddressOf = (machine: number): string => `node-${machine}:7400`;
 
+/** Is told of each attempt at a call as its request leaves. What it answers is called with the response, if one comes. */
+export type CallWatcher = (path: string, request: Buffer) => ((response: Buffer) => void) | undefined;
+
+const interceptorOf =
+  (watch: CallWatcher): Interceptor =>
+  (options, nextCall) => {
+    let onResponse: ReturnType<CallWatcher>;
+    return new InterceptingCall(nextCall(options), {
+      start: (metadata, _listener, next) =>
+        next(metadata, {
+          onReceiveMessage: (response: Buffer | null, pass) => {
+            if (response !== null) onResponse?.(response);
+            pass(response);
+          },
+        }),
+      sendMessage: (request: Buffer, next) => {
+        onResponse = watch(options.method_definition.path, request);
+        next(request);
+      },
+    });
+  };
+
 /** @param onRequest is told of every message that is sent, with the path of its method */
 export const grpcClientsOf =
-  (machine: GrpcMachine, onRequest: (path: string, message: Buffer) => void = () => {}): MakeGrpcClient =>
+  (
+    machine: GrpcMachine,
+    onRequest: (path: string, message: Buffer) => void = () => {},
+    watch?: CallWatcher,
+  ): MakeGrpcClient =>
   (address, credentials, options) =>
     new Client(address, credentials, {
       channelOverride: new SimulatedChannel({ ...machine, address, options, onRequest }),
+      ...(watch && { interceptors: [interceptorOf(watch)] }),
     });
