@@ -75,7 +75,7 @@ export class GroupBooks {
 
   /** Whether the group's start is decided: it owes its members whatever is written from now on. */
   get hasBegun(): boolean {
-    return this.#shards.some(({ leases }) => leases.newest > 0);
+    return this.#shards.slice(0, this.#plan.shards).every(({ leases }) => leases.newest > 0);
   }
 
   issued(values: readonly string[]): void {

@@ -41,7 +41,7 @@ export class GroupWorkload {
     await operator.createTopic();
     const members = this.#members.map((member) => member.run());
     const rawMembers = this.#rawMembers.map((member) => member.run());
-    this.#awaited = 'its first lease';
+    this.#awaited = 'its first leases';
     while (!this.#books.hasBegun) await this.#cluster.world.sleep(100);
     this.#awaited = 'its operator, writer or raw members';
     if (this.#plan.hasHold) await operator.setHold();

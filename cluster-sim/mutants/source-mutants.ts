@@ -257,6 +257,28 @@ export const sourceMutants = {
       ),
     ],
   },
+  'lost-lease-commits': {
+    description: "a member's commit counts although its lease has ended",
+    patches: [after('src/groups/commits.ts', 'lease !== undefined && isFenced(draft, stream, lease)', '&& false')],
+  },
+  'old-commit-moves-the-checkpoint': {
+    description: "a member's commit that was overtaken puts the checkpoint back",
+    patches: [remove('src/groups/commits.ts', 'if (lease !== undefined && goesBack) return;')],
+  },
+  'new-shard-starts-at-its-end': {
+    description: 'a group that started at the newest records does so too in a shard that its topic gains',
+    patches: [remove('src/groups/shards/positions.ts', 'if (isNewShard) return 0;')],
+  },
+  'record-in-hand-is-committed': {
+    description: 'a consumer commits a record before its loop is done with it',
+    patches: [
+      after(
+        'src/client/consume/lease.ts',
+        'this.deliveredSeq = record.seq + 1;',
+        'this.processedSeq = this.deliveredSeq;',
+      ),
+    ],
+  },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;
