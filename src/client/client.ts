@@ -383,7 +383,13 @@ export class LogboomClient {
    * at least once. See docs/groups.md.
    */
   consume(topics: string | readonly string[], options: ConsumeOptions): Consumer {
-    const parts = { reader: this.#reader, topics: this.topics, groups: this.groups, open: this.#consumers };
+    const parts = {
+      reader: this.#reader,
+      streams: this.streams,
+      topics: this.topics,
+      groups: this.groups,
+      open: this.#consumers,
+    };
     return new Consumer(parts, consumerSettings(topics, options));
   }
 

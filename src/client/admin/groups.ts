@@ -80,7 +80,7 @@ export class Groups {
     return { ...infoOf(response.group), members, shards, holds };
   }
 
-  /** Ascending by topic and shard; none if the group does not exist. It asks no shard, so it is cheaper than `describe`. */
+  /** Ascending by topic and shard; none if the group does not exist. */
   async checkpoints(
     group: string,
     options: CallOptions & { readonly topics?: readonly string[] | undefined } = {},

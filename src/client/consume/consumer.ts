@@ -1,5 +1,6 @@
 import { LogboomError } from '../../base/errors.js';
 import type { Groups } from '../admin/groups.js';
+import type { Streams } from '../admin/streams.js';
 import type { Topics } from '../admin/topics.js';
 import type { ClientPorts } from '../common/ports.js';
 import { abortError, expectListeners } from '../common/retry.js';
@@ -15,6 +16,7 @@ import { Wakeup } from './wakeup.js';
 
 export interface ConsumerParts {
   readonly reader: ReaderSetup;
+  readonly streams: Streams;
   readonly topics: Topics;
   readonly groups: Groups;
   /** The consumers that have joined and are not closed. */
@@ -50,6 +52,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
   readonly #stopped = new AbortController();
   /** The leases, and the membership, whose calls fail. */
   readonly #interrupted = new Set<object>();
+  readonly #lastRead = new Map<string, Lease>();
   /** The lease of what the loop is working on. */
   #inHand: Lease | undefined;
   /** Since when the caller's code has been running; undefined while the loop waits for records. */
@@ -217,15 +220,21 @@ export class Consumer implements AsyncIterable<LogRecord> {
 
   async #start(): Promise<void> {
     this.#isStarted = true;
-    const { signal, untilEnd } = this.#settings;
+    const { signal } = this.#settings;
     if (signal?.aborted) this.stop();
     if (this.#stopped.signal.aborted) return;
     this.#parts.open.add(this);
     expectListeners(signal);
     signal?.addEventListener('abort', this.#onAbort, { once: true });
-    if (untilEnd)
-      this.#ends = await this.#unlessStopped(TopicEnds.find(this.#parts.topics, this.#settings, this.#stopped.signal));
+    await this.#unlessStopped(this.#lookUpTopics(this.#stopped.signal));
     if (!this.#stopped.signal.aborted) this.#membership.start();
+  }
+
+  /** The coordinator would wait for a topic that is missing, and a mistyped name would look like a quiet topic. */
+  async #lookUpTopics(signal: AbortSignal): Promise<void> {
+    const { streams, topics } = this.#parts;
+    if (this.#settings.untilEnd) this.#ends = await TopicEnds.find(topics, this.#settings, signal);
+    else for (const topic of this.#settings.topics) await streams.get(topic, { signal });
   }
 
   #nextLease(): Lease | undefined {
@@ -271,6 +280,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
         {
           setup: this.#parts.reader,
           group,
+          lastRead: this.#lastRead,
           pageBytes: () => Math.max(pageBytesMin, Math.min(pageBytesMax, share())),
           onQueued: () => this.#news.notify(),
           onHealth: (source, error) => this.#noteHealth(source, error),
@@ -340,12 +350,11 @@ export class Consumer implements AsyncIterable<LogRecord> {
     this.#news.notify();
   }
 
-  async #unlessStopped<Value>(call: Promise<Value>): Promise<Value | undefined> {
+  async #unlessStopped(call: Promise<void>): Promise<void> {
     try {
-      return await call;
+      await call;
     } catch (error) {
-      if (this.#stopped.signal.aborted) return undefined;
-      throw error;
+      if (!this.#stopped.signal.aborted) throw error;
     }
   }
 

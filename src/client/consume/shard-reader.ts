@@ -11,6 +11,8 @@ import type { Lease } from './lease.js';
 export interface ShardReaderParts {
   readonly setup: ReaderSetup;
   readonly group: string;
+  /** By stream, the consumer's last lease that read it. */
+  readonly lastRead: Map<string, Lease>;
   /** The size of a page, and of the queue below which the next one is added. */
   pageBytes(): number;
   /** The lease has something new in its queue, or is confirmed. */
@@ -41,6 +43,8 @@ export class ShardReader {
     this.#parts = parts;
     this.#lease = lease;
     this.#nextSeq = lease.deliveredSeq;
+    // The coordinator may notice a new epoch before the reader does, and the consumer is to be told either way.
+    lease.streamEpoch = parts.lastRead.get(lease.stream)?.streamEpoch ?? lease.streamEpoch;
   }
 
   /** Never rejects: an error is queued behind the records before it. */
@@ -67,10 +71,8 @@ export class ShardReader {
       expectedEpoch: lease.streamEpoch,
     });
     await lease.drainedBelow(maxBytes);
-    const expectedEpoch = lease.streamEpoch || undefined;
     const page = await fetchPage(setup, source, {
       ...position(),
-      expectedEpoch,
       limit: pageRecordsMax,
       maxBytes,
       signal,
@@ -93,6 +95,7 @@ export class ShardReader {
     this.#nextSeq += recordCount;
     lease.streamEpoch = streamEpoch;
     lease.isConfirmed = true;
+    this.#parts.lastRead.set(lease.stream, lease);
     this.#failures = 0;
     this.#parts.onHealth(lease, undefined);
     this.#parts.onQueued();
@@ -123,12 +126,14 @@ export class ShardReader {
   /** As with a page token, a position stays valid if the restore kept every record before it. */
   #followRestore(error: LogboomError): void {
     const { topic, shard } = this.#lease;
-    const { group } = this.#parts;
-    if (this.#nextSeq <= Number(error.facts['fork_seq'])) {
+    const { group, lastRead } = this.#parts;
+    const earlier = this.#lease.isConfirmed ? undefined : lastRead.get(this.#lease.stream);
+    const seq = earlier?.deliveredSeq ?? this.#nextSeq;
+    if (seq <= Number(error.facts['fork_seq'])) {
       this.#lease.streamEpoch = Number(error.facts['stream_epoch']);
       return;
     }
-    const message = `${error.message} Group ${group} was at seq ${this.#nextSeq}: reset it to say where it goes on.`;
+    const message = `${error.message} This member of group ${group} was at seq ${seq}; a new one goes on with the records that are there now.`;
     throw new LogboomError(error.reason, message, { facts: { ...error.facts, group, topic, shard }, cause: error });
   }
 }

@@ -207,6 +207,20 @@ describe('a running member', () => {
     await expect(next()).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
   });
 
+  test('ends with an error when its topic is created again, and the next member reads the new one', async () => {
+    await makeTopic('again', [2]);
+    const consumer = served.client.consume('again', { group: 'again', commit: 'manual' });
+    const next = stepping(consumer);
+    await next();
+    const [first] = consumer.shards;
+    await served.client.topics.delete('again');
+    await makeTopic('again', [3]);
+    // With the lease goes the error that its reader met.
+    await expect.poll(() => consumer.shards).not.toContainEqual(first);
+    await expect(next()).rejects.toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
+    expect(seqsOf(await all(served.client.consume('again', { group: 'again', untilEnd: true })))).toEqual(upTo(3));
+  });
+
   test('reads ahead no further than its buffer, and misses nothing when it goes on', async () => {
     await makeTopic('ahead', [1]);
     const watched = new WatchedClient();
@@ -224,14 +238,13 @@ describe('a running member', () => {
   });
 
   test('whose loop awaits nothing still sends heartbeats', async () => {
-    await makeTopic('busy', [2000]);
+    await makeTopic('busy', [10_000]);
     const watched = new WatchedClient();
-    const consumer = watched.client.consume('busy', { group: 'busy', commitIntervalMs: 1 });
+    const consumer = watched.client.consume('busy', { group: 'busy', sessionTimeoutMs: 600_000 });
     for await (const { seq } of consumer) {
-      watched.leapMs += 5;
       for (const untilMs = performance.now() + 1; performance.now() < untilMs;);
       if (watched.calls.filter((call) => call === 'GroupHeartbeat').length > 2) break;
-      expect(seq).toBeLessThan(1999);
+      expect(seq).toBeLessThan(9999);
     }
   });
 

@@ -8,7 +8,7 @@ import { suggestGroupName, suggestName } from '../../common/stream-names.js';
 
 const hints: Partial<Record<Reason, string>> = {
   STREAM_NOT_FOUND: 'See `logboom topic list`, or make it with `logboom topic create NAME`.',
-  STREAM_EPOCH_MISMATCH: 'Say where the group goes on with `logboom group reset NAME`.',
+  STREAM_EPOCH_MISMATCH: 'Run the command again to go on; `logboom group describe NAME` shows from where.',
   GROUP_NOT_FOUND: 'See `logboom group list`.',
   GROUP_IN_USE: 'See `logboom group describe NAME` for its members, and stop them first.',
   GROUP_LIMIT_REACHED: 'See `logboom group list`, and `logboom group delete NAME`.',
