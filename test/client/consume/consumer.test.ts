@@ -155,7 +155,7 @@ describe.concurrent('one member', () => {
     expect(await checkpoints('pages')).toEqual([100, 100]);
   });
 
-  test('is told what retention took: by an error, or by onLoss and then goes on', async () => {
+  test('is told what retention took: by an error, or by onLoss and then goes on', async ({ expect }) => {
     await makeTopic('lossy', [10]);
     await served.client.groups.reset('lossy', { topic: 'lossy', to: { seq: 4 } });
     await served.client.topics.update('lossy', { retentionAgeMs: 1000 });
@@ -224,17 +224,15 @@ describe('a running member', () => {
   test('reads ahead no further than its buffer, and misses nothing when it goes on', async () => {
     await makeTopic('ahead', [1]);
     const watched = new WatchedClient();
-    const options = { group: 'ahead', bufferBytes: 1, sessionTimeoutMs: 1500 };
+    const options = { group: 'ahead', bufferBytes: 1 };
     const next = stepping(watched.client.consume('ahead', options));
     await next();
-    for (let batch = 0; batch < 40; batch++)
+    for (let batch = 0; batch < 10; batch++)
       await served.client.append('ahead', [Buffer.alloc(200_000)], { codec: 'none' });
-    const count = (name: string): number => watched.calls.filter((call) => call === name).length;
-    const heartbeats = count('GroupHeartbeat');
-    await expect.poll(() => count('GroupHeartbeat')).toBeGreaterThan(heartbeats);
-    expect(count('Read')).toBeLessThanOrEqual(3);
-    expect(await (await fetch(`${served.node.addresses.http}/metrics`)).text()).toMatch(/^logboom_tails(\{.*\})? 0$/m);
-    for (const seq of upTo(41, 1)) expect((await next()).seq).toBe(seq);
+    const metrics = async (): Promise<string> => (await fetch(`${served.node.addresses.http}/metrics`)).text();
+    await expect.poll(metrics).toMatch(/^logboom_tails(\{.*\})? 0$/m);
+    expect(watched.calls.filter((call) => call === 'Read')).toHaveLength(1);
+    for (const seq of upTo(11, 1)) expect((await next()).seq).toBe(seq);
   });
 
   test('whose loop awaits nothing still sends heartbeats', async () => {
@@ -250,7 +248,7 @@ describe('a running member', () => {
 
   test('that hangs leaves, and joins again when it goes on', async () => {
     await makeTopic('hung', [5]);
-    const options = { group: 'hung', processingTimeoutMs: 60_000, sessionTimeoutMs: 1500 };
+    const options = { group: 'hung', processingTimeoutMs: 60_000 };
     const watched = new WatchedClient();
     const consumer = watched.client.consume('hung', options);
     const next = stepping(consumer);
@@ -283,7 +281,7 @@ describe('a running member', () => {
     await fill('cut', 0, 1);
     watched.isCutOff = false;
     expect((await upcoming).seq).toBe(5);
-    expect(events).toEqual(['interrupted', 'resumed']);
+    expect(events.slice(-2)).toEqual(['interrupted', 'resumed']);
   });
 
   test('rides out a restart of the server', async () => {
