@@ -1,0 +1,138 @@
+/** Groups on a real node: rights, names, limits, a full disk, and a restore. */
+import path from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { expect, test } from 'vitest';
+import { loadConfiguration, restoreNode, withRepository } from '../../src/node/index.js';
+import { startSecuredNode } from '../support/secured-node.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { startTestNode } from '../support/test-node.js';
+import { append, callsOf, checkpointsOf, commitAlone, TestMember, type Call } from './support.js';
+
+const reasonOf = (outcome: Promise<unknown>): Promise<string> =>
+  outcome.then(
+    () => 'OK',
+    (error: { reason: string }) => error.reason,
+  );
+
+test('a token sees and changes only what concerns its topics', async () => {
+  const { node } = await startSecuredNode({
+    owner: { token: 'owner', grants: [{ streams: '*', rights: ['read', 'admin'] }] },
+    reader: { token: 'reader', grants: [{ streams: 't', rights: ['read'] }] },
+    admin: { token: 'admin', grants: [{ streams: 't', rights: ['admin'] }] },
+    nobody: { token: 'nobody' },
+  });
+  const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
+  for (const name of ['t', 'secret']) await as('owner')('CreateTopic', { name });
+  const member = new TestMember(as('owner'), 'of-secret', { topics: ['secret'] });
+  await member.beat();
+  await new TestMember(as('reader'), 'of-t').beat();
+  await as('owner')('UpdateGroup', { group: 'g', hold: { topic: 'secret', bytes: 1 } });
+
+  const seen = [
+    await as('reader')('DescribeGroup', { group: 'g' }),
+    await as('reader')('ListGroups', { withLag: true }),
+    await as('reader')('GetCheckpoints', { group: 'g' }),
+  ];
+  expect(seen).toMatchObject([
+    { members: [{ memberId: 'of-t' }], shards: [{ topic: 't' }], holds: [] },
+    { groups: [{ name: 'g', memberCount: 1, topics: ['t'], lagRecords: 0 }] },
+    { checkpoints: [{ topic: 't' }] },
+  ]);
+  expect(JSON.stringify(seen)).not.toContain('secret');
+  expect((await as('nobody')('ListGroups', {})).groups).toEqual([]);
+  for (const method of ['DescribeGroup', 'DeleteGroup'] as const)
+    expect(await reasonOf(as('nobody')(method, { group: 'g' }))).toBe('GROUP_NOT_FOUND');
+
+  const denied = [
+    new TestMember(as('reader'), 'of-secret').beat(),
+    new TestMember(as('reader'), 'of-secret').leave(),
+    new TestMember(as('reader'), 'of-secret').commit(member.shards[0], 0),
+    as('admin')('ResetGroup', { group: 'g', seq: 0 }),
+    as('admin')('DeleteGroup', { group: 'g' }),
+  ];
+  expect(await Promise.all(denied.map(reasonOf))).toEqual(denied.map(() => 'PERMISSION_DENIED'));
+  await commitAlone(as('reader'), 'only-t', {});
+  expect(await reasonOf(as('reader')('DeleteGroup', { group: 'only-t' }))).toBe('PERMISSION_DENIED');
+  expect(await reasonOf(as('admin')('DeleteGroup', { group: 'only-t' }))).toBe('OK');
+});
+
+test('names, pages and refusals; and groups go on while the disk is full', async () => {
+  const first = await startTestNode();
+  const before = callsOf(() => first.node.api);
+  await before('CreateTopic', { name: 't' });
+  await append(before, 't', 2);
+  await first.stop();
+  const { node } = await startTestNode({ directory: first.directory, flags: ['--disk-low-water-mark-bytes=1000TiB'] });
+  const call = callsOf(() => node.api);
+  expect(await reasonOf(append(call, 't', 1))).toBe('DISK_FULL');
+
+  const names = [' a.b "c" ', '__proto__', 'spark-kafka-source-9b1f-driver-0', 'x'.repeat(255), '组 一'];
+  for (const group of names) expect(await commitAlone(call, group, { nextSeq: 2 })).toBe('');
+  const listed: string[] = [];
+  let pageToken = '';
+  do {
+    const page = await call('ListGroups', { topic: 't', pageSize: 2, pageToken });
+    listed.push(...page.groups.map(({ name }) => name));
+    pageToken = page.nextPageToken;
+  } while (pageToken !== '');
+  expect(listed).toEqual(names);
+  for (const group of ['', 'a\nb', 'x'.repeat(256)])
+    expect(await reasonOf(commitAlone(call, group, {}))).toBe('GROUP_NAME_INVALID');
+
+  const refusals = [
+    [{ nextSeq: 3 }, 'SEQ_BEYOND_END'],
+    [{ streamEpoch: 1 }, 'STREAM_EPOCH_MISMATCH'],
+    [{ shard: 1 }, 'STREAM_NOT_FOUND'],
+    [{ shard: 256 }, 'STREAM_NOT_FOUND'],
+    [{ topic: '@groups' }, 'STREAM_NAME_INVALID'],
+    [{ metadata: 'm'.repeat(4097) }, 'CHECKPOINT_TOO_LARGE'],
+  ] as const;
+  for (const [checkpoint, reason] of refusals) expect(await commitAlone(call, 'g', checkpoint)).toBe(reason);
+  expect(await reasonOf(call('DescribeGroup', { group: 'g' }))).toBe('GROUP_NOT_FOUND');
+
+  const commits = [{ checkpoint: { topic: 't', nextSeq: 9 } }];
+  await call('CommitCheckpoints', { group: 'g', commits, allowBeyondEnd: true });
+  expect(await checkpointsOf(call)).toEqual([9]);
+  const member = new TestMember(call, 'a');
+  await member.beat();
+  expect(member.shards).toMatchObject([{ nextSeq: 2 }]);
+});
+
+test('after a restore a checkpoint is at most the fork, and no earlier lease counts', async () => {
+  const directory = await temporaryDirectory();
+  const url = pathToFileURL(path.join(directory, 'snapshots')).href;
+  const first = await startTestNode({ flags: [`--snapshots-repository=${url}`] });
+  const before = callsOf(() => first.node.api);
+  // `t` is in partition 1, and `t#1` in partition 2. One of them shares its snapshot with the groups.
+  const { topic } = await before('CreateTopic', { name: 't', shards: 2 });
+  expect(topic?.shards.map(({ partition }) => partition)).toEqual([1, 2]);
+  for (const stream of ['t', 't#1']) await append(before, stream, 2);
+  await before('CreateSnapshot', { partition: EARLY });
+  for (const stream of ['t', 't#1']) await append(before, stream, 3);
+  const old = new TestMember(before, 'a');
+  await old.beat();
+  const inSnapshot = old.shards;
+  for (const shard of inSnapshot) await old.commit(shard, 4);
+  await before('CreateSnapshot', { partition: LATE });
+  await before('ResetGroup', { group: 'g', seq: 5 });
+  await old.beat();
+  await first.stop();
+
+  const restored = path.join(directory, 'restored');
+  const { signal } = new AbortController();
+  const { configuration } = loadConfiguration({ flags: [`--data-dir=${restored}`, '--wal-segment-bytes=32MiB'] });
+  const options = { sourceClusterId: undefined, joinPlan: undefined, without: [], allowMissing: false, signal };
+  await withRepository(url, { signal, writes: true }, (repository, environment) =>
+    restoreNode(environment, repository, configuration, options),
+  );
+  const { node } = await startTestNode({ directory: restored, flags: [`--snapshots-repository=${url}`] });
+  const call = callsOf(() => node.api);
+  // The positions above the fork now belong to other records.
+  for (const stream of ['t', 't#1']) await append(call, stream, 5);
+  expect(await checkpointsOf(call)).toEqual(EXPECTED);
+  const again = new TestMember(call, 'a');
+  expect(await again.commit(inSnapshot[0], 1)).toBe('MEMBER_FENCED');
+  await again.beat({ owned: old.shards });
+  expect(again.shards.map(({ nextSeq }) => nextSeq)).toEqual(EXPECTED);
+  expect(again.shards[0]?.lease?.generation).toBeGreaterThan(old.shards[0]!.lease!.generation);
+});
