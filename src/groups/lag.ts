@@ -70,7 +70,9 @@ export async function measureLag(
   });
   // A partition that has just failed to answer is not waited for a second time.
   const failures = new Map(
-    [...firstOf].flatMap(([topic, first]) => (isLogboomError(first) ? [[probe.partitionOf(topic), first]] : [])),
+    [...firstOf].flatMap(([topic, first]) =>
+      isLogboomError(first) ? [[probe.partitionOf(topic), first] as const] : [],
+    ),
   );
   const asked = rows.flat().filter(({ stream }) => !failures.has(probe.partitionOf(stream)));
   const questions = asked.map(({ stream, stored }) => {

@@ -51,6 +51,16 @@ const expected: Readonly<
   GetShardPlan: { stream: ['append', 'admin'] },
   // It can delete a shard that a restore has left behind. With `newTopics.right: append`: test/api/agents/access.test.ts.
   SyncShard: { stream: ['admin'] },
+  GroupHeartbeat: { stream: ['read'] },
+  CommitCheckpoints: { stream: ['read'] },
+  GetCheckpoints: { stream: ['read', 'admin'] },
+  UpdateGroup: { stream: ['admin'] },
+  ResetGroup: { stream: ['admin'] },
+  // These four name no topic. What they require on a group's topics is tested in test/groups/node.test.ts.
+  LeaveGroup: 'any token',
+  ListGroups: 'any token',
+  DescribeGroup: 'any token',
+  DeleteGroup: 'any token',
   // What these three show of topics that the token may not read is tested in test/query.
   Query: 'any token',
   TailQuery: 'any token',
@@ -107,6 +117,15 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   TailTopic: (topic) => ({ topic, fromSeq: 0 }),
   GetShardPlan: (name) => ({ name }),
   SyncShard: (name) => ({ name: `${name}#1` }),
+  GroupHeartbeat: (topic) => ({ group: 'members', memberId: 'a', topics: [topic] }),
+  CommitCheckpoints: (topic) => ({ group: 'g', commits: [{ checkpoint: { topic } }] }),
+  GetCheckpoints: (topic) => ({ group: 'g', topics: [topic] }),
+  UpdateGroup: (topic) => ({ group: 'g', hold: { topic, bytes: 1 } }),
+  ResetGroup: (topic) => ({ group: 'g', topic, seq: 0, dryRun: true }),
+  LeaveGroup: () => ({ group: 'none', memberId: 'a' }),
+  ListGroups: () => ({}),
+  DescribeGroup: () => ({ group: 'none' }),
+  DeleteGroup: () => ({ group: 'none' }),
   Query: () => ({ query: '{}' }),
   TailQuery: () => ({ query: '{}' }),
   ListSources: () => ({}),
@@ -192,7 +211,13 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
       // A deletion of another epoch gets as far as the stream, a snapshot as far as the repository, which is none here, and
       // what needs other nodes as far as the metadata, which knows this one alone.
       const alone = ['NODE_NOT_FOUND', 'REPLICATION_FACTOR_TOO_HIGH', 'QUORUM_WOULD_BE_LOST', 'PLACEMENT_INVALID'];
-      const beyond = ['STREAM_EPOCH_MISMATCH', 'REPOSITORY_NOT_CONFIGURED', 'PIPELINE_NOT_FOUND', ...alone];
+      const beyond = [
+        'STREAM_EPOCH_MISMATCH',
+        'REPOSITORY_NOT_CONFIGURED',
+        'PIPELINE_NOT_FOUND',
+        'GROUP_NOT_FOUND',
+        ...alone,
+      ];
       const outcome = beyond.includes(reason) ? 'OK' : reason;
       expect(outcome, `${name} with ${token}`).toBe(isAllowed ? 'OK' : 'PERMISSION_DENIED');
     };

@@ -63,18 +63,23 @@ test('a member that is silent, or keeps a revoked lease, loses it after its sess
 
 test('a new coordinator keeps the leases and the fences, and an idle group writes nothing', () =>
   simulate(async ({ world, call, failOver, router, partition }) => {
-    const [a, b] = ['a', 'b'].map((id) => new TestMember(call, id, { sessionTimeoutMs: 5000 })) as [TestMember, TestMember];
+    const [a, b] = ['a', 'b'].map((id) => new TestMember(call, id, { sessionTimeoutMs: 5000 })) as [
+      TestMember,
+      TestMember,
+    ];
     await a.beat();
     const first = a.shards;
     for (const member of [b, a, a, b]) await member.beat();
     const [ofA, ofB] = [a.shards, b.shards];
     const revision = (): number | undefined =>
-      router().replica(partition as never).machine.streamByName(systemStreams.groups)?.nextSeq;
+      router()
+        .replica(partition as never)
+        .machine.streamByName(systemStreams.groups)?.nextSeq;
     const before = revision();
     await failOver();
     expect(await a.commit(first[1], 0)).toBe('MEMBER_FENCED');
     expect(await b.commit(ofB[0], 0)).toBe('');
-    for (const untilMs = world.nowMs + 8000; world.nowMs < untilMs; )
+    for (const untilMs = world.nowMs + 8000; world.nowMs < untilMs;)
       await Promise.all([a.beat({ waitMs: 1000 }), b.beat({ waitMs: 1000 })]);
     expect([a.shards, b.shards, revision()]).toEqual([ofA, ofB, before]);
 
@@ -128,7 +133,10 @@ test('a reset fences the owner, which goes on from there; no generation repeats 
     const [old] = a.shards;
     await a.commit(old, 4);
     const { resets } = await call('ResetGroup', { group: 'g', end: GroupStart.GROUP_START_NEWEST, dryRun: true });
-    expect(resets).toMatchObject([{ oldNextSeq: 4, newNextSeq: 5 }, { oldNextSeq: 0, newNextSeq: 0 }]);
+    expect(resets).toMatchObject([
+      { oldNextSeq: 4, newNextSeq: 5 },
+      { oldNextSeq: 0, newNextSeq: 0 },
+    ]);
     await expect(call('ResetGroup', { group: 'g', seq: 1 })).rejects.toMatchObject({ reason: 'SEQ_BEYOND_END' });
     expect(await checkpointsOf(call)).toEqual([4, 0]);
 
@@ -139,7 +147,10 @@ test('a reset fences the owner, which goes on from there; no generation repeats 
     expect(await a.commit(old, 5)).toBe('MEMBER_FENCED');
     await world.sleep(5000);
     const described = await call('DescribeGroup', { group: 'g' });
-    expect(described.shards).toMatchObject([{ memberId: 'a', endSeq: 5, lagRecords: 3 }, { lagRecords: 0, lagMs: 0 }]);
+    expect(described.shards).toMatchObject([
+      { memberId: 'a', endSeq: 5, lagRecords: 3 },
+      { lagRecords: 0, lagMs: 0 },
+    ]);
     expect(described.group?.lagMs).toBeGreaterThanOrEqual(5000);
     expect(described.group?.lagMs).toBeLessThan(6000);
 

@@ -62,7 +62,7 @@ test('names, pages and refusals; and groups go on while the disk is full', async
   await before('CreateTopic', { name: 't' });
   await append(before, 't', 2);
   await first.stop();
-  const { node } = await startTestNode({ directory: first.directory, flags: ['--disk-low-water-mark-bytes=1000TiB'] });
+  const { node } = await startTestNode({ directory: first.directory, flags: ['--disk-low-water-mark-bytes=64TiB'] });
   const call = callsOf(() => node.api);
   expect(await reasonOf(append(call, 't', 1))).toBe('DISK_FULL');
 
@@ -103,17 +103,17 @@ test('after a restore a checkpoint is at most the fork, and no earlier lease cou
   const url = pathToFileURL(path.join(directory, 'snapshots')).href;
   const first = await startTestNode({ flags: [`--snapshots-repository=${url}`] });
   const before = callsOf(() => first.node.api);
-  // `t` is in partition 1, and `t#1` in partition 2. One of them shares its snapshot with the groups.
+  // The groups are in partition 1, whose snapshot will be the later one.
   const { topic } = await before('CreateTopic', { name: 't', shards: 2 });
   expect(topic?.shards.map(({ partition }) => partition)).toEqual([1, 2]);
   for (const stream of ['t', 't#1']) await append(before, stream, 2);
-  await before('CreateSnapshot', { partition: EARLY });
+  await before('CreateSnapshot', { partition: 2 });
   for (const stream of ['t', 't#1']) await append(before, stream, 3);
   const old = new TestMember(before, 'a');
   await old.beat();
   const inSnapshot = old.shards;
   for (const shard of inSnapshot) await old.commit(shard, 4);
-  await before('CreateSnapshot', { partition: LATE });
+  await before('CreateSnapshot', { partition: 1 });
   await before('ResetGroup', { group: 'g', seq: 5 });
   await old.beat();
   await first.stop();
@@ -129,10 +129,10 @@ test('after a restore a checkpoint is at most the fork, and no earlier lease cou
   const call = callsOf(() => node.api);
   // The positions above the fork now belong to other records.
   for (const stream of ['t', 't#1']) await append(call, stream, 5);
-  expect(await checkpointsOf(call)).toEqual(EXPECTED);
+  expect(await checkpointsOf(call)).toEqual([4, 2]);
   const again = new TestMember(call, 'a');
   expect(await again.commit(inSnapshot[0], 1)).toBe('MEMBER_FENCED');
   await again.beat({ owned: old.shards });
-  expect(again.shards.map(({ nextSeq }) => nextSeq)).toEqual(EXPECTED);
+  expect(again.shards.map(({ nextSeq }) => nextSeq)).toEqual([4, 2]);
   expect(again.shards[0]?.lease?.generation).toBeGreaterThan(old.shards[0]!.lease!.generation);
 });

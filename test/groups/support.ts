@@ -85,13 +85,12 @@ export interface Simulation {
 /** Three nodes, with the topic `t` of two shards. */
 export async function simulate(work: (simulation: Simulation) => Promise<void>): Promise<void> {
   const world = new World();
-  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10, maintenanceMs: 1000, snapshots: undefined };
+  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10, maintenanceMs: 1000 };
   const cluster = new Cluster({ world, plan, counts: new Counts(), timeLine: new TimeLine(false), mutant: undefined });
   const routerOf = (partition: number): Router =>
     new Router(cluster.leaderOf(partition)!.memberProgram!.member!.partitions, nodeEnvironmentParts.crc32);
   const isServing = (node: Cluster['nodes'][number]): boolean =>
-    node.memberProgram?.server?.health.readiness.healthy === true &&
-    node.memberProgram.member?.view.featureLevel === 2;
+    node.memberProgram?.server?.health.readiness.healthy === true && node.memberProgram.member?.view.featureLevel === 2;
   const run = async (): Promise<void> => {
     for (const node of cluster.nodes) node.start();
     while (!cluster.nodes.every(isServing)) await world.sleep(200);

@@ -64,7 +64,10 @@ test('a hold keeps what is not processed, up to its size, also while the coordin
     const ofShard = router().partitionOf(name);
     if (cluster.leaderOf(ofShard) !== leader) await call('TransferLeadership', { partition: ofShard, node: leader.id });
     await world.sleep(2000);
-    const heal = cluster.network.cut([[leader.id, coordinator.id], [coordinator.id, leader.id]]);
+    const heal = cluster.network.cut([
+      { from: leader.id, to: coordinator.id },
+      { from: coordinator.id, to: leader.id },
+    ]);
     const { api } = leader.memberProgram!.server!;
     await append((method, request) => api.call(method, request, {}), name, 1);
     await world.sleep(15_000);

@@ -48,6 +48,9 @@ test('the table of rights in docs/security.md has every call, with the right tha
 function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'ListStreams' || name === 'ListTopics') return ['any of them', 'any valid token'];
   if (name === 'Query' || name === 'TailQuery' || name === 'ListSources') return ['read'];
+  if (name === 'GroupHeartbeat' || name === 'LeaveGroup' || name === 'CommitCheckpoints') return ['read'];
+  if (name === 'GetCheckpoints' || name === 'ListGroups' || name === 'DescribeGroup') return ['read', 'admin'];
+  if (name === 'UpdateGroup' || name === 'ResetGroup' || name === 'DeleteGroup') return ['admin'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
   if (name === 'ListAgents') return ['cluster: read', 'cluster: pipelines'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;

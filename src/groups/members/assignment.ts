@@ -44,7 +44,9 @@ export function assign(members: readonly AssignedMember[], shards: readonly Assi
     give(lightest, shard.topic, shard.stream);
   }
   while (balance(loads));
-  return new Map(loads.flatMap(({ id, streams }) => [...streams.values()].flat().map((stream) => [stream, id])));
+  return new Map(
+    loads.flatMap(({ id, streams }) => [...streams.values()].flat().map((stream) => [stream, id] as const)),
+  );
 }
 
 function give(load: Load, topic: string, stream: string): void {

@@ -153,7 +153,7 @@ export class Coordinator {
   }
 
   /** About once a second. Without members it sends no message. */
-  async tick(): Promise<GroupsState> {
+  async tick(): Promise<void> {
     const { environment, table } = this.#parts;
     const state = this.#hasAdopted ? this.#adopted(await table.readApplied()) : await this.#firstState();
     const nowMs = environment.clock.monotonicMs();
@@ -169,7 +169,6 @@ export class Coordinator {
       if (running.isDue || group.hasLeaseToPass(state, nowMs)) this.#inBackground(this.#rebalance(running));
       for (const topic of group.topics) this.#watch(topic);
     }
-    return state;
   }
 
   /** A cluster that has never had a group does not confirm its leader for them. */
@@ -205,7 +204,12 @@ export class Coordinator {
       requireRoom('membersOfGroup', this.membersOf(name).length, 1);
     }
     const isSame = known !== undefined && isDeepStrictEqual(known.topics, topics);
-    if (!isSame) requireRoomFor(state.entries, name, topics, 0);
+    if (!isSame) {
+      const { entries } = state;
+      const added = topics.filter((topic) => !entries.group(name).subscribed.has(topic));
+      requireRoomFor(entries, name, topics, 0);
+      requireRoom('subscriptions', entries.counts.subscribed, added.length);
+    }
     const running = this.#running.get(name) ?? this.#start(name);
     const member = known ?? running.group.add(id, timeoutMs, 0);
     const heard = { heardMs: clock.monotonicMs(), heardUnixMs: Math.floor(clock.wallMs()) };

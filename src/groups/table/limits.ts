@@ -8,6 +8,8 @@ export const groupLimits = {
   checkpoints: 100_000,
   /** Of all checkpoints. */
   metadataBytes: 32 * 1024 * 1024,
+  /** Pairs of a group and a topic that its native members have subscribed to, whether the topic exists or not. */
+  subscriptions: 100_000,
   holds: 1000,
   /** Native ones, of all groups. */
   members: 10_000,
@@ -19,6 +21,7 @@ const limitNames: Readonly<Record<keyof typeof groupLimits, string>> = {
   groups: 'consumer groups',
   checkpoints: 'checkpoints of consumer groups',
   metadataBytes: 'bytes of metadata in checkpoints',
+  subscriptions: 'subscriptions of groups to topics',
   holds: 'retention holds',
   members: 'members of consumer groups',
   membersOfGroup: 'members of one group',
