@@ -56,14 +56,20 @@ test('a token sees and changes only what concerns its topics', async () => {
   expect(await reasonOf(as('admin')('DeleteGroup', { group: 'only-t' }))).toBe('OK');
 });
 
-test('names, pages and refusals; and groups go on while the disk is full', async () => {
+test('metrics, names, pages and refusals; and groups go on while the disk is full', async () => {
   const first = await startTestNode();
   const before = callsOf(() => first.node.api);
   await before('CreateTopic', { name: 't' });
   await append(before, 't', 2);
+  await commitAlone(before, ' a.b "c" ', { nextSeq: 1 });
   await first.stop();
-  const { node } = await startTestNode({ directory: first.directory, flags: ['--disk-low-water-mark-bytes=64TiB'] });
+  const { node, metrics } = await startTestNode({
+    directory: first.directory,
+    flags: ['--disk-low-water-mark-bytes=64TiB'],
+  });
   const call = callsOf(() => node.api);
+  const lag = /^logboom_group_lag_records\{group=" a\.b \\"c\\" ",topic="t"\} 1$/m;
+  await expect.poll(metrics, { timeout: 20_000 }).toMatch(lag);
   expect(await reasonOf(append(call, 't', 1))).toBe('DISK_FULL');
 
   const names = [' a.b "c" ', '__proto__', 'spark-kafka-source-9b1f-driver-0', 'x'.repeat(255), '组 一'];
@@ -120,7 +126,9 @@ test('after a restore a checkpoint is at most the fork, and no earlier lease cou
 
   const restored = path.join(directory, 'restored');
   const { signal } = new AbortController();
-  const { configuration } = loadConfiguration({ flags: [`--data-dir=${restored}`, '--wal-segment-bytes=32MiB'] });
+  const { configuration } = loadConfiguration({
+    flags: [`--data-dir=${restored}`, '--partitions=2', '--wal-segment-bytes=32MiB'],
+  });
   const options = { sourceClusterId: undefined, joinPlan: undefined, without: [], allowMissing: false, signal };
   await withRepository(url, { signal, writes: true }, (repository, environment) =>
     restoreNode(environment, repository, configuration, options),
