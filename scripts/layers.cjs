@@ -137,7 +137,7 @@ const rooms = {
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
   transport: ['common', 'http2'],
   proto: ['generated'],
-  client: ['common', 'wire', 'routing', 'read', 'search', 'admin', 'append'],
+  client: ['common', 'wire', 'routing', 'read', 'search', 'admin', 'append', 'consume'],
   tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],

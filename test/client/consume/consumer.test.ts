@@ -1,10 +1,13 @@
 /** Consumers against a node in this process. */
+import { Metadata } from '@grpc/grpc-js';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { LogboomError } from '../../../src/base/errors.js';
 import { shardName } from '../../../src/base/shards.js';
 import { nodePorts } from '../../../src/client/common/ports.js';
 import type { ClientPorts } from '../../../src/client/common/ports.js';
 import { LogboomClient } from '../../../src/client/index.js';
 import type { Consumer, LogRecord, RecordLoss } from '../../../src/client/index.js';
+import { encodeStatus, statusTrailer } from '../../../src/proto/status.js';
 import { ServedCommands } from '../../cli/served-commands.js';
 
 const served = new ServedCommands(['--partitions=2', '--retention-check-interval-ms=100']);
@@ -58,6 +61,8 @@ class WatchedClient {
   readonly client: LogboomClient;
   isCutOff = false;
   leapMs = 0;
+  /** The answer to the next Read. */
+  refusal: LogboomError | undefined;
 
   constructor() {
     const makeGrpcClient: ClientPorts['makeGrpcClient'] = (...args) => {
@@ -65,8 +70,9 @@ class WatchedClient {
       const request = channel.makeUnaryRequest.bind(channel) as (...args: unknown[]) => unknown;
       const makeUnaryRequest = (path: string, ...rest: unknown[]): unknown => {
         this.calls.push(path.slice(path.lastIndexOf('/') + 1));
-        if (!this.isCutOff || !path.includes('GroupService')) return request(path, ...rest);
-        setImmediate(rest.at(-1) as (error: object) => void, { code: 14, details: 'cut off' });
+        const failure = this.#failureOf(path);
+        if (failure === undefined) return request(path, ...rest);
+        setImmediate(rest.at(-1) as (error: object) => void, failure);
         return { cancel: () => {} };
       };
       return Object.assign(channel, { makeUnaryRequest });
@@ -75,6 +81,16 @@ class WatchedClient {
     const options = { address: served.node.addresses.grpc, retry: { attemptsMax: 1 } };
     this.client = new LogboomClient(options, { ...nodePorts, makeGrpcClient, clock });
     onTestFinished(() => this.client.close());
+  }
+
+  #failureOf(path: string): object | undefined {
+    const { refusal } = this;
+    if (this.isCutOff && path.includes('GroupService')) return { code: 14, details: 'cut off' };
+    if (refusal === undefined || !path.endsWith('/Read')) return undefined;
+    this.refusal = undefined;
+    const metadata = new Metadata();
+    metadata.set(statusTrailer, encodeStatus(refusal));
+    return { code: refusal.status, details: refusal.message, metadata };
   }
 }
 
@@ -219,6 +235,26 @@ describe('a running member', () => {
     await expect.poll(() => consumer.shards).not.toContainEqual(first);
     await expect(next()).rejects.toMatchObject({ reason: 'STREAM_EPOCH_MISMATCH' });
     expect(seqsOf(await all(served.client.consume('again', { group: 'again', untilEnd: true })))).toEqual(upTo(3));
+  });
+
+  test.each([
+    [2, 2],
+    [1, 'STREAM_EPOCH_MISMATCH'],
+  ])('at seq 2 meets a restore that kept %i records: %s', async (kept, expected) => {
+    const group = `restored-${kept}`;
+    await makeTopic(group, [3]);
+    await served.client.groups.reset(group, { topic: group, to: { seq: 2 } });
+    const watched = new WatchedClient();
+    const facts = { stream_epoch: (await served.client.streams.get(group)).epoch, fork_seq: kept };
+    watched.refusal = new LogboomError('STREAM_EPOCH_MISMATCH', 'Restored.', { facts });
+    const next = stepping(watched.client.consume(group, { group }));
+    expect(
+      await next().then(
+        ({ seq }) => seq,
+        ({ reason }: LogboomError) => reason,
+      ),
+    ).toBe(expected);
+    expect(watched.refusal).toBeUndefined();
   });
 
   test('reads ahead no further than its buffer, and misses nothing when it goes on', async () => {
