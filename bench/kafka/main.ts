@@ -1,0 +1,151 @@
+/** Produce and Fetch beside Kafka: three nodes each, the same Java client, and records of 1 KiB of log text. */
+import { spawn } from 'node:child_process';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import { setTimeout as delay } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { freePorts } from '../../test/integration/support/free-ports.js';
+import { directories } from '../peers/install/directories.js';
+import { ensureInstalled } from '../peers/install/install.js';
+import { endOf, killAll, Servers, watchOver } from '../peers/servers.js';
+import { kafkas } from '../peers/systems/kafka/system.js';
+import { logboom } from '../peers/systems/logboom/system.js';
+import { readText } from '../support/payloads.js';
+import { cpuSecondsOf } from '../support/proc.js';
+import { spreadOf } from '../support/statistics.js';
+import { measureTranscoding } from './transcoding.js';
+import type { System } from '../peers/systems/system.js';
+
+const usage = `usage: npm run bench:kafka -- [--records N] [--rounds N] [--codec none|gzip|snappy|lz4|zstd]... [--batch-bytes N]
+         [--system logboom|kafka]... [--transcoding] [--directory DIR] [--profile DIR]
+Needs Java 17 and Maven. --transcoding measures only that, in this process. Data goes under DIR; Logboom's profiles to --profile.`;
+
+const { values } = parseArgs({
+  options: {
+    records: { type: 'string', default: '300000' },
+    rounds: { type: 'string', default: '3' },
+    codec: { type: 'string', multiple: true, default: ['none', 'lz4'] },
+    'batch-bytes': { type: 'string', default: String(256 * 1024) },
+    system: { type: 'string', multiple: true, default: ['logboom', 'kafka'] },
+    transcoding: { type: 'boolean' },
+    directory: { type: 'string', default: tmpdir() },
+    profile: { type: 'string' },
+  },
+});
+const [records, rounds] = [Number(values.records), Number(values.rounds)];
+const partitions = 6;
+const floor = 1 / 3;
+
+const logboomForKafka: System = {
+  ...logboom,
+  async layOut(settings) {
+    const firstPort = await freePorts(3);
+    const { nodes } = await logboom.layOut(settings);
+    const profile =
+      values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${path.resolve(values.profile)}`];
+    return {
+      endpoints: nodes.map((_, index) => `127.0.0.1:${firstPort + index}`),
+      nodes: nodes.map((node, index) => ({
+        ...node,
+        args: [...profile, ...node.args, '--kafka-enabled', `--kafka-port=${firstPort + index}`],
+      })),
+    };
+  },
+};
+
+/** By workload, the median of its rounds in MB/s. */
+async function measure(system: System, parent: string, textFile: string): Promise<Map<string, number>> {
+  const servers = await Servers.start(system, parent, partitions);
+  const java = [
+    '-Xmx512m',
+    '-Dorg.slf4j.simpleLogger.defaultLogLevel=error',
+    '-cp',
+    path.join(directories.kafka, 'libs', '*'),
+  ];
+  const args = [path.join(import.meta.dirname, 'Load.java'), servers.endpoints.join(), textFile, String(partitions)];
+  const load = spawn('java', [...java, ...args], { stdio: ['pipe', 'pipe', 'inherit'] });
+  watchOver(load);
+  const answers = createInterface(load.stdout)[Symbol.asyncIterator]();
+  const cpuSeconds = (): number => servers.pids.reduce((sum, pid) => sum + cpuSecondsOf(pid), 0);
+  const run = async (command: string): Promise<{ rate: number; perCpuSecond: number }> => {
+    const cpuBefore = cpuSeconds();
+    load.stdin.write(`${command}\n`);
+    const answer = await answers.next();
+    if (answer.done) throw new Error(`the client failed at "${command}"\n${servers.logs()}`);
+    const [count = 0, nanos = 0] = answer.value.split(' ').map(Number);
+    const megabytes = (count * 1024) / 1e6;
+    return { rate: megabytes / (nanos / 1e9), perCpuSecond: megabytes / (cpuSeconds() - cpuBefore) };
+  };
+  try {
+    const medians = new Map<string, number>();
+    for (const codec of values.codec) {
+      const results: Record<'produce' | 'fetch', Awaited<ReturnType<typeof run>>[]> = { produce: [], fetch: [] };
+      // Round 0 warms up the servers and the client.
+      for (let round = 0; round <= rounds; round += 1) {
+        const topic = `${codec}-${round}`;
+        await run(`create ${topic}`);
+        results.produce.push(await run(`produce ${topic} ${records} ${codec} ${values['batch-bytes']}`));
+        results.fetch.push(await run(`fetch ${topic} ${records}`));
+      }
+      for (const [workload, all] of Object.entries(results)) {
+        const { min, median, max } = spreadOf(all.slice(1).map(({ rate }) => rate));
+        const perCpuSecond = spreadOf(all.slice(1).map((each) => each.perCpuSecond)).median;
+        const name = `${workload}, ${codec}`;
+        medians.set(name, median);
+        console.log(
+          `${system.title.padEnd(8)} ${name.padEnd(16)} ${median.toFixed(1)} MB/s (${min.toFixed(1)} to ${max.toFixed(1)}), ` +
+            `${perCpuSecond.toFixed(1)} MB a CPU second of the servers`,
+        );
+      }
+    }
+    return medians;
+  } finally {
+    load.stdin.end();
+    await endOf(load);
+    if (values.profile !== undefined && system === logboomForKafka) await stopGently(servers.pids);
+    await servers.stop();
+  }
+}
+
+/** A profile is written only when its process ends by itself. */
+async function stopGently(pids: readonly number[]): Promise<void> {
+  for (const pid of pids) process.kill(pid, 'SIGTERM');
+  while (pids.some((pid) => existsSync(`/proc/${pid}`))) await delay(100);
+}
+
+async function compare(systems: readonly System[], text: Buffer): Promise<void> {
+  const missing = await ensureInstalled('kafka', console.log);
+  if (missing !== undefined) throw new Error(`Kafka cannot be installed: ${missing}`);
+  const parent = mkdtempSync(path.join(values.directory, 'logboom-bench-kafka-'));
+  process.on('exit', () => {
+    void killAll();
+    rmSync(parent, { recursive: true, force: true, maxRetries: 10 });
+  });
+  for (const signal of ['SIGINT', 'SIGTERM'] as const)
+    process.on(signal, () => void killAll().then(() => process.exit(1)));
+  const textFile = path.join(parent, 'text');
+  writeFileSync(textFile, text);
+  const rates = new Map<string, Map<string, number>>();
+  for (const system of systems) rates.set(system.name, await measure(system, parent, textFile));
+  for (const [name, theirs] of rates.get('kafka') ?? []) {
+    const ours = rates.get('logboom')?.get(name);
+    if (ours === undefined) continue;
+    const isBelow = ours / theirs < floor;
+    console.log(
+      `ratio    ${name.padEnd(16)} ${(ours / theirs).toFixed(2)}${isBelow ? ', below the floor of a third' : ''}`,
+    );
+    if (isBelow) process.exitCode = 1;
+  }
+}
+
+const systems = [logboomForKafka, kafkas[0] as System].filter(({ name }) => values.system.includes(name));
+if (!(records >= 1 && rounds >= 1) || systems.length !== values.system.length) {
+  console.error(usage);
+  process.exit(2);
+}
+const text = readText();
+console.log(`records of 1 KiB, cut from ${text.source}`);
+if (values.transcoding) measureTranscoding(text.bytes, Number(values['batch-bytes']));
+else await compare(systems, text.bytes);
