@@ -19,7 +19,7 @@ test('a fetch begins at any offset, in every version, with labels and attributes
   const { node, connect, append } = await startKafkaNode();
   await node.api.call('CreateTopic', { name: 'web' }, {});
   const client = await connect();
-  const native = new LogboomClient({ endpoints: [node.addresses.grpc] });
+  const native = new LogboomClient({ address: node.addresses.grpc });
   onTestFinished(() => native.close());
   await produce(client, 'web', textBatch(['0', '1', '2']));
   const { appendTimeUnixMs } = await append('web', ['3', '4']);

@@ -44,7 +44,7 @@ test('records are stored in the order of pipelined requests, for all acks, and o
   leaving.socket.end();
   await expect.poll(async () => (await listOffset(client, 'web', -1, 1)).offset).toBe(1);
 
-  const native = new LogboomClient({ endpoints: [node.addresses.grpc] });
+  const native = new LogboomClient({ address: node.addresses.grpc });
   onTestFinished(() => native.close());
   const [read] = (await native.readPage('web#1')).records;
   expect(read).toMatchObject({ text: 'paid', timestampNanos: record.timestamp * 1_000_000n });
@@ -108,7 +108,7 @@ test('an idempotent producer has each batch stored once, also after a restart of
   expect(await sendAll()).toEqual(sequences);
   await first.stop();
 
-  const second = await startKafkaNode([`--data-dir=${first.directory}`]);
+  const second = await startKafkaNode([], first.directory);
   client = await second.connect();
   expect((await client.call(initProducerIdApi, {})).producerId).not.toBe(id);
   expect(await sendAll()).toEqual(sequences);

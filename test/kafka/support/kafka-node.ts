@@ -10,8 +10,8 @@ export interface KafkaNode extends TestNode {
   readonly connect: (token?: string) => Promise<KafkaClient>;
 }
 
-export async function startKafkaNode(flags: readonly string[] = []): Promise<KafkaNode> {
-  return withKafka(await startTestNode({ flags: ['--kafka-enabled', ...flags] }));
+export async function startKafkaNode(flags: readonly string[] = [], directory?: string): Promise<KafkaNode> {
+  return withKafka(await startTestNode({ flags: ['--kafka-enabled', ...flags], ...(directory && { directory }) }));
 }
 
 export async function startSecuredKafkaNode(
