@@ -99,6 +99,24 @@ test('limits on bytes lose no record and starve no partition, and the first batc
   );
 });
 
+test('consumers that do not read their answers leave memory for the others', async () => {
+  const { node, connect, metrics } = await startKafkaNode(['--read-in-flight-bytes=32MiB']);
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const client = await connect();
+  const batch = textBatch(lines(0, 200), { compression: 'lz4' });
+  await Promise.all(Array.from({ length: 45 }, () => produce(client, 'web', batch)));
+  const request = { topics: [{ topic: 'web', partitions: [{ partitionMaxBytes: 2 ** 26 }] }] };
+  const recordsRead = async (): Promise<number> =>
+    Number(/^logboom_read_records_total (\d+)/m.exec(await metrics())?.[1] ?? 0);
+  for (let count = 0; count < 4; count += 1) {
+    const [busy, before] = [await connect(), await recordsRead()];
+    busy.socket.pause();
+    for (let fetches = 0; fetches < 4; fetches += 1) busy.send(fetchApi, request);
+    await expect.poll(recordsRead).toBeGreaterThan(before);
+  }
+  expect((await fetchOne(client, 'web', 0)).values.slice(0, 200)).toEqual(lines(0, 200));
+});
+
 test('a long poll ends with enough records, its time, a deletion or the node, and leaves no tail behind', async () => {
   const started = await startKafkaNode(['--read-tails=40']);
   const { node, connect } = started;

@@ -46,7 +46,7 @@ test('records are stored in the order of pipelined requests, for all acks, and o
 
   const native = new LogboomClient({ address: node.addresses.grpc });
   onTestFinished(() => native.close());
-  const [read] = (await native.readPage('web#1')).records;
+  const [read] = await native.readPage('web#1');
   expect(read).toMatchObject({ text: 'paid', timestampNanos: record.timestamp * 1_000_000n });
   expect(read?.attributes).toEqual([
     { key: 'kafka.key', value: 'order-7' },

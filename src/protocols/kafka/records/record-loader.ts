@@ -13,6 +13,8 @@ import type { Page } from './watches.js';
 const mib = 2 ** 20;
 /** Clients allow 50 MiB. A smaller answer costs them another round trip, and keeps a worker from other requests for less long. */
 const answerBytesMax = 8 * mib;
+/** What a socket's buffers take at once. */
+const answerBytesMin = mib / 4;
 /** A stored batch that is larger than its page is cut on the main thread. */
 const pageBytesMin = mib;
 const pageRecordsMax = 10_000;
@@ -44,7 +46,7 @@ export class RecordLoader {
     if (ready.length === 0) return;
     // Not every client rotates its partitions, and the first ones would take the whole answer every time.
     ready.push(...ready.splice(0, nextInteger(this.#parts.environment.random, ready.length)));
-    const bytesMax = Math.max(1, Math.min(requestBytesMax, answerBytesMax));
+    const bytesMax = Math.max(1, Math.min(requestBytesMax, this.#answerBytesMax()));
     const expectedBytes = ready.reduce((sum, wanted) => sum + this.#expectedBytes(wanted), 0);
     const { signal } = call.context;
     try {
@@ -59,6 +61,12 @@ export class RecordLoader {
     } catch (error) {
       for (const wanted of ready) fail(wanted, error);
     }
+  }
+
+  /** A consumer reads its socket only when it polls. Answers shrink as memory fills, so that a few busy ones do not hold all of it. */
+  #answerBytesMax(): number {
+    const free = this.#parts.configuration.read.inFlightBytes / 2 - this.#loading.used - this.#sending.used;
+    return Math.min(answerBytesMax, Math.max(answerBytesMin, Math.floor(free / 4)));
   }
 
   async #readAll(ready: readonly Wanted[], bytesMax: number, call: KafkaCall): Promise<Loaded[]> {
