@@ -43,6 +43,7 @@ const onlyInSoak = [
   'test/integration/cluster/cluster-formation.long.test.ts',
   'test/integration/cluster/cluster-local.long.test.ts',
   'test/integration/cluster/groups.long.test.ts',
+  'test/integration/cluster/kafka-groups.long.test.ts',
   'test/integration/cluster/rolling-restart.long.test.ts',
   'test/integration/cluster/rolling-upgrade.long.test.ts',
   'test/integration/cluster/search-index.long.test.ts',
