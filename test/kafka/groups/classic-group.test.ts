@@ -284,13 +284,16 @@ describe('limits', () => {
     expect([late.outcome, rig.usage.members]).toEqual(['unknownMemberId', 1]);
   });
 
-  test.each([{ members: 2 }, { bytes: 40 }])('a join beyond %j of all groups disturbs nobody', async (limits) => {
-    const rig = new GroupRig(limits);
-    await rig.stable();
-    const join = rig.join({ metadata: 'x'.repeat(20) });
-    await rig.clock.advance(0);
-    expect([join.outcome, rig.group.state, rig.usage.members]).toEqual(['groupMaxSizeReached', 'Stable', 2]);
-  });
+  test.each([{ members: 2 }, { bytes: 34 }, { topicsPerGroup: 1 }])(
+    'a join beyond %j disturbs nobody',
+    async (limits) => {
+      const rig = new GroupRig(limits);
+      await rig.stable();
+      const join = rig.join({ metadata: 'x'.repeat(20), topics: ['db'] });
+      await rig.clock.advance(0);
+      expect([join.outcome, rig.group.state, rig.usage.members]).toEqual(['groupMaxSizeReached', 'Stable', 2]);
+    },
+  );
 
   test.each([
     [{ memberBytes: 9 }, 'invalidRequest'],

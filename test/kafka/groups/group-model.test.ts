@@ -178,5 +178,5 @@ test.each(seeds)('a generation has one assignment, and the group settles after t
 
   for (const consumer of running) consumer.stop(random.below(2) === 0);
   await run(sessionTimeoutMs + stepMs);
-  expect([rig.group.isUnused, rig.usage.members, rig.usage.bytes]).toEqual([true, 0, 0]);
+  expect([rig.group.isUnused, rig.usage.members, rig.usage.bytes, [...rig.group.topics]]).toEqual([true, 0, 0, []]);
 });

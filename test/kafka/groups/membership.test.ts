@@ -127,7 +127,10 @@ test('joins beyond the limits are refused; one that waits ends with its connecti
     [{ protocols: [] }, ErrorCode.inconsistentGroupProtocol],
     [protocol(Buffer.from('00007fffffff', 'hex')), ErrorCode.inconsistentGroupProtocol],
     [protocol(Buffer.alloc(256 * 1024)), ErrorCode.invalidRequest],
-    [protocol(encodeSubscription(Array.from({ length: 1001 }, (_, index) => `t${index}`))), ErrorCode.invalidRequest],
+    [
+      protocol(encodeSubscription(Array.from({ length: 1001 }, (_, index) => `t${index}`))),
+      ErrorCode.groupMaxSizeReached,
+    ],
   ];
   for (const [change, errorCode] of refusals) {
     expect(await client.call(joinGroup, { ...joinRequest('g'), ...change })).toMatchObject({

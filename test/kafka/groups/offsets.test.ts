@@ -39,7 +39,6 @@ test('offsets from outside a group are its checkpoints, with their metadata, in 
 test('each offset is refused by itself, and those of a deleted topic are gone', async () => {
   const { node, connect, append } = await startKafkaNode();
   await node.api.call('CreateTopic', { name: 'web' }, {});
-  await append('web', ['a', 'b']);
   const client = await connect();
   const codes = await commit(client, { groupId: 'g' }, [
     ['web', -1, 0],
@@ -47,6 +46,7 @@ test('each offset is refused by itself, and those of a deleted topic are gone', 
     ['web', 0, 1, 'x'.repeat(4097)],
     ['web', 1, 0],
     ['missing', 0, 0],
+    // Beyond the end, which Kafka accepts.
     ['web', 0, 2],
   ]);
   const unknown = ErrorCode.unknownTopicOrPartition;

@@ -66,8 +66,8 @@ async function describe(
   const classic = await coordinator.withGroup(name, [], context, describeClassic);
   if (classic.groupState !== 'Empty') return classic;
   try {
-    const { members, shards } = await api.call('DescribeGroup', { group: name }, coordinator.bounded(context));
-    if (members.length === 0) return classic;
+    const { group, members, shards } = await api.call('DescribeGroup', { group: name }, coordinator.bounded(context));
+    if (group?.protocol !== GroupProtocol.GROUP_PROTOCOL_NATIVE) return classic;
     return {
       groupState: 'Stable',
       protocolType: consumerProtocolType,

@@ -56,6 +56,8 @@ export class ClassicGroup {
   #protocolName = '';
   #leader: Member | undefined;
   readonly #members = new Map<string, Member>();
+  /** How many members subscribe to each. */
+  readonly #topics = new Map<string, number>();
   /** Member ids that were handed out and are not used yet. */
   readonly #promisedIds = new Map<string, Timer>();
   /** Ends the wait for the members that are awaited. */
@@ -83,13 +85,18 @@ export class ClassicGroup {
     return [...this.#members.values()];
   }
 
+  /** Of all members. */
+  get topics(): Iterable<string> {
+    return this.#topics.keys();
+  }
+
   get isUnused(): boolean {
     return this.#members.size === 0 && this.#promisedIds.size === 0 && this.#storing === undefined;
   }
 
   /** An id to join with. A client that repeats its join then replaces its member, and does not add another. */
   promiseMemberId(profile: Profile): string {
-    this.#requireCommonProtocol(profile, undefined);
+    this.#requireFit(profile, undefined);
     this.#reserveMember(0);
     const memberId = this.#parts.newMemberId(profile.clientId);
     const expiry = this.#parts.clock.setTimer(profile.sessionTimeoutMs, () => this.#withdrawId(memberId));
@@ -102,11 +109,13 @@ export class ClassicGroup {
     const { memberId, instanceId, profile } = join;
     const isPromised = instanceId === null && this.#promisedIds.has(memberId);
     const known = memberId === '' || isPromised ? this.#staticMember(instanceId) : this.#identify(join);
-    this.#requireCommonProtocol(profile, known);
+    this.#requireFit(profile, known);
     const member = known ?? this.#add(join);
     const previous = member.profile;
     this.#parts.usage.add(0, metadataBytes(profile) - metadataBytes(previous));
     member.profile = profile;
+    if (known !== undefined) this.#countTopics(previous, -1);
+    this.#countTopics(profile, 1);
     this.#beginGeneration = join.beginGeneration;
 
     if (known !== undefined && memberId === '') {
@@ -189,9 +198,19 @@ export class ClassicGroup {
     return selectProtocol(this.members.map(({ profile }) => profile));
   }
 
-  #requireCommonProtocol(profile: Profile, replaced: Member | undefined): void {
+  #requireFit(profile: Profile, replaced: Member | undefined): void {
     const others = this.members.filter((member) => member !== replaced).map((member) => member.profile);
     if (selectProtocol([profile, ...others]) === undefined) throw new Refusal('inconsistentGroupProtocol');
+    const added = profile.topics.filter((topic) => !this.#topics.has(topic));
+    if (this.#topics.size + added.length > this.#parts.limits.topicsPerGroup) throw new Refusal('groupMaxSizeReached');
+  }
+
+  #countTopics({ topics }: Profile, change: 1 | -1): void {
+    for (const topic of topics) {
+      const count = (this.#topics.get(topic) ?? 0) + change;
+      if (count === 0) this.#topics.delete(topic);
+      else this.#topics.set(topic, count);
+    }
   }
 
   #reserveMember(bytes: number): void {
@@ -245,6 +264,7 @@ export class ClassicGroup {
     this.#refuseWaiting(member, error);
     member.session?.cancel();
     this.#members.delete(member.memberId);
+    this.#countTopics(member.profile, -1);
     this.#parts.usage.add(-1, -metadataBytes(member.profile) - member.assignment.length);
   }
 

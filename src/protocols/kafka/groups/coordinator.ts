@@ -116,8 +116,8 @@ export class Coordinator implements ExternalMembership {
     if (!this.isActive) throw new Refusal('notCoordinator');
   }
 
-  #topicsOf(name: string): string[] {
-    return this.#groups.get(name)?.members.flatMap(({ profile }) => profile.topics) ?? [];
+  #topicsOf(name: string): Iterable<string> {
+    return this.#groups.get(name)?.topics ?? [];
   }
 
   #create(name: string): ClassicGroup {

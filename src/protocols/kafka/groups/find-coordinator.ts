@@ -1,5 +1,6 @@
 /** FindCoordinator. One node coordinates all groups, so the answer does not depend on the group and tells nothing of it. */
 import { LogboomError } from '../../../base/errors.js';
+import { requireFeatureLevel, secondFeatureLevel } from '../../../base/feature-level.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Broker, Handler, KafkaParts } from '../wire/handler.js';
@@ -29,6 +30,7 @@ export function findCoordinatorHandler(parts: KafkaParts): Handler {
       return { errorCode: ErrorCode.invalidRequest, errorMessage: 'Logboom coordinates only consumer groups' };
     }
     try {
+      requireFeatureLevel('a consumer group', secondFeatureLevel, parts.featureLevel());
       const { id, host, port } = await findBroker(parts, context.signal);
       return { nodeId: id, host, port };
     } catch (error) {

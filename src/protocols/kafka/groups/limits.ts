@@ -13,7 +13,7 @@ export interface GroupLimits {
   /** Of all groups. It also limits the groups in memory, for each has a member. */
   readonly members: number;
   readonly protocolsPerMember: number;
-  readonly topicsPerMember: number;
+  readonly topicsPerGroup: number;
   /** Of an instance id and a protocol's name, in characters. A client id is cut to it. */
   readonly nameLength: number;
   /** Of the metadata of a member's protocols together, and of its assignment. */
@@ -30,7 +30,7 @@ export const groupLimits: GroupLimits = {
   membersPerGroup: 1000,
   members: 10_000,
   protocolsPerMember: 16,
-  topicsPerMember: 1000,
+  topicsPerGroup: 1000,
   nameLength: 255,
   memberBytes: 256 * 1024,
   bytes: 64 * 1024 * 1024,

@@ -59,7 +59,7 @@ function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profi
     if (subscribed === undefined) throw new Refusal('inconsistentGroupProtocol');
     for (const topic of subscribed) topics.add(topic);
   }
-  if (topics.size > limits.topicsPerMember) throw new Refusal('invalidRequest');
+  if (topics.size > limits.topicsPerGroup) throw new Refusal('groupMaxSizeReached');
   return {
     clientId: call.clientId.slice(0, limits.nameLength),
     clientHost: call.host,

@@ -1,8 +1,8 @@
 /** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
 import type { Api, RequestContext } from '../../../api/api.js';
-import { isLogboomError, LogboomError } from '../../../base/errors.js';
+import { LogboomError } from '../../../base/errors.js';
 import type { Reason } from '../../../base/errors.js';
-import { shardName, topicShardsMax } from '../../../base/shards.js';
+import { topicShardsMax } from '../../../base/shards.js';
 import type { CommitResult, GroupCheckpoint } from '../../../proto/generated/logboom/v1/groups.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
@@ -31,9 +31,7 @@ const commitCodes = {
 };
 
 function codeOfResult({ reason, message }: CommitResult): ErrorCode {
-  if (reason === '') return ErrorCode.none;
-  const codes = { ...commitCodes, PERMISSION_DENIED: ErrorCode.topicAuthorizationFailed };
-  return groupErrorCode(new LogboomError(reason as Reason, message), codes);
+  return reason === '' ? ErrorCode.none : groupErrorCode(new LogboomError(reason as Reason, message), commitCodes);
 }
 
 /** For numbers that no checkpoint can hold. */
@@ -88,7 +86,7 @@ async function store(
   // A consumer that chooses its partitions itself, as Flink does, has no generation. Any node takes its commits.
   if (generationId < 0) {
     const commits = checkpoints.map((checkpoint) => ({ checkpoint }));
-    return (await api.call('CommitCheckpoints', { group: groupId, commits }, context)).results;
+    return (await api.call('CommitCheckpoints', { group: groupId, commits, allowBeyondEnd: true }, context)).results;
   }
   return await coordinator.withGroup(groupId, [], context, (group) => {
     group.admitCommit(senderOf(request));
@@ -107,12 +105,9 @@ async function fetchOffsets(
   try {
     const topics = [...(asked?.keys() ?? [])];
     const { checkpoints } = await api.call('GetCheckpoints', { group: request.groupId, topics }, context);
-    const found = new Map<string, Map<number, GroupCheckpoint>>();
-    const wanted = checkpoints.filter(({ topic, shard }) => asked === undefined || asked.get(topic)?.has(shard));
-    for (const [topic, stored] of byTopic(wanted)) {
-      const valid = (await Promise.all(stored.map((checkpoint) => inPresentEpoch(api, checkpoint, context)))).flat();
-      if (valid.length > 0) found.set(topic, new Map(valid.map((checkpoint) => [checkpoint.shard, checkpoint])));
-    }
+    const found = new Map(
+      byTopic(checkpoints).map(([topic, own]) => [topic, new Map(own.map((each) => [each.shard, each]))]),
+    );
     return {
       topics: [...(asked ?? found)].map(([name, shards]) => ({
         name,
@@ -143,28 +138,4 @@ function distinctShards(topics: NonNullable<RequestOf<typeof offsetFetch>['topic
     shards.set(name, own);
   }
   return shards;
-}
-
-/**
- * Kafka's consumers know no stream epochs. So a checkpoint of a deleted topic is none, as in Kafka, and one beyond the snapshot
- * that its shard was restored from goes back to the end of that snapshot.
- */
-async function inPresentEpoch(
-  api: Api,
-  checkpoint: GroupCheckpoint,
-  context: RequestContext,
-): Promise<GroupCheckpoint[]> {
-  const name = shardName(checkpoint.topic, checkpoint.shard);
-  try {
-    const { stream } = await api.call('GetStream', { name }, context);
-    if (stream?.epoch === checkpoint.streamEpoch) return [checkpoint];
-    // Only the refusal of a read tells a restore from a new topic.
-    await api.callEncoded('Read', { stream: name, expectedEpoch: checkpoint.streamEpoch, limit: 1 }, context);
-    return [checkpoint];
-  } catch (error) {
-    if (isLogboomError(error, 'STREAM_NOT_FOUND')) return [];
-    if (!isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
-    const forkSeq = error.facts['fork_seq'];
-    return forkSeq === undefined ? [] : [{ ...checkpoint, nextSeq: Math.min(checkpoint.nextSeq, Number(forkSeq)) }];
-  }
 }

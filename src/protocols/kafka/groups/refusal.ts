@@ -18,6 +18,8 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
   GROUP_NOT_FOUND: ErrorCode.groupIdNotFound,
   GROUP_LIMIT_REACHED: ErrorCode.groupMaxSizeReached,
   CHECKPOINT_TOO_LARGE: ErrorCode.offsetMetadataTooLarge,
+  // A new or upgraded cluster reaches the level soon, and UNSUPPORTED_VERSION would end the consumer.
+  FEATURE_LEVEL_UNSUPPORTED: ErrorCode.coordinatorNotAvailable,
   MEMBER_FENCED: ErrorCode.rebalanceInProgress,
 };
 
