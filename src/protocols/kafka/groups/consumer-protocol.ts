@@ -1,6 +1,6 @@
 /** The bytes that Kafka's consumers exchange through their group. Every version begins with these fields; the rest is ignored. */
 import { isLogboomError } from '../../../base/errors.js';
-import { topicShardsMax } from '../../../base/shards.js';
+import { isSystemStream, topicOfStream, topicShardsMax } from '../../../base/shards.js';
 import { Reader, Writer } from '../wire/bytes.js';
 import { array, bytes, int16, int32, string, struct } from '../wire/schema.js';
 import type { Field } from '../wire/schema.js';
@@ -33,9 +33,9 @@ function encode<Value, Init>(field: Field<Value, Init>, value: Init): Buffer {
   return Buffer.concat(writer.finish());
 }
 
-/** Undefined if the bytes are no subscription. */
+/** Undefined if the bytes are no subscription. Names of shards and system streams are left out, for they are no topics. */
 export function decodeSubscription(metadata: Buffer): readonly string[] | undefined {
-  return decode(subscription, metadata)?.topics;
+  return decode(subscription, metadata)?.topics.filter((name) => topicOfStream(name) === name && !isSystemStream(name));
 }
 
 /** The leader may send anything, so this keeps only the shards that can exist in the member's own topics. */
