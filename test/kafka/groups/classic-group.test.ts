@@ -66,7 +66,7 @@ describe('requests of a follower', () => {
     const sender = { ...senderOf(follower), ...change };
     expect(refusalOf(() => rig.group.heartbeat(sender))).toBe(expected);
     expect(refusalOf(() => rig.group.admitCommit(sender))).toBe(expected);
-    await expect(rig.group.sync({ ...sender, assignments: new Map() }, neverClosed)).rejects.toThrow(expected);
+    await expect(rig.group.sync({ ...sender, assignments: new Map() }, neverClosed())).rejects.toThrow(expected);
   });
 });
 

@@ -30,7 +30,7 @@ class Rig {
     const context = { authorization: topic };
     const beginGeneration = (): Promise<number> => this.coordinator.beginGeneration('g', context);
     const join = { memberId: '', instanceId: null, profile: profile({ topics: [topic] }), beginGeneration };
-    return new Request(this.coordinator.withGroup('g', [topic], context, (group) => group.join(join, neverClosed)));
+    return new Request(this.coordinator.withGroup('g', [topic], context, (group) => group.join(join, neverClosed())));
   }
 
   async settle(): Promise<void> {

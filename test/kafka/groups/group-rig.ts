@@ -9,7 +9,7 @@ import { ManualClock } from '../../support/manual-clock.js';
 
 export const sessionTimeoutMs = 10_000;
 export const rebalanceTimeoutMs = 30_000;
-export const neverClosed: AbortSignal = new AbortController().signal;
+export const neverClosed = (): AbortSignal => new AbortController().signal;
 
 export interface JoinOptions {
   readonly memberId?: string;
@@ -67,8 +67,22 @@ export class Request<Answer> {
   }
 }
 
+/** As on a real clock, a timer's callback can cancel a timer that is due at the same time. */
+class CancellingClock extends ManualClock {
+  override setTimer(delayMs: number, callback: () => void): { cancel: () => void } {
+    let isCancelled = false;
+    const timer = super.setTimer(delayMs, () => void (isCancelled || callback()));
+    return {
+      cancel: () => {
+        isCancelled = true;
+        timer.cancel();
+      },
+    };
+  }
+}
+
 export class GroupRig {
-  readonly clock = new ManualClock();
+  readonly clock: ManualClock = new CancellingClock();
   readonly usage: Usage;
   readonly group: ClassicGroup;
   /** Generations that are being stored. */
@@ -94,7 +108,7 @@ export class GroupRig {
   }
 
   join(options: JoinOptions = {}): Request<Joined> {
-    const { memberId = '', instanceId = null, closed = neverClosed } = options;
+    const { memberId = '', instanceId = null, closed = neverClosed() } = options;
     const beginGeneration = (): Promise<number> =>
       new Promise((resolve, reject) =>
         this.stores.push((error) => (error ? reject(error) : resolve(++this.storedGeneration))),
@@ -103,7 +117,7 @@ export class GroupRig {
   }
 
   /** A leader assigns to each member the text `ID@GENERATION`. */
-  sync(joined: Joined, closed = neverClosed): Request<Buffer> {
+  sync(joined: Joined, closed = neverClosed()): Request<Buffer> {
     const assignments = new Map(
       joined.members.map(({ memberId }) => [memberId, Buffer.from(`${memberId}@${joined.generation}`)]),
     );
