@@ -1,5 +1,6 @@
 /** `consume` and `group`. */
 import { once } from 'node:events';
+import { closeSync, existsSync, openSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { shardName } from '../../src/base/shards.js';
 import { exitOf, startProcess } from './command-runner.js';
@@ -54,6 +55,15 @@ test('a reader that goes away, as head does, leaves the rest uncommitted', async
   expect(await exitOf(child)).toEqual({ code: 0, signal: null, errors: '' });
   // The first page is larger than a pipe.
   expect(await json('group describe head')).toMatchObject([{ member_count: 0, lag_records: 3000 }]);
+});
+
+test.runIf(existsSync('/dev/full'))('an output that cannot be written is a failure, and commits nothing', async () => {
+  await makeTopic('full', [3]);
+  const full = openSync('/dev/full', 'w');
+  const child = startProcess(['consume', 'full', '-g', 'full', '--until-end'], served.env, full);
+  closeSync(full);
+  expect(await exitOf(child)).toMatchObject({ code: 1, errors: expect.stringContaining('ENOSPC') as string });
+  expect(await json('group describe full')).toMatchObject([{ member_count: 0, lag_records: 3 }]);
 });
 
 test('lost records are shown by describe, and reported by consume in every format', async () => {
