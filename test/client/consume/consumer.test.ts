@@ -9,6 +9,7 @@ import { LogboomClient } from '../../../src/client/index.js';
 import type { Consumer, LogRecord, RecordLoss } from '../../../src/client/index.js';
 import { encodeStatus, statusTrailer } from '../../../src/proto/status.js';
 import { ServedCommands } from '../../cli/served-commands.js';
+import { isSoak } from '../../support/rounds.js';
 
 const served = new ServedCommands(['--partitions=2', '--retention-check-interval-ms=100']);
 
@@ -271,7 +272,7 @@ describe('a running member', () => {
     for (const seq of upTo(11, 1)) expect((await next()).seq).toBe(seq);
   });
 
-  test('whose loop awaits nothing still sends heartbeats', async () => {
+  test.runIf(isSoak)('whose loop awaits nothing still sends heartbeats', async () => {
     await makeTopic('busy', [10_000]);
     const watched = new WatchedClient();
     const consumer = watched.client.consume('busy', { group: 'busy', sessionTimeoutMs: 600_000 });
@@ -320,7 +321,7 @@ describe('a running member', () => {
     expect(events.slice(-2)).toEqual(['interrupted', 'resumed']);
   });
 
-  test('rides out a restart of the server', async () => {
+  test.runIf(isSoak)('rides out a restart of the server', async () => {
     await makeTopic('restart', [3]);
     const records = running(served.client.consume('restart', { group: 'restart', commitIntervalMs: 20 }));
     await expect.poll(() => checkpoints('restart')).toEqual([3]);
