@@ -115,8 +115,11 @@ test('a group from the newest record misses nothing of shards and topics that co
     await call('DeleteTopic', { name: 't' });
     await call('CreateTopic', { name: 't', shards: 2 });
     await append(call, 't', 3);
-    expect(await a.commit(old, 3)).not.toBe('');
+    // It may still be stored, but as a position in the old stream.
+    await a.commit(old, 3);
+    expect(await checkpointsOf(call)).not.toContain(3);
     expect(await startsOnceThereAre(4)).toEqual([0, 0, 0, 0]);
+    expect(await a.commit(old, 3)).toBe('MEMBER_FENCED');
     expect(a.shards[0]?.streamEpoch).not.toBe(old?.streamEpoch);
     await call('DeleteTopic', { name: 't' });
     expect(await startsOnceThereAre(2)).toEqual([0, 0]);

@@ -1,6 +1,7 @@
 /** The system stream of groups, and retention holds, on three simulated nodes. */
 import { expect, test } from 'vitest';
-import { systemStreams } from '../../src/base/shards.js';
+import { LogboomError } from '../../src/base/errors.js';
+import { shardName, systemStreams } from '../../src/base/shards.js';
 import type { StreamView } from '../../src/streams/index.js';
 import { append, checkpointsOf, commitAlone, simulate, type Simulation } from './support.js';
 
@@ -37,45 +38,46 @@ test('commits of many groups share appends, and survive compactions that run bet
   }));
 
 test('a hold keeps what is not processed, up to its size, also while the coordinator cannot be asked', () =>
-  simulate(async ({ call, world, cluster, partition, router }) => {
-    const shard = router().partitionOf('t') === partition ? 1 : 0;
-    const name = ['t', 't#1'][shard]!;
-    const firstSeqLater = async (afterMs = 3000): Promise<number | undefined> => {
+  simulate(async ({ call, world, cluster }) => {
+    // One in each partition, so that some are led by other nodes than the coordinator.
+    await call('UpdateTopic', { name: 't', shards: 3 });
+    const shards = [0, 1, 2];
+    const appendToEach = (count: number): Promise<unknown> =>
+      Promise.all(shards.map((shard) => append(call, shardName('t', shard), count)));
+    const commitEach = (nextSeq: number): Promise<unknown> =>
+      Promise.all(shards.map((shard) => commitAlone(call, 'g', { shard, nextSeq })));
+    const firstSeqsLater = async (afterMs = 3000): Promise<number[] | undefined> => {
       await world.sleep(afterMs);
-      return (await call('GetStream', { name })).stream?.firstSeq;
+      return (await call('GetTopic', { name: 't' })).topic?.shards.map(({ firstSeq }) => firstSeq);
     };
-    await append(call, name, 10);
-    const batchBytes = (await call('GetStream', { name })).stream!.storedBytes / 10;
-    await commitAlone(call, 'g', { shard, nextSeq: 2 });
-    await call('UpdateGroup', { group: 'g', hold: { topic: 't', bytes: 10 * batchBytes } });
+    await appendToEach(10);
+    await commitEach(2);
+    const bytes = (await call('GetStream', { name: 't' })).stream?.storedBytes;
+    await call('UpdateGroup', { group: 'g', hold: { topic: 't', bytes } });
     await call('UpdateTopic', { name: 't', retentionAgeMs: 1000 });
-    expect(await firstSeqLater()).toBe(2);
-    await commitAlone(call, 'g', { shard, nextSeq: 4 });
-    expect(await firstSeqLater()).toBe(4);
+    expect(await firstSeqsLater()).toEqual([2, 2, 2]);
+    await commitEach(4);
+    expect(await firstSeqsLater()).toEqual([4, 4, 4]);
+    await appendToEach(6);
+    expect(await firstSeqsLater()).toEqual([6, 6, 6]);
+    expect((await call('DescribeGroup', { group: 'g' })).shards[0]).toMatchObject({ lostRecords: 2, lagRecords: 10 });
 
-    await append(call, name, 6);
-    expect(await firstSeqLater()).toBe(6);
-    const { shards } = await call('DescribeGroup', { group: 'g' });
-    expect(shards[shard]).toMatchObject({ lostRecords: 2, lagRecords: 10 });
+    // Only this call fails, because a cut in the network would make the cluster move its leaders.
+    const outage = { isOn: true, refusals: 0 };
+    for (const node of cluster.nodes) {
+      const peers = node.memberProgram!.member!.peerCalls;
+      const callPeer = peers.call.bind(peers);
+      peers.call = (nodeId, method, request) => {
+        if (method !== 'group-holds' || !outage.isOn) return callPeer(nodeId, method, request);
+        outage.refusals += 1;
+        return Promise.reject(new LogboomError('NODE_UNREACHABLE', 'the link is down'));
+      };
+    }
+    await appendToEach(1);
+    expect(await firstSeqsLater(10_000)).toEqual([7, 7, 7]);
+    expect(outage.refusals).toBeGreaterThan(0);
+    outage.isOn = false;
 
-    // The shard's leader alone is cut off from the coordinator, so both keep their quorums.
-    const coordinator = cluster.leaderOf(partition)!;
-    const leader = cluster.nodes.find((node) => node !== coordinator)!;
-    const ofShard = router().partitionOf(name);
-    if (cluster.leaderOf(ofShard) !== leader) await call('TransferLeadership', { partition: ofShard, node: leader.id });
-    await world.sleep(2000);
-    const heal = cluster.network.cut([
-      { from: leader.id, to: coordinator.id },
-      { from: coordinator.id, to: leader.id },
-    ]);
-    const { api } = leader.memberProgram!.server!;
-    await append((method, request) => api.call(method, request, {}), name, 1);
-    await world.sleep(15_000);
-    expect([cluster.leaderOf(partition)?.id, cluster.leaderOf(ofShard)?.id]).toEqual([coordinator.id, leader.id]);
-    expect((await api.call('GetStream', { name }, {})).stream?.firstSeq).toBe(7);
-    heal();
-
-    await world.sleep(3000);
     expect(await call('UpdateGroup', { group: 'g', hold: { topic: 't', bytes: 0 } })).toEqual({ holds: [] });
-    expect(await firstSeqLater(10_000)).toBe(17);
+    expect(await firstSeqsLater(10_000)).toEqual([17, 17, 17]);
   }));

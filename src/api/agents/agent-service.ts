@@ -136,7 +136,8 @@ export class AgentMethods {
     requireFeatureLevel('central configuration', secondFeatureLevel, featureLevel());
     const result = await this.#table.change(signal, (state) => {
       const stamp = { timeUnixMs: Math.floor(environment.clock.wallMs()), author: caller.name ?? '' };
-      const planned = plan(this.#historyOf(state), stamp);
+      // Not `#historyOf`: this state may have changes that are not stored yet, and must wake nobody.
+      const planned = plan(new PipelineHistory(state), stamp);
       if (planned.edits.size > 0) admission.assertDiskHasRoom();
       return planned;
     });

@@ -72,6 +72,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   readonly #queue: Change<Value, Entries>[] = [];
   #cached: TableState<Entries>;
   #loading: Promise<void> | undefined;
+  readonly #confirmations: { last: Promise<void>; next?: Promise<void> | undefined } = { last: Promise.resolve() };
   #isWriting = false;
   #compaction: Compaction | undefined;
   /** Of the stream, after the last compaction by this node. */
@@ -95,7 +96,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
 
   /** With every change that was acknowledged before the call. @throws LogboomError NOT_LEADER and others of a replica */
   async read(signal?: AbortSignal): Promise<TableState<Entries>> {
-    await this.replica.awaitLinearizable(signal);
+    await orAborted(this.#confirm(), signal);
     return this.readApplied();
   }
 
@@ -134,6 +135,18 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     });
     if (!this.#isWriting) void this.#write();
     return orAborted(stored, signal);
+  }
+
+  /** Readers share the next confirmation of the leadership, so that thousands of them do not fill the replica's queue of reads. */
+  #confirm(): Promise<void> {
+    const confirmations = this.#confirmations;
+    const begin = async (): Promise<void> => {
+      confirmations.next = undefined;
+      await this.replica.awaitLinearizable();
+    };
+    confirmations.next ??= confirmations.last.then(begin, begin);
+    confirmations.last = confirmations.next;
+    return confirmations.next;
   }
 
   /** Batches and steps of a compaction take turns, so that a large table holds up no change for long. */
