@@ -4,9 +4,10 @@ import type { Coordination, GroupView } from './coordination.js';
 import { measureLag, totalLag } from './lag.js';
 import type { ShardProbe } from './shards/shard-probe.js';
 import type { GroupsState } from './table/draft.js';
+import { topicsOf } from './table/group-entries.js';
 
-/** Of pairs of a group and a topic. Groups with members come first. */
-const reportedMax = 500;
+/** Pairs of a group and a topic bound the series, and their checkpoints the work of a round. */
+const reportedMax = { pairs: 500, checkpoints: 10_000 };
 
 export class LagMetrics {
   readonly #coordination: Coordination;
@@ -40,25 +41,20 @@ export class LagMetrics {
       groups: metrics.gauge('logboom_groups', 'Consumer groups. Only the node that coordinates them reports groups.'),
       unreported: metrics.gauge(
         'logboom_group_unreported_topics',
-        'Pairs of a group and a topic without lag metrics, because only 500 get them or a shard did not answer.',
+        'Pairs of a group and a topic without lag metrics, because a shard did not answer, or there are more than 500 pairs or 10,000 checkpoints.',
       ),
     };
   }
 
   /** It does not confirm leaders, so an abandoned group keeps no partition from quiescing. */
   async report(state: GroupsState, signal: AbortSignal): Promise<void> {
-    const all = this.#coordination.groupNames(state).flatMap((name) => this.#coordination.view(state, name) ?? []);
-    if (all.length === 0) return this.clear();
-    let room = reportedMax;
-    const groups: GroupView[] = [];
-    for (const group of all.toSorted((one, other) => Math.sign(other.members.length) - Math.sign(one.members.length))) {
-      if (room > 0) groups.push({ ...group, topics: group.topics.slice(0, room) });
-      room -= group.topics.length;
-    }
+    const names = this.#coordination.groupNames(state);
+    if (names.length === 0) return this.clear();
+    const { groups, leftOut } = this.#choose(state, names);
     const measured = await measureLag(this.#probe, state.entries, groups, { signal, isConfirmed: false });
     signal.throwIfAborted();
     const reported = new Map<string, MetricLabels>();
-    let unreported = Math.max(0, -room);
+    let unreported = leftOut;
     for (const [index, { name, topics, members }] of groups.entries()) {
       for (const topic of topics) {
         const shards = measured[index]?.filter((shard) => shard.topic === topic) ?? [];
@@ -74,13 +70,34 @@ export class LagMetrics {
         this.#gauges.members.set(members.filter((member) => member.topics.includes(topic)).length, labels);
       }
     }
-    this.#keepOnly(reported, all.length, unreported);
+    this.#keepOnly(reported, names.length, unreported);
     this.#isReporting = true;
   }
 
   clear(): void {
     if (this.#isReporting) this.#keepOnly(new Map(), 0, 0);
     this.#isReporting = false;
+  }
+
+  /** Groups with members come first. `leftOut` counts pairs. */
+  #choose(state: GroupsState, names: readonly string[]): { groups: GroupView[]; leftOut: number } {
+    const active = new Set(names.filter((name) => this.#coordination.hasMembers(name)));
+    const room = { ...reportedMax };
+    const groups: GroupView[] = [];
+    let leftOut = 0;
+    for (const name of new Set([...active, ...names])) {
+      const stored = state.entries.group(name);
+      const group = room.pairs > 0 && room.checkpoints > 0 ? this.#coordination.view(state, name) : undefined;
+      const topics: string[] = [];
+      for (const topic of group?.topics ?? topicsOf(stored)) {
+        room.pairs -= 1;
+        room.checkpoints -= stored.checkpointTopics.get(topic) ?? 1;
+        if (room.pairs >= 0 && room.checkpoints >= 0) topics.push(topic);
+        else leftOut += 1;
+      }
+      if (group !== undefined) groups.push({ ...group, topics });
+    }
+    return { groups, leftOut };
   }
 
   #keepOnly(reported: Map<string, MetricLabels>, groups: number, unreported: number): void {

@@ -1,10 +1,11 @@
 /** How far groups are behind the ends of their shards. */
-import { isLogboomError } from '../base/errors.js';
+import { isLogboomError, type LogboomError } from '../base/errors.js';
+import type { PartitionId } from '../base/ids.js';
 import { shardIndexOf, shardName, topicOfStream } from '../base/shards.js';
 import type { GroupCheckpoint, GroupShard } from '../proto/generated/logboom/v1/groups.js';
 import type { GroupView } from './coordination.js';
 import { seqIn, type ShardFacts } from './shards/positions.js';
-import { isReport, type ShardAnswer, type ShardProbe } from './shards/shard-probe.js';
+import { isReport, type Question, type ShardAnswer, type ShardProbe } from './shards/shard-probe.js';
 import type { GroupEntries, Checkpoint } from './table/group-entries.js';
 
 export interface Lag {
@@ -14,13 +15,12 @@ export interface Lag {
 
 type OfShard = Pick<GroupShard, 'topic' | 'shard'>;
 
-const ofShard = (stream: string): OfShard => ({ topic: topicOfStream(stream), shard: shardIndexOf(stream) });
-
 export const byShard = (one: OfShard, other: OfShard): number =>
   one.topic === other.topic ? one.shard - other.shard : one.topic < other.topic ? -1 : 1;
 
 const messageOf = (stream: string, { seq, epoch, metadata = '', timeMs }: Checkpoint): GroupCheckpoint => ({
-  ...ofShard(stream),
+  topic: topicOfStream(stream),
+  shard: shardIndexOf(stream),
   nextSeq: seq,
   streamEpoch: epoch,
   metadata,
@@ -49,6 +49,17 @@ export function totalLag(shards: readonly GroupShard[]): Lag | undefined {
   };
 }
 
+interface Row {
+  readonly stream: string;
+  readonly stored: Checkpoint | undefined;
+  readonly memberId: string;
+  /** The shards of its group. */
+  readonly into: GroupShard[];
+}
+
+/** Measured without a pause, so that no turn of the event loop is long. */
+const rowsPerTurn = 1000;
+
 /** For each group the shards of its topics, ascending. A topic that does not exist has none. */
 export async function measureLag(
   probe: ShardProbe,
@@ -56,36 +67,50 @@ export async function measureLag(
   groups: readonly GroupView[],
   { signal, isConfirmed }: { readonly signal: AbortSignal; readonly isConfirmed: boolean },
 ): Promise<GroupShard[][]> {
+  // A partition that has failed to answer is not waited for a second time.
+  const failures = new Map<PartitionId, LogboomError>();
+  const ask = async (questions: readonly Question[]): Promise<ShardAnswer[]> => {
+    const failed = questions.map(({ stream }) =>
+      failures.size > 0 ? failures.get(probe.partitionOf(stream)) : undefined,
+    );
+    const asked = questions.filter((_, index) => failed[index] === undefined);
+    const answers = await probe.ask(asked, signal, isConfirmed);
+    let next = 0;
+    return questions.map(({ stream }, index) => {
+      const answer = failed[index] ?? (answers[next++] as ShardAnswer);
+      if (isLogboomError(answer)) failures.set(probe.partitionOf(stream), answer);
+      return answer;
+    });
+  };
+  const measure = async (rows: readonly Row[]): Promise<void> => {
+    const answers = await ask(
+      rows.map(({ stream, stored }) => ({ stream, lagOf: stored ? { seq: stored.seq, epoch: stored.epoch } : null })),
+    );
+    for (const [index, row] of rows.entries()) {
+      const answer = answers[index] as ShardAnswer;
+      if (answer !== 'missing') row.into.push(shardOf(row, answer));
+    }
+  };
+
   const topics = [...new Set(groups.flatMap((group) => group.topics))];
-  const firsts = await probe.ask(
-    topics.map((stream) => ({ stream })),
-    signal,
-    isConfirmed,
-  );
+  const firsts = await ask(topics.map((stream) => ({ stream })));
   const firstOf = new Map(topics.map((topic, index) => [topic, firsts[index]]));
-  const rows = groups.map(({ name, topics: own, owners }) => {
-    const { checkpoint } = entries.group(name);
-    const streams = own.flatMap((topic) => streamsOf(topic, firstOf.get(topic), checkpoint));
-    return streams.map((stream) => ({ stream, stored: checkpoint.get(stream), memberId: owners.get(stream) ?? '' }));
-  });
-  // A partition that has just failed to answer is not waited for a second time.
-  const failures = new Map(
-    [...firstOf].flatMap(([topic, first]) =>
-      isLogboomError(first) ? [[probe.partitionOf(topic), first] as const] : [],
-    ),
-  );
-  const asked = rows.flat().filter(({ stream }) => !failures.has(probe.partitionOf(stream)));
-  const questions = asked.map(({ stream, stored }) => {
-    return { stream, lagOf: stored === undefined ? null : { seq: stored.seq, epoch: stored.epoch } };
-  });
-  const answers = await probe.ask(questions, signal, isConfirmed);
-  const answerOf = new Map(asked.map((row, index) => [row, answers[index]]));
-  return rows.map((own) =>
-    own.flatMap((row) => {
-      const answer = answerOf.get(row) ?? failures.get(probe.partitionOf(row.stream)) ?? 'missing';
-      return answer === 'missing' ? [] : [{ ...shardOf(row.stream, row.stored, answer), memberId: row.memberId }];
-    }),
-  );
+  const measured: GroupShard[][] = [];
+  const rows: Row[] = [];
+  for (const { name, topics: own, owners } of groups) {
+    const into: GroupShard[] = [];
+    measured.push(into);
+    for (const topic of own) {
+      const { checkpoint } = entries.group(name);
+      for (const stream of streamsOf(topic, firstOf.get(topic), checkpoint))
+        rows.push({ stream, stored: checkpoint.get(stream), memberId: owners.get(stream) ?? '', into });
+      if (rows.length < rowsPerTurn) continue;
+      await measure(rows.splice(0));
+      await probe.pause(signal);
+    }
+  }
+  await measure(rows);
+  return measured;
 }
 
 /** If the first shard does not say how many there are: that one, and those with checkpoints. */
@@ -96,19 +121,16 @@ function streamsOf(topic: string, first: ShardAnswer | undefined, checkpoints: R
   return [...known].sort((one, other) => shardIndexOf(one) - shardIndexOf(other));
 }
 
-function shardOf(
-  stream: string,
-  stored: Checkpoint | undefined,
-  answer: Exclude<ShardAnswer, 'missing'>,
-): Omit<GroupShard, 'memberId'> {
+function shardOf({ stream, stored, memberId }: Row, answer: Exclude<ShardAnswer, 'missing'>): GroupShard {
+  const [topic, shard] = [topicOfStream(stream), shardIndexOf(stream)];
   if (!isReport(answer)) {
     const unknown = { firstSeq: 0, endSeq: 0, lagRecords: 0, lagMs: 0, lostRecords: 0, error: answer.message };
-    return { ...ofShard(stream), checkpoint: stored && messageOf(stream, stored), ...unknown };
+    return { topic, shard, memberId, checkpoint: stored && messageOf(stream, stored), ...unknown };
   }
   const { firstSeq, endSeq, lagMs = 0 } = answer;
   const checkpoint = checkpointIn(stream, answer, stored);
   const seq = checkpoint?.nextSeq ?? firstSeq;
   const lagRecords = Math.max(0, endSeq - Math.max(seq, firstSeq));
   const lostRecords = Math.max(0, firstSeq - seq);
-  return { ...ofShard(stream), checkpoint, firstSeq, endSeq, lagRecords, lagMs, lostRecords, error: '' };
+  return { topic, shard, memberId, checkpoint, firstSeq, endSeq, lagRecords, lagMs, lostRecords, error: '' };
 }

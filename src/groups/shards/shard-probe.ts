@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Router } from '../../api/common/routing.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asPartitionId, asSeq, type PartitionId } from '../../base/ids.js';
+import { sleep } from '../../base/ports/clock.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import { batchHolding, seqAtTime } from '../../streams/index.js';
@@ -83,6 +84,11 @@ export class ShardProbe {
     return this.#parts.router.partitionOf(stream);
   }
 
+  /** Lets other work run. A leader on this node answers without ever leaving the turn of the event loop. */
+  pause(signal: AbortSignal): Promise<void> {
+    return sleep(this.#parts.environment.clock, 1, signal);
+  }
+
   /**
    * Answers in the order of the questions.
    *
@@ -105,6 +111,7 @@ export class ShardProbe {
           const reports = await this.#call(partition, { partition, isConfirmed, questions: some }, signal);
           for (const [index, question] of some.entries()) answers.set(question, reports[index] as ShardAnswer);
           left.splice(0, some.length);
+          if (left.length > 0) await this.pause(signal);
         }
       } catch (error) {
         if (!isLogboomError(error)) throw error;

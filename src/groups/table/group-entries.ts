@@ -45,9 +45,14 @@ export interface Values {
 export type Kind = keyof Values;
 export type Value = Values[Kind];
 
-type Maps = { readonly [Each in Kind]: Map<string, Values[Each]> };
+type Maps = { readonly [Each in Kind]: Map<string, Values[Each]> } & {
+  /** The number of checkpoints in each. */
+  readonly checkpointTopics: Map<string, number>;
+};
 /** By kind and subject. */
-export type StoredGroup = { readonly [Each in Kind]: ReadonlyMap<string, Values[Each]> };
+export type StoredGroup = { readonly [Each in Kind]: ReadonlyMap<string, Values[Each]> } & {
+  readonly checkpointTopics: ReadonlyMap<string, number>;
+};
 
 const newMaps = (): Maps => ({
   checkpoint: new Map(),
@@ -55,10 +60,11 @@ const newMaps = (): Maps => ({
   subscribed: new Map(),
   hold: new Map(),
   generation: new Map(),
+  checkpointTopics: new Map(),
 });
 const noGroup: StoredGroup = newMaps();
 
-export const kinds = Object.keys(noGroup) as readonly Kind[];
+export const kinds: readonly Kind[] = ['checkpoint', 'lease', 'subscribed', 'hold', 'generation'];
 
 export const keyOf = (kind: Kind, subject: string, group: string): string => `${kind} ${subject} ${group}`;
 
@@ -69,8 +75,8 @@ function parseKey(key: string): { readonly kind: Kind; readonly subject: string;
 }
 
 /** Ascending. */
-export function topicsOf({ checkpoint, subscribed, hold }: StoredGroup): string[] {
-  return [...new Set([...Array.from(checkpoint.keys(), topicOfStream), ...subscribed.keys(), ...hold.keys()])].sort();
+export function topicsOf({ checkpointTopics, subscribed, hold }: StoredGroup): string[] {
+  return [...new Set([...checkpointTopics.keys(), ...subscribed.keys(), ...hold.keys()])].sort();
 }
 
 export const metadataBytesOf = (checkpoint: Checkpoint | undefined): number =>
@@ -121,6 +127,7 @@ export class GroupEntries implements TableEntries<Value> {
     this.#groups.set(group, maps);
     this.#count(kind, maps[kind].get(subject), -1);
     this.#count(kind, value, 1);
+    if (kind === 'checkpoint' && !maps.checkpoint.has(subject)) countTopic(maps, subject, 1);
     (maps[kind] as Map<string, Value>).set(subject, value);
   }
 
@@ -129,7 +136,7 @@ export class GroupEntries implements TableEntries<Value> {
     const maps = this.#groups.get(group);
     if (maps === undefined) return;
     this.#count(kind, maps[kind].get(subject), -1);
-    maps[kind].delete(subject);
+    if (maps[kind].delete(subject) && kind === 'checkpoint') countTopic(maps, subject, -1);
     if (kinds.every((each) => maps[each].size === 0)) this.#groups.delete(group);
   }
 
@@ -144,4 +151,11 @@ export class GroupEntries implements TableEntries<Value> {
     this.#counts[kind] += sign;
     if (kind === 'checkpoint') this.#metadataBytes += sign * metadataBytesOf(value as Checkpoint);
   }
+}
+
+function countTopic({ checkpointTopics }: Maps, stream: string, sign: 1 | -1): void {
+  const topic = topicOfStream(stream);
+  const count = (checkpointTopics.get(topic) ?? 0) + sign;
+  if (count === 0) checkpointTopics.delete(topic);
+  else checkpointTopics.set(topic, count);
 }
