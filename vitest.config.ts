@@ -44,6 +44,7 @@ const onlyInSoak = [
   'test/integration/cluster/cluster-local.long.test.ts',
   'test/integration/cluster/groups.long.test.ts',
   'test/integration/cluster/kafka-groups.long.test.ts',
+  'test/integration/cluster/kafka-records.long.test.ts',
   'test/integration/cluster/rolling-restart.long.test.ts',
   'test/integration/cluster/rolling-upgrade.long.test.ts',
   'test/integration/cluster/search-index.long.test.ts',

@@ -19,8 +19,9 @@ import { measureTranscoding } from './transcoding.js';
 import type { System } from '../peers/systems/system.js';
 
 const usage = `usage: npm run bench:kafka -- [--records N] [--rounds N] [--codec none|gzip|snappy|lz4|zstd]... [--batch-bytes N]
-         [--system logboom|kafka]... [--transcoding] [--directory DIR] [--profile DIR]
-Needs Java 17 and Maven. --transcoding measures only that, in this process. Data goes under DIR; Logboom's profiles to --profile.`;
+         [--system logboom|kafka]... [--no-index] [--transcoding] [--directory DIR] [--profile DIR]
+Needs Java 17 and Maven. With --no-index Logboom builds no search index, as Kafka builds none. --transcoding measures only that,
+in this process. Data goes under DIR; Logboom's profiles to --profile.`;
 
 const { values } = parseArgs({
   options: {
@@ -29,6 +30,7 @@ const { values } = parseArgs({
     codec: { type: 'string', multiple: true, default: ['none', 'lz4'] },
     'batch-bytes': { type: 'string', default: String(256 * 1024) },
     system: { type: 'string', multiple: true, default: ['logboom', 'kafka'] },
+    'no-index': { type: 'boolean' },
     transcoding: { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
     profile: { type: 'string' },
@@ -45,11 +47,13 @@ const logboomForKafka: System = {
     const { nodes } = await logboom.layOut(settings);
     const profile =
       values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${path.resolve(values.profile)}`];
+    // The indexer's first round then comes after the run.
+    const index = values['no-index'] ? ['--query-index-interval-ms=24h'] : [];
     return {
       endpoints: nodes.map((_, index) => `127.0.0.1:${firstPort + index}`),
-      nodes: nodes.map((node, index) => ({
+      nodes: nodes.map((node, at) => ({
         ...node,
-        args: [...profile, ...node.args, '--kafka-enabled', `--kafka-port=${firstPort + index}`],
+        args: [...profile, ...node.args, '--kafka-enabled', `--kafka-port=${firstPort + at}`, ...index],
       })),
     };
   },
@@ -74,6 +78,7 @@ async function measure(system: System, parent: string, textFile: string): Promis
     load.stdin.write(`${command}\n`);
     const answer = await answers.next();
     if (answer.done) throw new Error(`the client failed at "${command}"\n${servers.logs()}`);
+    await untilIdle(cpuSeconds);
     const [count = 0, nanos = 0] = answer.value.split(' ').map(Number);
     const megabytes = (count * 1024) / 1e6;
     return { rate: megabytes / (nanos / 1e9), perCpuSecond: megabytes / (cpuSeconds() - cpuBefore) };
@@ -106,6 +111,16 @@ async function measure(system: System, parent: string, textFile: string): Promis
     await endOf(load);
     if (values.profile !== undefined && system === logboomForKafka) await stopGently(servers.pids);
     await servers.stop();
+  }
+}
+
+/** What servers do after a load, such as indexing, counts for its CPU time, and does not slow the next load. */
+async function untilIdle(cpuSeconds: () => number): Promise<void> {
+  const idleCores = 0.2;
+  for (let seconds = 0; seconds < 60; seconds += 1) {
+    const before = cpuSeconds();
+    await delay(1000);
+    if (cpuSeconds() - before < idleCores) return;
   }
 }
 
