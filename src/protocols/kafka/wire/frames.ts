@@ -9,7 +9,7 @@ import { encodingOf, int16, int32, string, struct } from './schema.js';
 import type { ReadLimits } from './bytes.js';
 import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
 
-/** They keep the decoding of a request, which runs on the main thread, to a few milliseconds. */
+/** They keep the decoding of a request, which runs on the main thread, to some tens of milliseconds at worst. */
 export const requestLimits: ReadLimits = { elementsMax: 32_768, textBytesMax: 2 ** 20 };
 
 /** The client id is never compact. */
