@@ -36,6 +36,9 @@ const agent = ['test/integration/agent/agent-faults.long.test.ts'];
 const thirdParty = ['test/integration/third-party/*.test.ts'];
 /** Only in the soak: the program takes minutes to build. */
 const collector = ['test/integration/third-party/otel-collector.test.ts'];
+/** Only in the soak, too: JVMs and three nodes for each client. */
+const kafka = ['test/integration/third-party/kafka-{failover,franz-go}.test.ts'];
+const engines = ['test/integration/third-party/kafka-engines.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
 /** The slowest tests of real clusters, for which the 30 minutes of CI have no room. */
@@ -92,8 +95,10 @@ export default defineConfig({
       project('long', long, [...steps, ...agent, ...(isSoak ? sameAsInCi : onlyInSoak)], bundled),
       project('steps', steps, [], bundled),
       project('agent', agent, [], bundled),
-      project('third-party', thirdParty, [...collector, ...sameAsInCi], bundled),
+      project('third-party', thirdParty, [...collector, ...kafka, ...engines, ...sameAsInCi], bundled),
       project('collector', collector, [], bundled),
+      project('kafka', kafka, [], bundled),
+      project('engines', engines, [], bundled),
       project('upgrade', upgrade, [], { globalSetup: ['test/released/support/build-releases.ts'] }),
     ],
   },

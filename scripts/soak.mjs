@@ -94,6 +94,18 @@ const parts = {
     services: ['otelcol'],
     commands: [`${fullRounds} --project collector`],
   },
+  kafka: {
+    about: "four Kafka clients produce and consume in groups while nodes are killed; franz-go's own tests",
+    lane: 'rest',
+    services: ['kcat', 'confluent', 'kafkajava', 'franzgo', 'franztests'],
+    commands: [`${fullRounds} --project kafka --maxWorkers 1`],
+  },
+  engines: {
+    about: 'the Flink and Spark examples, with a new shard, a restart and a killed leader',
+    lane: 'rest',
+    services: ['flink', 'pyspark', 'sparkkafka'],
+    commands: [`${fullRounds} --project engines`],
+  },
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',
     lane: 'rest',
@@ -136,6 +148,12 @@ const environment = {
   LOGBOOM_CI_CONTAINERS: 'required',
   LOGBOOM_CI_MOUNT: 'required',
   LOGBOOM_CI_OTELCOL: 'required',
+  ...Object.fromEntries(
+    [...parts.kafka.services, ...parts.engines.services].map((name) => [
+      `LOGBOOM_CI_${name.toUpperCase()}`,
+      'required',
+    ]),
+  ),
 };
 
 /** The process of each part that is running, by the part's name. */
