@@ -13,6 +13,8 @@ import type { LogboomClient } from '../../../src/client/index.js';
 const fileCount = rounds(32, 1000);
 /** Each has every fault once. */
 const roundCount = rounds(1, 8);
+/** A round of the soak takes ten minutes on two busy cores. A stall is found sooner, by the wait in which it happens. */
+const timeoutMs = (20 + 10 * roundCount) * 60_000;
 const topic = 'logs';
 
 class Machine {
@@ -148,7 +150,7 @@ function damage(file: string, random: SeededRandom): void {
   );
 }
 
-test('every line is stored once and in order, or is in the ledger', { timeout: 30 * 60_000 }, async () => {
+test('every line is stored once and in order, or is in the ledger', { timeout: timeoutMs }, async () => {
   const random = new SeededRandom(testSeed());
   const cluster = await (isSoak ? ClusterHosts.make({ partitions: 2 }) : ClusterHosts.alone({ partitions: 1 }));
   await cluster.start();
