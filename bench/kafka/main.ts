@@ -78,7 +78,8 @@ async function measure(system: System, parent: string, textFile: string): Promis
     load.stdin.write(`${command}\n`);
     const answer = await answers.next();
     if (answer.done) throw new Error(`the client failed at "${command}"\n${servers.logs()}`);
-    await untilIdle(cpuSeconds);
+    // A process that is being profiled is never idle.
+    if (values.profile === undefined) await untilIdle(cpuSeconds);
     const [count = 0, nanos = 0] = answer.value.split(' ').map(Number);
     const megabytes = (count * 1024) / 1e6;
     return { rate: megabytes / (nanos / 1e9), perCpuSecond: megabytes / (cpuSeconds() - cpuBefore) };
@@ -117,7 +118,7 @@ async function measure(system: System, parent: string, textFile: string): Promis
 /** What servers do after a load, such as indexing, counts for its CPU time, and does not slow the next load. */
 async function untilIdle(cpuSeconds: () => number): Promise<void> {
   const idleCores = 0.2;
-  for (let seconds = 0; seconds < 60; seconds += 1) {
+  for (let seconds = 0; seconds < 30; seconds += 1) {
     const before = cpuSeconds();
     await delay(1000);
     if (cpuSeconds() - before < idleCores) return;
