@@ -10,7 +10,10 @@ import { groupName as group, recordBytes, topicName as topic } from './group-boo
 
 /** More than any run writes. */
 const holdBytes = 64 * 1024 * 1024;
+/** As docs/groups.md promises. */
+const holdTakesMs = 1000;
 const lookEveryMs = 400;
+const growEveryMs = 10_000;
 const idempotent = { idempotent: true };
 
 export class GroupOperator extends GroupActor {
@@ -38,11 +41,11 @@ export class GroupOperator extends GroupActor {
   async setHold(): Promise<void> {
     const request = { group, hold: { topic, bytes: holdBytes } };
     await this.#insist(() => this.#connection.unary(methods.UpdateGroup, request, idempotent));
+    await this.cluster.world.sleep(holdTakesMs);
   }
 
   async run(): Promise<void> {
     const { random, plan } = this;
-    const growEveryMs = this.cluster.plan.durationMs / (plan.shardsMax - plan.shards + 1);
     while (this.isRunning()) {
       await this.attempt(() => this.#look());
       if (this.shardCount < plan.shardsMax && random.chance(lookEveryMs / growEveryMs)) await this.#grow();

@@ -14,7 +14,7 @@ import { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import { mutatedDisk, mutateLogBeforeStart } from './mutant-adapters.js';
 import { NodeClock } from './node-clock.js';
 import { NodeRepository } from './node-repository.js';
-import { nodeLogger } from './node-logger.js';
+import { loggedBug, nodeLogger } from './node-logger.js';
 import { MemberProgram } from './member-program.js';
 import { dataDirectory, type ServerProgram } from './server-program.js';
 import { SimulatedCompressor } from '../simulated-compressor.js';
@@ -261,7 +261,9 @@ export class SimulatedNode implements Machine {
       crc32: shortOrNativeCrc32,
       sha256: simulatedSha256(clock),
       logger: nodeLogger((level, message) => {
-        if (life === this.#life) this.#cluster.note(this.id, `${level}: ${message}`);
+        if (life !== this.#life) return;
+        this.#cluster.note(this.id, `${level}: ${message}`);
+        if (loggedBug.test(message)) this.#cluster.verdict.broken('assertion', `node ${this.id}: ${message}`);
       }),
       metrics: quietMetrics(this.#cluster),
     };
