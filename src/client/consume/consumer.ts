@@ -1,4 +1,4 @@
-import { LogboomError } from '../../base/errors.js';
+import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { Groups } from '../admin/groups.js';
 import type { Streams } from '../admin/streams.js';
 import type { Topics } from '../admin/topics.js';
@@ -53,6 +53,8 @@ export class Consumer implements AsyncIterable<LogRecord> {
   /** The leases, and the membership, whose calls fail. */
   readonly #interrupted = new Set<object>();
   readonly #lastRead = new Map<string, Lease>();
+  /** The topics of the leases that were revoked since the loop last looked. */
+  readonly #revokedTopics = new Set<string>();
   /** The lease of what the loop is working on. */
   #inHand: Lease | undefined;
   /** Since when the caller's code has been running; undefined while the loop waits for records. */
@@ -200,6 +202,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
       if (this.#failure) throw this.#failure;
       if (this.#revoked.length > 0) await this.#releaseRevoked();
       else if (this.#stopped.signal.aborted) return this.#lastCall();
+      else if (this.#revokedTopics.size > 0) this.#failIfDeleted();
       else if (this.#nowMs() >= this.#membership.validUntilMs) await this.#news.wait();
       else if (this.#isAtEnd()) this.stop();
       else {
@@ -225,6 +228,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     if (this.#stopped.signal.aborted) return;
     this.#parts.open.add(this);
     expectListeners(signal);
+    expectListeners(this.#stopped.signal);
     signal?.addEventListener('abort', this.#onAbort, { once: true });
     await this.#unlessStopped(this.#lookUpTopics(this.#stopped.signal));
     if (!this.#stopped.signal.aborted) this.#membership.start();
@@ -292,9 +296,20 @@ export class Consumer implements AsyncIterable<LogRecord> {
 
   /** The record in hand is finished first, so that the next owner does not repeat it. */
   #giveUp(lease: Lease): void {
+    this.#revokedTopics.add(lease.topic);
     if (lease === this.#inHand || this.#settings.onRevoke) this.#revoked.push(lease);
     else void this.#membership.release([lease]);
     this.#wake();
+  }
+
+  /** The leases of a deleted topic are revoked as in a rebalance, and the errors that their readers met go with them. */
+  #failIfDeleted(): void {
+    for (const { topic } of this.shards) this.#revokedTopics.delete(topic);
+    for (const topic of this.#revokedTopics)
+      this.#parts.topics.get(topic, { signal: this.#stopped.signal }).catch((error: unknown) => {
+        if (isLogboomError(error, 'STREAM_NOT_FOUND')) this.#fail(error);
+      });
+    this.#revokedTopics.clear();
   }
 
   async #releaseRevoked(): Promise<void> {

@@ -224,6 +224,16 @@ describe('a running member', () => {
     await expect(next()).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
   });
 
+  test('ends with an error when its topic was deleted while its loop was busy', async () => {
+    await makeTopic('gone', [2]);
+    const consumer = served.client.consume('gone', { group: 'gone', untilEnd: true, commit: 'manual' });
+    const next = stepping(consumer);
+    await next();
+    await served.client.topics.delete('gone');
+    await expect.poll(() => consumer.shards).toEqual([]);
+    await expect(next()).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
+  });
+
   test('ends with an error when its topic is created again, and the next member reads the new one', async () => {
     await makeTopic('again', [2]);
     const consumer = served.client.consume('again', { group: 'again', commit: 'manual' });
