@@ -18,6 +18,11 @@ export function visibleTopics(caller: Caller, topics: readonly string[]): string
   return visible.length === 0 ? undefined : visible;
 }
 
+/** For topics of a group that the request has not named. @throws LogboomError PERMISSION_DENIED */
+export function requireToRead(caller: Caller, group: string, topics: readonly string[] = []): void {
+  if (!topics.every((topic) => caller.mayOn(topic, ['read']))) throw otherTopicsDenied(group, 'read');
+}
+
 /** It does not name the topics, which the caller is not to know of. */
 export function otherTopicsDenied(group: string, right: StreamPermission): LogboomError {
   const message = `group ${JSON.stringify(group)} also has topics on which the token does not have the right ${right}`;

@@ -6,7 +6,7 @@ import type { Counter, Metrics } from '../base/ports/metrics.js';
 import { topicOfStream } from '../base/shards.js';
 import { GroupStart } from '../proto/generated/logboom/v1/groups.js';
 import type * as messages from '../proto/generated/logboom/v1/groups.js';
-import { requireOnTopics, rightsToSee } from './access.js';
+import { requireOnTopics, requireToRead, rightsToSee } from './access.js';
 import { storeCommits, type Commits } from './commits.js';
 import type { Coordination } from './coordination.js';
 import { byShard, checkpointIn } from './lag.js';
@@ -48,7 +48,7 @@ export class ConsumerMethods {
     requireOnTopics(caller, topics, 'read');
     const coordinator = this.#coordination.toChange(group);
     const admit = (): void => {
-      requireOnTopics(caller, coordinator.member(group, id)?.topics ?? [], 'read');
+      requireToRead(caller, group, coordinator.member(group, id)?.topics);
       // Beside native members, a Kafka consumer is one that is about to be refused.
       if (coordinator.membersOf(group).length === 0 && this.#coordination.externalMembers(group).length > 0)
         throw groupInUse(group, 'has Kafka consumers as members; stop them, or use another group');
@@ -69,7 +69,7 @@ export class ConsumerMethods {
   ): Promise<messages.LeaveGroupResponse> {
     const coordinator = this.#coordination.toChange(group);
     await coordinator.read(signal);
-    requireOnTopics(caller, coordinator.member(group, memberId)?.topics ?? [], 'read');
+    requireToRead(caller, group, coordinator.member(group, memberId)?.topics);
     await coordinator.leave(group, memberId);
     return {};
   }

@@ -14,7 +14,7 @@ import { Rounds } from '../base/rounds.js';
 import { systemStreams } from '../base/shards.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import type { Configuration } from '../config/index.js';
-import { otherTopicsDenied, requireOnTopics } from './access.js';
+import { requireOnTopics, requireToRead } from './access.js';
 import { ConsumerMethods } from './consumer-methods.js';
 import { Coordination } from './coordination.js';
 import type { ExternalGroups } from './external-groups.js';
@@ -119,8 +119,7 @@ export class Groups {
           requireOnTopics(caller, topics, 'read');
           if (caller.isUnlimited || coordination.coordinator === undefined) return;
           // A member can be chosen to assign all shards, so it needs all of the group's topics.
-          const stored = topicsOf((await table.readApplied()).entries.group(group));
-          if (!stored.every((topic) => caller.mayOn(topic, ['read']))) throw otherTopicsDenied(group, 'read');
+          requireToRead(caller, group, topicsOf((await table.readApplied()).entries.group(group)));
         }),
       beginGeneration: (group, context) =>
         this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, call)),

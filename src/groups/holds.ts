@@ -123,12 +123,11 @@ function holdsIn(entries: GroupEntries): TopicHolds {
   if (entries.counts.hold === 0) return [];
   return entries.groupNames().flatMap((name) => {
     const { hold, checkpoint } = entries.group(name);
-    return [...hold].map(([topic, bytes]) => ({
-      topic,
-      bytes,
-      checkpoints: [...checkpoint]
-        .filter(([stream]) => topicOfStream(stream) === topic)
-        .map(([stream, { seq, epoch }]) => ({ shard: shardIndexOf(stream), seq, epoch })),
-    }));
+    if (hold.size === 0) return [];
+    const byTopic = new Map<string, TopicHolds[number]>();
+    for (const [topic, bytes] of hold) byTopic.set(topic, { topic, bytes, checkpoints: [] });
+    for (const [stream, { seq, epoch }] of checkpoint)
+      byTopic.get(topicOfStream(stream))?.checkpoints.push({ shard: shardIndexOf(stream), seq, epoch });
+    return [...byTopic.values()];
   });
 }

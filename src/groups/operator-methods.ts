@@ -106,6 +106,7 @@ export class OperatorMethods {
       if (this.#coordination.externalMembers(group).length > 0)
         throw groupInUse(group, 'has Kafka consumers as members, which would not notice a reset; stop them first');
       const planned = targets.map(({ stream, shard, seq }) => resetShard(draft, stream, shard, seq));
+      if (request.shards.length === 0) noteShardCounts(draft, streams);
       draft.endExternalGeneration();
       draft.requireRoom(streams);
       if (dryRun) draft.edits.clear();
@@ -136,8 +137,9 @@ export class OperatorMethods {
     const group = this.#coordination.view(state, name);
     const topics = group && visibleTopics(caller, group.topics);
     if (group === undefined || topics === undefined) return undefined;
+    const shown = new Set(topics);
     const members = group.members.flatMap(({ memberId, clientId, lastHeartbeatUnixMs, topics: own }) => {
-      const visible = own.filter((topic) => topics.includes(topic));
+      const visible = own.filter((topic) => shown.has(topic));
       const isHidden = visible.length === 0 && own.length > 0;
       return isHidden ? [] : [{ memberId, clientId, lastHeartbeatUnixMs, topics: visible }];
     });
@@ -198,6 +200,15 @@ function targetOf(stream: string, shard: ShardReport, { seq, end }: messages.Res
   throw new LogboomError(seq < firstSeq ? 'RECORD_TRIMMED' : 'SEQ_BEYOND_END', message, {
     facts: { stream, first_seq: firstSeq, next_seq: endSeq },
   });
+}
+
+/** As a first member does, so that the shards which these topics gain from now on are read from their beginning. */
+function noteShardCounts(draft: Draft, streams: readonly string[]): void {
+  // The last shard of each topic counts.
+  const counts = new Map(streams.map((stream) => [topicOfStream(stream), shardIndexOf(stream) + 1]));
+  const added = [...counts].filter(([topic]) => !draft.stored.subscribed.has(topic));
+  requireRoom('subscriptions', draft.state.entries.counts.subscribed, added.length);
+  for (const [topic, count] of added) draft.set('subscribed', topic, count);
 }
 
 /** The owner keeps the shard under a new generation, which fences the commits that it has in flight. */

@@ -65,3 +65,12 @@ test('a member that joins takes shards of each topic', () => {
   const owners = assign(membersOf([topics, topics]), shards);
   expect(shards.filter(({ stream }) => owners.get(stream) === 'm1').map(({ topic }) => topic)).toEqual(['a', 'b']);
 });
+
+test('at the limits, a member that joins takes half, past all the idle members of other topics', () => {
+  const named = (prefix: string): string[] => Array.from({ length: 100 }, (_, index) => `${prefix}${index}`);
+  const members = membersOf(Array.from({ length: 1000 }, (_, index) => named(index < 998 ? 'missing' : 't')));
+  const shards = named('t').flatMap((topic) =>
+    Array.from({ length: 256 }, (_, index) => ({ topic, stream: `${topic}#${index}`, owner: 'm998' })),
+  );
+  expect(countOf(assign(members, shards).values(), 'm999')).toBe(12_800);
+});

@@ -125,6 +125,17 @@ test('a group from the newest record misses nothing of shards and topics that co
     expect(await startsOnceThereAre(2)).toEqual([0, 0]);
   }));
 
+test('a group that a reset created misses nothing of a shard that came before its first member', () =>
+  simulate(async ({ call }) => {
+    await append(call, 't', 2);
+    await call('ResetGroup', { group: 'g', topic: 't', end: GroupStart.GROUP_START_NEWEST });
+    await call('UpdateTopic', { name: 't', shards: 3 });
+    await append(call, 't#2', 3);
+    const a = new TestMember(call, 'a', { start: GroupStart.GROUP_START_NEWEST });
+    await a.beat();
+    expect(a.shards.map(({ nextSeq }) => nextSeq)).toEqual([2, 0, 0]);
+  }));
+
 test('a reset fences the owner, which goes on from there; no generation repeats after a deletion', () =>
   simulate(async ({ world, call }) => {
     await append(call, 't', 2);

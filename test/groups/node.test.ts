@@ -51,6 +51,7 @@ test('a token sees and changes only what concerns its topics', async () => {
     as('admin')('DeleteGroup', { group: 'g' }),
   ];
   expect(await Promise.all(denied.map(reasonOf))).toEqual(denied.map(() => 'PERMISSION_DENIED'));
+  for (const refusal of denied.slice(0, 2)) expect(await refusal.catch(String)).not.toContain('secret');
   await commitAlone(as('reader'), 'only-t', {});
   expect(await reasonOf(as('reader')('DeleteGroup', { group: 'only-t' }))).toBe('PERMISSION_DENIED');
   expect(await reasonOf(as('admin')('DeleteGroup', { group: 'only-t' }))).toBe('OK');

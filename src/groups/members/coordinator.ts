@@ -10,7 +10,7 @@ import { topicOfStream } from '../../base/shards.js';
 import type { AssignedShard, ShardLease } from '../../proto/generated/logboom/v1/groups.js';
 import { ShardCache } from '../shards/shard-cache.js';
 import type { ShardProbe } from '../shards/shard-probe.js';
-import { Draft, requireRoomFor, type GroupsState, type GroupTable } from '../table/draft.js';
+import { Draft, leaseOf, requireRoomFor, type GroupsState, type GroupTable } from '../table/draft.js';
 import { requireRoom } from '../table/limits.js';
 import { heldOf, LiveGroup, type Member } from './live-group.js';
 
@@ -36,6 +36,8 @@ interface Running {
 
 /** A member that joins waits so long for the leaders of its shards. A shard that answers later is assigned later. */
 const lookUpMs = 500;
+/** Looked at for changes, so that a tick is no long turn of the event loop. More topics take turns. */
+const topicsPerTick = 2000;
 
 export class Coordinator {
   readonly shards: ShardCache;
@@ -45,6 +47,8 @@ export class Coordinator {
   readonly #expired: Counter;
   /** Those that are being looked up for changes. */
   readonly #watched = new Set<string>();
+  /** Those whose turn it is next. */
+  #toWatch: string[] = [];
   readonly #changedTopics = new Set<string>();
   #hasAdopted = false;
 
@@ -167,8 +171,10 @@ export class Coordinator {
         environment.logger.info('a member of a group has expired', { group: group.name, member: id, timeoutMs });
       }
       if (running.isDue || group.hasLeaseToPass(state, nowMs)) this.#inBackground(this.#rebalance(running));
-      for (const topic of group.topics) this.#watch(topic);
     }
+    if (this.#toWatch.length === 0)
+      this.#toWatch = [...new Set([...this.#running.values()].flatMap(({ group }) => [...group.topics]))];
+    for (const topic of this.#toWatch.splice(0, topicsPerTick)) this.#watch(topic);
   }
 
   /** A cluster that has never had a group does not confirm its leader for them. */
@@ -213,7 +219,11 @@ export class Coordinator {
     const running = this.#running.get(name) ?? this.#start(name);
     const member = known ?? running.group.add(id, timeoutMs, 0);
     const heard = { heardMs: clock.monotonicMs(), heardUnixMs: Math.floor(clock.wallMs()) };
-    Object.assign(member, { clientId, isFromNewest, timeoutMs, held: heldOf(heartbeat.owned), ...heard });
+    // A request can name any number of leases, and only the stored ones mean anything.
+    const held = new Map(
+      [...heldOf(heartbeat.owned)].filter(([stream]) => leaseOf(state, name, stream)?.member === id),
+    );
+    Object.assign(member, { clientId, isFromNewest, timeoutMs, held, ...heard });
     if (!isSame) Object.assign(member, { topics, isReady: false });
     return { running, member };
   }

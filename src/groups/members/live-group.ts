@@ -33,6 +33,12 @@ export type KnownShards = Pick<ShardCache, 'get' | 'shardsOf'>;
 export const heldOf = (leases: readonly ShardLease[]): Map<string, number> =>
   new Map(leases.map(({ topic, shard, generation }) => [shardName(topic, shard), generation]));
 
+function topicsOfAll(members: Iterable<Member>): Set<string> {
+  const all = new Set<string>();
+  for (const { topics } of members) for (const topic of topics) all.add(topic);
+  return all;
+}
+
 export class LiveGroup {
   readonly name: string;
   readonly members = new Map<string, Member>();
@@ -40,13 +46,15 @@ export class LiveGroup {
   #target = new Map<string, string>();
   /** Leases that their owners are no longer told, by stream. A revocation is never taken back. */
   readonly #revoked = new Map<string, { readonly generation: number; readonly sinceMs: number }>();
+  /** The streams of each owner at one state, so that the heartbeats that a change wakes do not each go through all leases. */
+  #owned: { readonly state: GroupsState; readonly streams: ReadonlyMap<string, readonly string[]> } | undefined;
 
   constructor(name: string) {
     this.name = name;
   }
 
   get topics(): Set<string> {
-    return new Set([...this.members.values()].flatMap(({ topics }) => topics));
+    return topicsOfAll(this.members.values());
   }
 
   /** The owners that an earlier coordinator has stored get one session timeout to be heard. */
@@ -55,7 +63,8 @@ export class LiveGroup {
       const lease = leaseOf(state, this.name, stream);
       if (lease === undefined) continue;
       const member = this.members.get(lease.member) ?? this.add(lease.member, lease.timeoutMs, nowMs);
-      member.topics = [...new Set([...member.topics, topicOfStream(stream)])].sort();
+      const topic = topicOfStream(stream);
+      if (!member.topics.includes(topic)) member.topics = [...member.topics, topic].sort();
       member.held.set(stream, lease.generation);
     }
   }
@@ -69,10 +78,12 @@ export class LiveGroup {
 
   /** All that a member is to own. */
   shardsOf(member: Member, state: GroupsState): AssignedShard[] {
-    const { lease, checkpoint } = state.entries.group(this.name);
+    const { checkpoint } = state.entries.group(this.name);
     const shards: AssignedShard[] = [];
-    for (const [stream, { member: owner, generation, tableEpoch }] of lease) {
-      if (owner !== member.id || tableEpoch !== state.epoch) continue;
+    for (const stream of this.#streamsOf(member, state)) {
+      const lease = leaseOf(state, this.name, stream);
+      if (lease?.member !== member.id) continue;
+      const { generation } = lease;
       const topic = topicOfStream(stream);
       const start = checkpoint.get(stream);
       const isRevoked = this.#revoked.get(stream)?.generation === generation;
@@ -110,12 +121,24 @@ export class LiveGroup {
     return !draft.isFull;
   }
 
+  #streamsOf({ id }: Member, state: GroupsState): readonly string[] {
+    if (this.#owned?.state !== state) {
+      const streams = new Map<string, string[]>();
+      for (const [stream, { member }] of state.entries.group(this.name).lease) {
+        if (!streams.has(member)) streams.set(member, []);
+        streams.get(member)?.push(stream);
+      }
+      this.#owned = { state, streams };
+    }
+    return this.#owned.streams.get(id) ?? [];
+  }
+
   #readyMembers(): Member[] {
     return [...this.members.values()].filter(({ isReady }) => isReady);
   }
 
   #noteSubscriptions(draft: Draft, shards: KnownShards): void {
-    for (const topic of new Set(this.#readyMembers().flatMap(({ topics }) => topics))) {
+    for (const topic of topicsOfAll(this.#readyMembers())) {
       const count = shards.shardsOf(topic)?.length;
       if (count !== undefined && !draft.stored.subscribed.has(topic) && !draft.isFull)
         draft.set('subscribed', topic, count);
@@ -125,7 +148,7 @@ export class LiveGroup {
   /** A shard whose leader has not answered yet is assigned too, so that the others need not move when it does. */
   #reassign(state: GroupsState, shards: KnownShards): void {
     const members = this.#readyMembers();
-    const assignable = [...new Set(members.flatMap(({ topics }) => topics))].sort().flatMap((topic) =>
+    const assignable = [...topicsOfAll(members)].sort().flatMap((topic) =>
       (shards.shardsOf(topic) ?? []).flatMap((stream) => {
         const holder = leaseOf(state, this.name, stream)?.member;
         const isOut = shards.get(stream) === 'missing' || this.members.get(holder ?? '')?.isReady === false;

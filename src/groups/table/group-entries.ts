@@ -34,7 +34,7 @@ export interface Values {
   readonly checkpoint: Checkpoint;
   /** By stream. */
   readonly lease: Lease;
-  /** By topic: its number of shards when the group's first member subscribed to it. */
+  /** By topic: its number of shards when the group first subscribed to it, or was first reset in all of them. */
   readonly subscribed: number;
   /** By topic, in bytes. */
   readonly hold: number;

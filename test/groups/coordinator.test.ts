@@ -1,0 +1,74 @@
+/** What bounds the memory and the work of a coordinator, over a table in memory and shards that answer at once. */
+import { expect, onTestFinished, test } from 'vitest';
+import { LogboomError } from '../../src/base/errors.js';
+import type { Environment } from '../../src/base/ports/environment.js';
+import { Coordinator, type Heartbeat } from '../../src/groups/members/coordinator.js';
+import type { ShardProbe } from '../../src/groups/shards/shard-probe.js';
+import type { GroupsState, GroupTable } from '../../src/groups/table/draft.js';
+import { GroupEntries } from '../../src/groups/table/group-entries.js';
+import type { AssignedShard } from '../../src/proto/generated/logboom/v1/groups.js';
+
+const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+function memoryTable(): GroupTable {
+  let state: GroupsState = { epoch: 1, revision: 0, entries: new GroupEntries() };
+  const read = (): Promise<GroupsState> => Promise.resolve(state);
+  const change: GroupTable['change'] = async (_signal, plan) => {
+    await settled();
+    const { edits, result } = plan(state);
+    for (const [key, value] of edits) {
+      if (value === undefined) state.entries.delete(key);
+      else state.entries.set(key, value);
+    }
+    state = { ...state, revision: state.revision + edits.size };
+    return result;
+  };
+  return { read, readApplied: read, change, changeBytesMax: 1 << 20 } as GroupTable;
+}
+
+/** Every topic exists, with one shard. Time stands still. */
+class Rig {
+  readonly asked: string[] = [];
+  readonly coordinator: Coordinator;
+
+  constructor() {
+    const ask: ShardProbe['ask'] = (questions) => {
+      for (const { stream } of questions) this.asked.push(stream);
+      return Promise.resolve(questions.map(() => ({ epoch: 1, forks: [], firstSeq: 0, endSeq: 0, shardCount: 1 })));
+    };
+    const environment = {
+      clock: { monotonicMs: () => 0, wallMs: () => 0, setTimer: () => ({ cancel: () => {} }) },
+      metrics: { counter: () => ({}) },
+    } as unknown as Environment;
+    const probe = { ask, partitionOf: () => 1 } as unknown as ShardProbe;
+    this.coordinator = new Coordinator({ environment, table: memoryTable(), probe });
+    onTestFinished(() => this.coordinator.end(new LogboomError('NOT_LEADER', 'the test is over', { retryAfterMs: 1 })));
+  }
+
+  beat(group: string, topics: readonly string[], owned: Heartbeat['owned'] = []): Promise<AssignedShard[]> {
+    const heartbeat = { id: 'a', clientId: '', topics, isFromNewest: false, timeoutMs: 10_000, owned, waitMs: 0 };
+    return this.coordinator.heartbeat(group, heartbeat, this.coordinator.signal, () => {});
+  }
+}
+
+test('of the leases that a heartbeat names, only those that the member has are kept', async () => {
+  const rig = new Rig();
+  const [own] = await rig.beat('g', ['t']);
+  const invented = Array.from({ length: 100 }, (_, index) => ({ topic: `x${index}`, shard: 0, generation: 1 }));
+  await rig.beat('g', ['t'], [own!.lease!, ...invented]);
+  expect([...rig.coordinator.member('g', 'a')!.held.keys()]).toEqual(['t']);
+});
+
+test('a tick looks at 2,000 topics at most, and the next one at the others', async () => {
+  const rig = new Rig();
+  const topicsOf = (group: number): string[] => Array.from({ length: 100 }, (_, index) => `t${group}-${index}`);
+  for (let group = 0; group < 25; group++) await rig.beat(`g${group}`, topicsOf(group));
+  const askedInTick = async (): Promise<string[]> => {
+    rig.asked.length = 0;
+    await rig.coordinator.tick();
+    await settled();
+    return [...rig.asked];
+  };
+  const [first, second, third] = [await askedInTick(), await askedInTick(), await askedInTick()];
+  expect([first.length, new Set([...first, ...second]).size, third.length]).toEqual([2000, 2500, 2000]);
+});
