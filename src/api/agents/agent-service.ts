@@ -46,7 +46,10 @@ export class AgentMethods {
 
   constructor(parts: AgentServiceParts) {
     this.#parts = parts;
-    this.#table = new SystemTable(systemStreams.pipelines, parts, { newEntries: () => new Map(), waitingMax: 100 });
+    this.#table = new SystemTable(systemStreams.pipelines, parts, {
+      newEntries: () => new Map<string, StoredVersion>(),
+      waitingMax: 100,
+    });
   }
 
   async apply(

@@ -165,7 +165,7 @@ test('two writers that each believe they are alone lose no change, also while th
           limits: defaultStreamsLimits,
           featureLevel: () => 2,
         },
-        { newEntries: () => new Map(), waitingMax: 100 },
+        { newEntries: () => new Map<string, number>(), waitingMax: 100 },
       );
     const { signal } = new AbortController();
     const seen: number[] = [];
