@@ -2,6 +2,7 @@
 import type { RaftStatus } from '../../src/raft/types.js';
 import { defaultLinkOptions } from '../../src/transport/common/options.js';
 import { entryFrameBytes } from '../../src/wal/frame.js';
+import { largeCheckpointBytes } from '../clients/checkpoint-keepers.js';
 import { indexMemtableBytesMax } from '../node-settings.js';
 import { readsMax } from '../nodes/sized-options.js';
 import type { NodeSettings, Plan } from '../plan.js';
@@ -9,6 +10,8 @@ import type { Verdict } from './verdict.js';
 
 /** Beside the records of a command: its header, and what is counted for an entry in memory. */
 const entryOverheadBytes = 1024;
+/** What one change of a consumer group stores for a shard: its checkpoint, its lease and a generation. */
+const groupShardBytes = 512;
 const pieceBytes = 64 * 1024;
 /** An append of one short record, as an entry. */
 const smallEntryBytes = 90;
@@ -46,10 +49,15 @@ export class MemoryLimits {
   readonly #onFullReads: () => void;
 
   /** @param onFullReads told of a replica that takes no further reads */
-  constructor(verdict: Verdict, { clients }: Plan, onFullReads: () => void = () => {}) {
+  constructor(verdict: Verdict, { clients, membership, group }: Plan, onFullReads: () => void = () => {}) {
     this.#verdict = verdict;
     this.#onFullReads = onFullReads;
-    this.#commandBytes = clients.recordsMax * (clients.recordBytesMax + 100) + entryOverheadBytes;
+    const contentBytes = Math.max(
+      clients.recordsMax * (clients.recordBytesMax + 100),
+      (membership?.applicationStreams ?? 0) > 0 ? largeCheckpointBytes : 0,
+      (group?.shardsMax ?? 0) * groupShardBytes,
+    );
+    this.#commandBytes = contentBytes + entryOverheadBytes;
   }
 
   /** @param others settings of all nodes that may lead */

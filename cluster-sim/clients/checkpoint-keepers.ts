@@ -10,6 +10,8 @@ import { Application, type ApplicationParts, type ApplicationStream } from './ap
 /** Its records are not in the books of streams. */
 export const checkpointedStream: ApplicationStream = { name: 'checkpointed', partition: 0, index: 201 };
 
+export const largeCheckpointBytes = 9000;
+
 /** What the keepers were told. */
 export class CheckpointBook {
   /** The highest version that was acknowledged. */
@@ -20,7 +22,7 @@ export class CheckpointBook {
 
 /** Now and then a value is larger than one piece in the store. */
 const entriesAt = (version: number, nextRecordNumber: number): [string, string][] => [
-  ['position', `${nextRecordNumber}`.padEnd(version % 16 === 0 ? 9000 : 0)],
+  ['position', `${nextRecordNumber}`.padEnd(version % 16 === 0 ? largeCheckpointBytes : 0)],
   [`version ${version}`, ''],
 ];
 

@@ -23,7 +23,7 @@ describe('a seed takes the same course each time', () => {
     ['single', 6],
     ['lease', 7],
     ['cluster', 5],
-    ['groups', 1],
+    ['groups', 3],
   ])('%s %i', async (profile, seed) => {
     const first = await run(makePlan(seed, profile, 15_000));
     const second = await run(makePlan(seed, profile, 15_000));
