@@ -193,6 +193,32 @@ test('produces wait for memory, and small requests do not', async () => {
   await expect.poll(() => sink.budget.used).toBe(0);
 });
 
+test('large requests without records wait for memory of their own, and keep none from producers', async () => {
+  const { connect, clock, held, request, settle, sink } = await start('--ingest-in-flight-bytes=4MiB');
+  const large = Buffer.alloc(8 * 2 ** 20 - 1000);
+  for (let id = 0; id < 4; id += 1) {
+    (await connect()).send(fetch, { id, bytes: large });
+    await settle();
+    expect(sink.budget.used).toBe(0);
+    await request(id);
+  }
+  (await connect()).send(fetch, { id: 4, bytes: large.subarray(0, 70_000) });
+  await settle();
+  (await connect()).send(produce, { id: 5 });
+  await request(4);
+  expect(held.map(({ id }) => id)).toEqual([0, 1, 2, 3, 5]);
+
+  // One may be finished beyond the budget, and the next gives up.
+  await clock.advance(50);
+  await request(5);
+  const late = await connect();
+  late.send(fetch, { id: 6, bytes: large.subarray(0, 70_000) });
+  await settle();
+  await clock.advance(20_000);
+  await late.closed;
+  expect(sink.refusals).toEqual([expect.stringContaining('QUEUE_FULL')]);
+});
+
 test('a client that stalls in a request holds little memory, and loses its connection; an idle one does not', async () => {
   const { connect, clock, settle, sink } = await start();
   const client = await connect();

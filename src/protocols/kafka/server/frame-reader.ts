@@ -3,9 +3,9 @@ import { LogboomError } from '../../../base/errors.js';
 import { GrowingMemory } from '../../common/growing-memory.js';
 import { StallWatch } from '../../common/stall-watch.js';
 import { malformed } from '../wire/bytes.js';
-import type { Slots } from '../../../base/slots.js';
 import type { Connection } from '../../common/tcp-server.js';
 import type { KafkaParts } from '../wire/handler.js';
+import type { MemoryPool, RequestMemory } from './request-memory.js';
 
 export interface FrameHead {
   /** Of the frame, without the four bytes that state it. */
@@ -26,7 +26,7 @@ const headBytes = 6;
 const unauthenticatedBytesMax = 16 * 1024;
 /** Of a request without records. The largest are the assignments of a group. */
 const controlBytesMax = 8 * 2 ** 20;
-/** Heartbeats and fetches do not wait for the memory that producers hold. A connection buffers about as much by itself. */
+/** Heartbeats and fetches do not wait for memory. A connection buffers about as much by itself. */
 const unreservedBytes = 64 * 1024;
 /** Memory is reserved at most this far ahead of the bytes, so that a client that stalls keeps little from the others. */
 const reserveStepBytes = 2 ** 20;
@@ -34,14 +34,13 @@ const reserveStepBytes = 2 ** 20;
 export class FrameReader {
   readonly #parts: KafkaParts;
   readonly #connection: Connection;
-  readonly #overdraft: Slots;
+  readonly #memory: RequestMemory;
   #unread: Buffer = Buffer.alloc(0);
 
-  /** @param overdraft one slot for all connections */
-  constructor(parts: KafkaParts, connection: Connection, overdraft: Slots) {
+  constructor(parts: KafkaParts, connection: Connection, memory: RequestMemory) {
     this.#parts = parts;
     this.#connection = connection;
-    this.#overdraft = overdraft;
+    this.#memory = memory;
   }
 
   /**
@@ -67,26 +66,27 @@ export class FrameReader {
   async frame(head: FrameHead, isAdmitted: boolean): Promise<Frame | undefined> {
     this.#checkSize(head, isAdmitted);
     this.#unread = this.#unread.subarray(4);
-    const { sink, environment } = this.#parts;
+    const pool = head.isProduce ? this.#memory.produce : this.#memory.other;
     const isReserved = isAdmitted && (head.isProduce || head.size > unreservedBytes);
-    const memory = isReserved
-      ? new GrowingMemory({ sink, clock: environment.clock, overdraft: this.#overdraft })
-      : undefined;
+    const memory = isReserved ? new GrowingMemory(pool) : undefined;
     const release = (): void => memory?.release();
     let bytes: Buffer | undefined;
     try {
-      bytes = await this.#read(head.size, memory);
+      bytes = await this.#read(head.size, pool, memory);
       return bytes && { bytes, release };
     } finally {
       if (bytes === undefined) release();
     }
   }
 
-  async #read(size: number, memory: GrowingMemory | undefined): Promise<Buffer | undefined> {
-    const { sink, environment } = this.#parts;
+  async #read(
+    size: number,
+    { sink, clock }: MemoryPool,
+    memory: GrowingMemory | undefined,
+  ): Promise<Buffer | undefined> {
     let stall: LogboomError | undefined;
     const isMemoryAwaited = (): boolean => sink.isMemoryAwaited;
-    const stallWatch = new StallWatch({ clock: environment.clock, isMemoryAwaited }, (error) => {
+    const stallWatch = new StallWatch({ clock, isMemoryAwaited }, (error) => {
       stall = error;
       this.#connection.stopReading(0, 0);
     });

@@ -1,7 +1,6 @@
 /** The listener for Kafka clients. */
 import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../../../api/common/admission.js';
-import { Slots } from '../../../base/slots.js';
 import { listenerAddress } from '../../../config/index.js';
 import { formatAddress } from '../../../platform/listen.js';
 import { withPeer } from '../../common/node-receiver.js';
@@ -12,6 +11,7 @@ import { topicAdminHandlers } from '../cluster/topic-admin.js';
 import { groupHandlers } from '../groups/index.js';
 import { recordHandlers } from '../records/index.js';
 import { KafkaMetrics } from './kafka-metrics.js';
+import { requestMemory } from './request-memory.js';
 import { Session } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
 import type { KafkaCluster } from '../cluster/brokers.js';
@@ -42,7 +42,7 @@ export class KafkaListener implements Listener {
     this.#brokers = new BrokerDirectory(node.cluster, configuration);
     const parts = { ...node, brokers: this.#brokers, draining, stopped };
     const metrics = new KafkaMetrics(environment.metrics);
-    const shared = { parts, handlers: makeHandlers(parts), metrics, overdraft: new Slots(1) };
+    const shared = { parts, handlers: makeHandlers(parts), metrics, memory: requestMemory(parts) };
     const { connections, receiveTimeoutMs } = configuration.ingest;
     const refused = (error: unknown, peer?: string): void => sink.refused('kafka', withPeer(error, peer));
     const address = listenerAddress(configuration, 'kafka');

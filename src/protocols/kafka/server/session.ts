@@ -9,7 +9,6 @@ import { AnswerQueue } from './answer-queue.js';
 import { FrameReader } from './frame-reader.js';
 import { apiVersions } from './messages.js';
 import { Sasl } from './sasl.js';
-import type { Slots } from '../../../base/slots.js';
 import type { Connection } from '../../common/tcp-server.js';
 import type { RequestFrame } from '../wire/frames.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
@@ -17,14 +16,14 @@ import type { ResponseInit } from '../wire/schema.js';
 import type { Answer } from './answer-queue.js';
 import type { Frame } from './frame-reader.js';
 import type { KafkaMetrics } from './kafka-metrics.js';
+import type { RequestMemory } from './request-memory.js';
 
 export interface SessionParts {
   readonly parts: KafkaParts;
   /** Those for clients that are admitted. */
   readonly handlers: readonly Handler[];
   readonly metrics: KafkaMetrics;
-  /** One slot for all connections. */
-  readonly overdraft: Slots;
+  readonly memory: RequestMemory;
 }
 
 /** A client that sends requests without a pause lets other work run this often. */
@@ -47,7 +46,7 @@ export class Session {
   #lastProduce: Promise<void> | undefined;
   #failure: unknown;
 
-  constructor({ parts, handlers, metrics, overdraft }: SessionParts, connection: Connection) {
+  constructor({ parts, handlers, metrics, memory }: SessionParts, connection: Connection) {
     const { environment, configuration, authenticator } = parts;
     const { socket } = connection;
     const onFailure = (error: unknown): void => {
@@ -57,7 +56,7 @@ export class Session {
     this.#parts = parts;
     this.#metrics = metrics;
     this.#connection = connection;
-    this.#frames = new FrameReader(parts, connection, overdraft);
+    this.#frames = new FrameReader(parts, connection, memory);
     const timeoutMs = configuration.ingest.receiveTimeoutMs;
     this.#answers = new AnswerQueue({ socket, clock: environment.clock, timeoutMs, onFailure });
     this.#sasl = new Sasl(authenticator, onFailure);

@@ -52,7 +52,7 @@ export interface Handler {
  * `serve` returns undefined for no answer (acks=0). It reports failures in the answer; if it throws, the error is logged and
  * the connection closed.
  *
- * The request counts against `ingest.inFlightBytes` until `serve` settles, so do not reserve it again. Its byte fields are views
+ * The request's memory is reserved until `serve` settles, so do not reserve it again. Its byte fields are views
  * of one ArrayBuffer that nothing else uses, which may be transferred to a worker thread.
  */
 export function handler<Api extends AnyApi>(
