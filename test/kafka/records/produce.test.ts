@@ -167,6 +167,18 @@ test('an unknown producer begins with any sequence, which wraps, unless it would
   }
 });
 
+test('a producer that the shard has forgotten may not skip a failed batch on a connection that remembers it', async () => {
+  const { node, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const client = await connect();
+  expect(await send(client, 1, 0, 0)).toBe(0);
+  await node.api.call('DeleteTopic', { name: 'web' }, {});
+  expect(await send(client, 1, 0, 1)).toBe(-ErrorCode.unknownTopicOrPartition);
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  expect(await send(client, 1, 0, 2)).toBe(-outOfOrder);
+  expect([await send(client, 1, 0, 1), await send(client, 1, 0, 2)]).toEqual([0, 1]);
+});
+
 test('record numbers go on where sequences have wrapped several times', () => {
   const next = 3 * 2 ** 31 + 1;
   const numberOf = (first: number): number =>

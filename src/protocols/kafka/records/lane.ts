@@ -43,7 +43,7 @@ export class Lane {
   readonly #stream: string;
   #turn: Promise<unknown> = Promise.resolve();
   #numbering: Numbering | undefined;
-  /** The sequence of the batch that failed first while there was no numbering; NaN if it could not be read. */
+  /** The sequence of the batch that failed first since one was confirmed; NaN if it could not be read. */
   #failedSequence: number | undefined;
 
   constructor(parts: Pick<KafkaParts, 'api' | 'featureLevel'>, pipeline: Pipeline, stream: string) {
@@ -102,8 +102,9 @@ export class Lane {
           return appended;
         },
         (error: unknown) => {
-          if (!isSurprise(error)) throw error;
-          return this.#inTurn(() => this.#appendAlone(batch, sequence, context));
+          if (isSurprise(error)) return this.#inTurn(() => this.#appendAlone(batch, sequence, context));
+          this.#failedSequence ??= sequence.first;
+          throw error;
         },
       ),
     };
