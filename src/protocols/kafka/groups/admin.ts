@@ -1,4 +1,5 @@
 /** DescribeGroups, ListGroups and DeleteGroups. They show native groups too. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../api/api.js';
 import { isLogboomError } from '../../../base/errors.js';
 import { GroupProtocol } from '../../../proto/generated/logboom/v1/groups.js';
@@ -47,6 +48,8 @@ async function forEachGroup<Answer extends object>(
 ): Promise<{ groupId: string; errorCode?: ErrorCode }[]> {
   const answers = [];
   for (const groupId of new Set(names)) {
+    // A refusal waits for nothing, and thousands of them would keep consensus from running.
+    if (answers.length > 0) await nextTurn();
     if (context.signal?.aborted) break;
     try {
       answers.push({ ...(await serve(groupId)), groupId });

@@ -76,13 +76,14 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
         if (seq === wanted.offset && end === known.nextSeq) wanted.page = page;
         finish();
       });
-      cancels.set(wanted, cancel);
+      if (cancel === undefined) finishSoon();
+      else cancels.set(wanted, cancel);
+    }
+    function finishSoon(): void {
+      if (timers.length === 1) timers.push(clock.setTimer(unwatchedMs, finish));
     }
     function onError(wanted: Wanted, error: unknown): void {
-      if (isTransient(error)) {
-        if (timers.length === 1) timers.push(clock.setTimer(unwatchedMs, finish));
-        return;
-      }
+      if (isTransient(error)) return finishSoon();
       fail(wanted, error);
       finish();
     }

@@ -1,5 +1,6 @@
 /** Produce and InitProducerId. Whatever `acks` says, a batch counts as stored when it is durable on a quorum. */
 import { setMaxListeners } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort, orAborted } from '../../../base/abort.js';
 import { nextIdentity } from '../../../base/ports/random.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
@@ -19,12 +20,20 @@ type Response = ResponseInit<typeof produceApi>;
 type TopicAnswer = NonNullable<Response['responses']>[number];
 type PartitionAnswer = NonNullable<TopicAnswer['partitionResponses']>[number];
 
+interface Batch {
+  readonly topic: string;
+  readonly index: number;
+  readonly records: Buffer | null;
+}
+
 const protocol = 'kafka';
 const versions = { recordBatches: 3, zstd: 7 } as const;
 /** A request with a shorter timeout, or none, gets this long. */
 const timeoutMsMin = 1000;
 /** Of one connection, without those that are in use. Forgetting one costs its next batch a round trip. */
 const lanesMax = 4096;
+/** Of one request. The batches that begin together are served in one turn of the thread that runs consensus. */
+const batchesAtOnce = 256;
 
 export function produceHandler(parts: KafkaParts): Handler {
   // The signal is the same for all requests of a connection.
@@ -33,10 +42,7 @@ export function produceHandler(parts: KafkaParts): Handler {
     const { context } = call;
     const connection = connections.get(context.signal) ?? new Connection(parts, context);
     connections.set(context.signal, connection);
-    const answering = connection.produce(request, call);
-    // Its batches have their places in the order.
-    call.startNext();
-    const response = await answering;
+    const response = await connection.produce(request, call);
     return request.acks === 0 ? undefined : response;
   });
 }
@@ -62,7 +68,7 @@ class Connection {
     this.#pipeline = new Pipeline(parts.api, context);
   }
 
-  /** Puts the batches in their lanes before it returns. */
+  /** Lets the next request begin when all batches have their places in the lanes. */
   async produce(request: Request, call: KafkaCall): Promise<Response> {
     const { environment, configuration, sink } = this.#parts;
     const { clock } = environment;
@@ -76,9 +82,8 @@ class Connection {
     const timeoutMs = Math.min(Math.max(timeoutMsMin, request.timeoutMs), configuration.ingest.waitMs);
     const timer = clock.setTimer(timeoutMs, () => over.abort(timedOut(timeoutMs)));
     const context = { ...call.context, signal: over.signal };
-    const transcoding = new Transcoding(this.#parts, call.version);
 
-    const store = async (topic: string, index: number, records: Buffer | null): Promise<PartitionAnswer> => {
+    const store = async ({ topic, index, records }: Batch, transcoding: Transcoding): Promise<PartitionAnswer> => {
       try {
         check(request, call.version);
         sink.authorize(topic, context);
@@ -94,14 +99,26 @@ class Connection {
         return { index, errorCode: codeOf(error), errorMessage: errorMessageOf(error) };
       }
     };
-    const responses = await Promise.all(
-      request.topicData.map(async ({ name, partitionData }) => ({
-        name,
-        partitionResponses: await Promise.all(partitionData.map(({ index, records }) => store(name, index, records))),
-      })),
+    const batches = request.topicData.flatMap(({ name, partitionData }) =>
+      partitionData.map(({ index, records }) => ({ topic: name, index, records })),
     );
+    const answers: PartitionAnswer[] = [];
+    while (answers.length < batches.length) {
+      if (answers.length > 0) await nextTurn();
+      const end = answers.length + batchesAtOnce;
+      const isLast = end >= batches.length;
+      const transcoding = new Transcoding(this.#parts, call.version, isLast);
+      const storing = batches.slice(answers.length, end).map((batch) => store(batch, transcoding));
+      if (isLast) call.startNext();
+      answers.push(...(await Promise.all(storing)));
+    }
     timer.cancel();
     unlink();
+    let next = 0;
+    const responses = request.topicData.map(({ name, partitionData: { length } }) => ({
+      name,
+      partitionResponses: answers.slice(next, (next += length)),
+    }));
     return { responses };
   }
 
@@ -112,14 +129,15 @@ class Connection {
   }
 }
 
-/** One task for the batches of a request, which are views of one buffer. It starts when all have been added. */
+/** One task for batches of a request, which are views of one buffer. It starts when all have been added. */
 class Transcoding {
   readonly #batches: Buffer[] = [];
   readonly #results: Promise<Transcoded[]>;
 
-  constructor({ workers, sink }: KafkaParts, version: number) {
+  /** @param isLast whether no other task needs the request's buffer, which is then moved to the worker */
+  constructor({ workers, sink }: KafkaParts, version: number, isLast: boolean) {
     this.#results = Promise.resolve().then(() => {
-      const batches = this.#batches;
+      const batches = isLast ? this.#batches : copied(this.#batches);
       const filled = batches.find((batch) => batch.length > 0);
       const job = { batches, limits: sink.limits, allowsZstd: version >= versions.zstd };
       const moved = filled === undefined ? [] : [filled.buffer as ArrayBuffer];
@@ -138,6 +156,13 @@ class Transcoding {
       throw new Refusal(code, reason, message);
     };
   }
+}
+
+/** Views of one new buffer. */
+function copied(batches: readonly Buffer[]): Buffer[] {
+  const all = Buffer.allocUnsafeSlow(batches.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  return batches.map((batch) => all.subarray(at, (at += batch.copy(all, at))));
 }
 
 function check({ acks, transactionalId }: Request, version: number): void {

@@ -33,10 +33,20 @@ export class Watches {
     this.#parts = parts;
   }
 
-  /** Calls back once, and not before it has returned, with records from `seq` on. Answers the function that cancels this. */
-  listen(shard: ShardState, seq: number, authorization: string | undefined, listener: Listener): () => void {
+  /**
+   * Calls back once, and not before it has returned, with records from `seq` on. Answers the function that cancels this, or
+   * undefined if there is no room for another watch.
+   */
+  listen(
+    shard: ShardState,
+    seq: number,
+    authorization: string | undefined,
+    listener: Listener,
+  ): (() => void) | undefined {
     // Only holders of the same token share a watch, because its page is served to them.
     const key = JSON.stringify([shard.stream, shard.epoch, seq, authorization]);
+    // The other half is left to other readers.
+    if (!this.#watches.has(key) && this.#watches.size >= this.#parts.configuration.read.tails / 2) return undefined;
     const watch = this.#watches.get(key) ?? this.#begin(key, shard, seq, authorization);
     watch.unusedTimer?.cancel();
     watch.listeners.add(listener);
@@ -70,11 +80,7 @@ export class Watches {
     authorization: string | undefined,
     signal: AbortSignal,
   ): Promise<Page> {
-    const { api, configuration } = this.#parts;
-    // The other half is left to other readers.
-    if (this.#watches.size >= configuration.read.tails / 2) {
-      throw new LogboomError('QUEUE_FULL', 'Long polls use half of read.tails already.');
-    }
+    const { api } = this.#parts;
     const request = { stream: shard.stream, fromSeq: seq, acceptCodecs, bound: { atLeastLsn: shard.lsn } };
     for await (const page of api.stream('Tail', request, { authorization, signal })) {
       if (page.batches.length > 0) return page;
