@@ -42,7 +42,7 @@ test('each offset is refused by itself, and those of a deleted topic are gone', 
   const client = await connect();
   const codes = await commit(client, { groupId: 'g' }, [
     ['web', -1, 0],
-    ['web', 0, -1],
+    ['web', 0, -3],
     ['web', 0, 1, 'x'.repeat(4097)],
     ['web', 1, 0],
     ['missing', 0, 0],
@@ -63,4 +63,25 @@ test('each offset is refused by itself, and those of a deleted topic are gone', 
   await node.api.call('CreateTopic', { name: 'web' }, {});
   await append('web', ['c', 'd', 'e']);
   expect(await committed(client, 'g', [0])).toEqual([['web', 0, -1, '']]);
+});
+
+test('the offsets -2 and -1 commit the start and the end of a shard', async () => {
+  const { node, connect, append } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  await append('web', ['a', 'b', 'c']);
+  const client = await connect();
+  const codes = await commit(client, { groupId: 'g' }, [
+    ['missing', 0, -2],
+    ['web', 0, -1, 'end'],
+    ['web', 1, -1],
+  ]);
+  expect(codes).toEqual([ErrorCode.unknownTopicOrPartition, 0, ErrorCode.unknownTopicOrPartition]);
+  expect(await committed(client, 'g')).toEqual([['web', 0, 3, 'end']]);
+  expect(await commit(client, { groupId: 'g' }, [['web', 0, -2]])).toEqual([0]);
+  expect(await committed(client, 'g')).toEqual([['web', 0, 0, '']]);
+
+  await node.api.call('UpdateTopic', { name: 'web', retentionAgeMs: 1 }, {});
+  await expect.poll(async () => (await node.api.call('GetStream', { name: 'web' }, {})).stream?.firstSeq).toBe(3);
+  expect(await commit(client, { groupId: 'g' }, [['web', 0, -2]])).toEqual([0]);
+  expect(await committed(client, 'g')).toEqual([['web', 0, 3, '']]);
 });

@@ -4,6 +4,8 @@ import { LogboomError } from '../../../base/errors.js';
 import type { Reason } from '../../../base/errors.js';
 import { topicShardsMax } from '../../../base/shards.js';
 import type { CommitResult, GroupCheckpoint } from '../../../proto/generated/logboom/v1/groups.js';
+import { inParallel } from '../../../query/fan-out/in-parallel.js';
+import { currentState, streamOf } from '../records/shards.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
@@ -16,6 +18,16 @@ import { groupErrorCode } from './refusal.js';
 
 type CommitRequest = RequestOf<typeof offsetCommit>;
 type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
+
+interface ShardCommit {
+  checkpoint: GroupCheckpoint;
+  /** Set if the commit is refused before it reaches the group. */
+  code: ErrorCode | undefined;
+}
+
+const latest = -1;
+const earliest = -2;
+const looksAtOnce = 128;
 
 export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
   return [
@@ -37,7 +49,7 @@ function codeOfResult({ reason, message }: CommitResult): ErrorCode {
 /** For numbers that no checkpoint can hold. */
 function refusalOf({ partitionIndex, committedOffset }: PartitionCommit): ErrorCode | undefined {
   if (partitionIndex < 0 || partitionIndex >= topicShardsMax) return ErrorCode.unknownTopicOrPartition;
-  return committedOffset < 0 ? ErrorCode.offsetOutOfRange : undefined;
+  return committedOffset < earliest ? ErrorCode.offsetOutOfRange : undefined;
 }
 
 async function commit(
@@ -46,32 +58,56 @@ async function commit(
   request: CommitRequest,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetCommit>> {
-  const checkpoints = request.topics.flatMap(({ name, partitions }) =>
-    partitions
-      .filter((partition) => refusalOf(partition) === undefined)
-      .map((partition) => ({
+  const topics = request.topics.map(({ name, partitions }) => ({
+    name,
+    commits: partitions.map((partition): ShardCommit => ({
+      code: refusalOf(partition),
+      checkpoint: {
         topic: name,
         shard: partition.partitionIndex,
         nextSeq: partition.committedOffset,
         streamEpoch: 0,
         metadata: partition.committedMetadata ?? '',
         commitTimeUnixMs: 0,
-      })),
-  );
+      },
+    })),
+  }));
+  const all = topics.flatMap(({ commits }) => commits);
+  await resolveEnds(parts, all, context);
+  const checkpoints = all.filter(({ code }) => code === undefined).map(({ checkpoint }) => checkpoint);
   const codes = await store(parts, coordinator, request, checkpoints, context).then(
     (results) => results.map(codeOfResult),
     (error: unknown) => checkpoints.map(() => groupErrorCode(error, commitCodes)),
   );
   let next = 0;
   return {
-    topics: request.topics.map(({ name, partitions }) => ({
+    topics: topics.map(({ name, commits }) => ({
       name,
-      partitions: partitions.map((partition) => ({
-        partitionIndex: partition.partitionIndex,
-        errorCode: refusalOf(partition) ?? codes[next++] ?? ErrorCode.unknownServerError,
+      partitions: commits.map(({ code, checkpoint }) => ({
+        partitionIndex: checkpoint.shard,
+        errorCode: code ?? codes[next++] ?? ErrorCode.unknownServerError,
       })),
     })),
   };
+}
+
+/** KafkaJS commits -2 or -1 for an end of the shard: to reset a group, and to recover when retention has overtaken it. */
+async function resolveEnds(
+  { api, stopped }: KafkaParts,
+  all: readonly ShardCommit[],
+  context: RequestContext,
+): Promise<void> {
+  const ends = all.filter(({ code, checkpoint }) => code === undefined && checkpoint.nextSeq < 0);
+  if (ends.length === 0) return;
+  await inParallel(ends, { width: looksAtOnce, signal: stopped }, async (end) => {
+    const { checkpoint } = end;
+    try {
+      const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);
+      end.checkpoint = { ...checkpoint, nextSeq: checkpoint.nextSeq === latest ? shard.nextSeq : shard.firstSeq };
+    } catch (error) {
+      end.code = groupErrorCode(error);
+    }
+  });
 }
 
 async function store(
