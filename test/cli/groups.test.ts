@@ -118,7 +118,9 @@ test('describe shows members within 80 columns, and their text stays text', asyn
   expect(text).toMatch(new RegExp(`^ +1 +a\\\\u202eb +2 +.* ago +${consumer.memberId}$`, 'm'));
   expect(text).toMatch(/^shown +1 +1 +0 +1 +1 /m);
   expect(text.split('\n').filter((line) => line.length > 80)).toEqual([]);
-  expect((await run('group delete shown')).errors).toMatch(/GROUP_IN_USE\)\nSee `logboom group describe/);
+  expect((await run('group delete shown')).errors).toMatch(
+    /GROUP_IN_USE\)\nSee `logboom group describe NAME` for its members\./,
+  );
   await consumer.close();
 });
 
@@ -129,7 +131,7 @@ test('mistakes get advice, and names are completed', async () => {
     ['consume payments', 2, 'required option -g, --group'],
     ['consume , -g g', 2, 'no topic'],
     ['consume paymnets -g g', 1, 'Did you mean payments?'],
-    ['group describe ledgre', 1, 'Did you mean ledger? See `logboom group list`.'],
+    ['group describe ledgre', 1, 'no group "ledgre" (GROUP_NOT_FOUND)\nDid you mean ledger? See `logboom group list`.'],
     ['group reset ledger', 2, 'say where to'],
     ['group reset ledger --to oldest --to-seq 1', 2, 'cannot be used with'],
     ['group reset ledger --shard 0 --to oldest', 2, '--shard needs --topic'],

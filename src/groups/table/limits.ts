@@ -68,7 +68,7 @@ export const invalid = (field: string, problem: string): LogboomError =>
   new LogboomError('INVALID_ARGUMENT', `${field} ${problem}`, { facts: { field } });
 
 export const groupNotFound = (group: string): LogboomError =>
-  new LogboomError('GROUP_NOT_FOUND', `there is no group ${JSON.stringify(group)}; see \`logboom group list\``, {
+  new LogboomError('GROUP_NOT_FOUND', `there is no group ${JSON.stringify(group)}`, {
     facts: { group },
   });
 

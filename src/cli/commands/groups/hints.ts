@@ -10,7 +10,7 @@ const hints: Partial<Record<Reason, string>> = {
   STREAM_NOT_FOUND: 'See `logboom topic list`, or make it with `logboom topic create NAME`.',
   STREAM_EPOCH_MISMATCH: 'Run the command again to go on; `logboom group describe NAME` shows from where.',
   GROUP_NOT_FOUND: 'See `logboom group list`.',
-  GROUP_IN_USE: 'See `logboom group describe NAME` for its members, and stop them first.',
+  GROUP_IN_USE: 'See `logboom group describe NAME` for its members.',
   GROUP_LIMIT_REACHED: 'See `logboom group list`, and `logboom group delete NAME`.',
   RECORD_TRIMMED: 'See `logboom topic describe NAME` for the positions of each shard.',
   SEQ_BEYOND_END: 'See `logboom topic describe NAME` for the positions of each shard.',
