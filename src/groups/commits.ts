@@ -14,6 +14,7 @@ export interface Commit {
   readonly lease?: { readonly member: string; readonly generation: number };
   /** Kafka stores any offset. For others it is a mistake, which would make the group skip records that are yet to come. */
   readonly allowBeyondEnd?: boolean;
+  readonly remove?: boolean;
 }
 
 export interface Commits {
@@ -82,6 +83,7 @@ function judge(draft: Draft, stream: string, commit: Commit, answer: ShardAnswer
   const stored = draft.checkpoint(stream);
   // The lease is one of an earlier stream of this name, and is about to be revoked.
   if (lease !== undefined && stored?.epoch !== shard.epoch) throw fenced(stream);
+  if (commit.remove) return stored && draft.set('checkpoint', stream, undefined);
   const { nextSeq: seq, metadata } = checkpoint;
   if (seqIn(shard, { seq, epoch: checkpoint.streamEpoch || shard.epoch }) !== seq) {
     const message = `${stream} was created again, or restored from a snapshot, since the position was read`;

@@ -9,6 +9,7 @@ import type * as messages from '../proto/generated/logboom/v1/groups.js';
 import { requireOnTopics, requireToRead, rightsToSee } from './access.js';
 import { storeCommits, type Commits } from './commits.js';
 import type { Coordination } from './coordination.js';
+import type { ExternalCommit } from './external-groups.js';
 import { byShard, checkpointIn } from './lag.js';
 import { groupInUse, invalid, requireGroupName, requireId, requireTopicName, requireWithin } from './table/limits.js';
 
@@ -79,9 +80,10 @@ export class ConsumerMethods {
     context: CallContext,
   ): Promise<messages.CommitCheckpointsResponse> {
     const { group, memberId: member, allowBeyondEnd } = request;
-    const commits = request.commits.map(({ checkpoint, generation }) => {
+    const commits = request.commits.map(({ checkpoint, generation, remove }) => {
       if (checkpoint === undefined) throw invalid('commits.checkpoint', 'is missing');
-      return member === '' ? { checkpoint, allowBeyondEnd } : { checkpoint, lease: { member, generation } };
+      if (remove && member !== '') throw invalid('commits.remove', 'cannot be set by a member');
+      return member === '' ? { checkpoint, remove, allowBeyondEnd } : { checkpoint, lease: { member, generation } };
     });
     const admit = (): void => {
       if (member === '' && this.#coordination.hasMembers(group))
@@ -125,14 +127,14 @@ export class ConsumerMethods {
   commitExternal(
     group: string,
     generation: number,
-    checkpoints: readonly messages.GroupCheckpoint[],
+    offsets: readonly ExternalCommit[],
     context: CallContext,
   ): Promise<messages.CommitResult[]> {
     const admit: Commits['admit'] = (draft) => {
       if (!draft.isExternalGeneration(generation))
         throw new LogboomError('MEMBER_FENCED', `generation ${generation} of the group has ended; join it again`);
     };
-    const commits = checkpoints.map((checkpoint) => ({ checkpoint, allowBeyondEnd: true }));
+    const commits = offsets.map((offset) => ({ ...offset, allowBeyondEnd: true }));
     return this.#store({ group, commits, admit }, context);
   }
 

@@ -13,6 +13,12 @@ export interface ExternalMember {
   readonly lastHeartbeatUnixMs: number;
 }
 
+export interface ExternalCommit {
+  readonly checkpoint: GroupCheckpoint;
+  /** The group forgets its checkpoint of this shard. */
+  readonly remove: boolean;
+}
+
 export interface ExternalMembership {
   /** A group with such members refuses native members, commits without a member, resets and deletion. */
   membersOf(group: string): readonly ExternalMember[];
@@ -37,7 +43,7 @@ export interface ExternalGroups {
   commit(
     group: string,
     generation: number,
-    checkpoints: readonly GroupCheckpoint[],
+    commits: readonly ExternalCommit[],
     context: RequestContext,
   ): Promise<CommitResult[]>;
 }

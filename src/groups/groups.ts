@@ -123,10 +123,8 @@ export class Groups {
         }),
       beginGeneration: (group, context) =>
         this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, call)),
-      commit: (group, generation, checkpoints, context) =>
-        this.#call('CommitCheckpoints', context, (call) =>
-          consumers.commitExternal(group, generation, checkpoints, call),
-        ),
+      commit: (group, generation, commits, context) =>
+        this.#call('CommitCheckpoints', context, (call) => consumers.commitExternal(group, generation, commits, call)),
     };
   }
 

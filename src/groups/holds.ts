@@ -100,7 +100,8 @@ export class Holds {
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       const local = await this.#ofLocalReplica();
-      this.#known = local === undefined ? this.#answered : [...local, ...(this.#answered ?? [])];
+      // The replica alone proves nothing: it may be empty, or far behind.
+      this.#known = this.#answered && [...(local ?? []), ...this.#answered];
       if (this.#known === undefined && !this.#hasFailed && !signal.aborted) {
         const facts = { partition: partitionId(), cause: error.message };
         environment.logger.warn('retention deletes nothing until this node has learned the holds of groups', facts);

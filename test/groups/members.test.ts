@@ -182,7 +182,7 @@ test('the members of another protocol exclude native ones, and their generations
     await append(call, 't', 3);
     const commit = async (generation: number, nextSeq: number): Promise<unknown> => {
       const checkpoint = { topic: 't', shard: 0, nextSeq, streamEpoch: 0, metadata: '', commitTimeUnixMs: 0 };
-      return coordinator().groups.external.commit('g', generation, [checkpoint], {});
+      return coordinator().groups.external.commit('g', generation, [{ checkpoint, remove: false }], {});
     };
     const begin = (): Promise<number> => coordinator().groups.external.beginGeneration('g', {});
     const fenced = { reason: 'MEMBER_FENCED' };

@@ -37,6 +37,35 @@ test('commits of many groups share appends, and survive compactions that run bet
     expect(streamOf(simulation).nextSeq, 'a repeated commit writes nothing').toBe(nextSeq);
   }));
 
+/** Only this call fails, because a cut in the network would make the cluster move its leaders. */
+function failCallsForHolds(cluster: Simulation['cluster']) {
+  const outage = { isOn: true, refusals: 0 };
+  for (const node of cluster.nodes) {
+    const peers = node.memberProgram!.member!.peerCalls;
+    const callPeer = peers.call.bind(peers);
+    peers.call = (nodeId, method, request) => {
+      if (method !== 'group-holds' || !outage.isOn) return callPeer(nodeId, method, request);
+      outage.refusals += 1;
+      return Promise.reject(new LogboomError('NODE_UNREACHABLE', 'the link is down'));
+    };
+  }
+  return outage;
+}
+
+test('a node that has never reached the coordinator deletes nothing, though its own replica knows no hold', () =>
+  simulate(async ({ call, world, cluster }) => {
+    const outage = failCallsForHolds(cluster);
+    await call('UpdateTopic', { name: 't', shards: 3, retentionAgeMs: 1000 });
+    for (const shard of [0, 1, 2]) await append(call, shardName('t', shard), 10);
+    const firstSeqs = async () => (await call('GetTopic', { name: 't' })).topic?.shards.map(({ firstSeq }) => firstSeq);
+    await world.sleep(10_000);
+    expect(outage.refusals).toBeGreaterThan(0);
+    expect(await firstSeqs()).toContain(0);
+    outage.isOn = false;
+    await world.sleep(10_000);
+    expect(await firstSeqs()).toEqual([10, 10, 10]);
+  }));
+
 test('a hold keeps what is not processed, up to its size, also while the coordinator cannot be asked', () =>
   simulate(async ({ call, world, cluster }) => {
     // One in each partition, so that some are led by other nodes than the coordinator.
@@ -62,17 +91,7 @@ test('a hold keeps what is not processed, up to its size, also while the coordin
     expect(await firstSeqsLater()).toEqual([6, 6, 6]);
     expect((await call('DescribeGroup', { group: 'g' })).shards[0]).toMatchObject({ lostRecords: 2, lagRecords: 10 });
 
-    // Only this call fails, because a cut in the network would make the cluster move its leaders.
-    const outage = { isOn: true, refusals: 0 };
-    for (const node of cluster.nodes) {
-      const peers = node.memberProgram!.member!.peerCalls;
-      const callPeer = peers.call.bind(peers);
-      peers.call = (nodeId, method, request) => {
-        if (method !== 'group-holds' || !outage.isOn) return callPeer(nodeId, method, request);
-        outage.refusals += 1;
-        return Promise.reject(new LogboomError('NODE_UNREACHABLE', 'the link is down'));
-      };
-    }
+    const outage = failCallsForHolds(cluster);
     await appendToEach(1);
     expect(await firstSeqsLater(10_000)).toEqual([7, 7, 7]);
     expect(outage.refusals).toBeGreaterThan(0);

@@ -44,8 +44,8 @@ export class Draft {
 
   /** With the edits so far. */
   checkpoint(stream: string): Checkpoint | undefined {
-    const edited = this.edits.get(keyOf('checkpoint', stream, this.name)) as Checkpoint | undefined;
-    return edited ?? this.stored.checkpoint.get(stream);
+    const key = keyOf('checkpoint', stream, this.name);
+    return this.edits.has(key) ? (this.edits.get(key) as Checkpoint | undefined) : this.stored.checkpoint.get(stream);
   }
 
   set<Each extends Kind>(kind: Each, subject: string, value: Values[Each] | undefined, group = this.name): void {

@@ -65,18 +65,22 @@ test('each offset is refused by itself, and those of a deleted topic are gone', 
   expect(await committed(client, 'g', [0])).toEqual([['web', 0, -1, '']]);
 });
 
-test('the offsets -2 and -1 commit the start and the end of a shard', async () => {
+test('the offset -2 commits the start of a shard, and -1 removes the checkpoint and skips nothing', async () => {
   const { node, connect, append } = await startKafkaNode();
   await node.api.call('CreateTopic', { name: 'web' }, {});
   await append('web', ['a', 'b', 'c']);
   const client = await connect();
   const codes = await commit(client, { groupId: 'g' }, [
     ['missing', 0, -2],
-    ['web', 0, -1, 'end'],
+    ['web', 0, 2, 'two'],
     ['web', 1, -1],
   ]);
   expect(codes).toEqual([ErrorCode.unknownTopicOrPartition, 0, ErrorCode.unknownTopicOrPartition]);
-  expect(await committed(client, 'g')).toEqual([['web', 0, 3, 'end']]);
+  expect(await committed(client, 'g')).toEqual([['web', 0, 2, 'two']]);
+  for (let time = 0; time < 2; time += 1) {
+    expect(await commit(client, { groupId: 'g' }, [['web', 0, -1]])).toEqual([0]);
+    expect(await committed(client, 'g', [0])).toEqual([['web', 0, -1, '']]);
+  }
   expect(await commit(client, { groupId: 'g' }, [['web', 0, -2]])).toEqual([0]);
   expect(await committed(client, 'g')).toEqual([['web', 0, 0, '']]);
 

@@ -3,6 +3,7 @@ import type { Api, RequestContext } from '../../../api/api.js';
 import { LogboomError } from '../../../base/errors.js';
 import type { Reason } from '../../../base/errors.js';
 import { topicShardsMax } from '../../../base/shards.js';
+import type { ExternalCommit } from '../../../groups/external-groups.js';
 import type { CommitResult, GroupCheckpoint } from '../../../proto/generated/logboom/v1/groups.js';
 import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { currentState, streamOf } from '../records/shards.js';
@@ -21,11 +22,13 @@ type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
 
 interface ShardCommit {
   checkpoint: GroupCheckpoint;
+  readonly remove: boolean;
   /** Set if the commit is refused before it reaches the group. */
   code: ErrorCode | undefined;
 }
 
-const latest = -1;
+/** Kafka stores it, and its consumers then begin by `auto.offset.reset`. */
+const noOffset = -1;
 const earliest = -2;
 const looksAtOnce = 128;
 
@@ -62,10 +65,11 @@ async function commit(
     name,
     commits: partitions.map((partition): ShardCommit => ({
       code: refusalOf(partition),
+      remove: partition.committedOffset === noOffset,
       checkpoint: {
         topic: name,
         shard: partition.partitionIndex,
-        nextSeq: partition.committedOffset,
+        nextSeq: partition.committedOffset === noOffset ? 0 : partition.committedOffset,
         streamEpoch: 0,
         metadata: partition.committedMetadata ?? '',
         commitTimeUnixMs: 0,
@@ -73,11 +77,11 @@ async function commit(
     })),
   }));
   const all = topics.flatMap(({ commits }) => commits);
-  await resolveEnds(parts, all, context);
-  const checkpoints = all.filter(({ code }) => code === undefined).map(({ checkpoint }) => checkpoint);
-  const codes = await store(parts, coordinator, request, checkpoints, context).then(
+  await resolveStarts(parts, all, context);
+  const valid = all.filter(({ code }) => code === undefined).map(({ checkpoint, remove }) => ({ checkpoint, remove }));
+  const codes = await store(parts, coordinator, request, valid, context).then(
     (results) => results.map(codeOfResult),
-    (error: unknown) => checkpoints.map(() => groupErrorCode(error, commitCodes)),
+    (error: unknown) => valid.map(() => groupErrorCode(error, commitCodes)),
   );
   let next = 0;
   return {
@@ -91,21 +95,21 @@ async function commit(
   };
 }
 
-/** KafkaJS commits -2 or -1 for an end of the shard: to reset a group, and to recover when retention has overtaken it. */
-async function resolveEnds(
+/** KafkaJS commits -2 for the start of the shard: to reset a group, and to recover when retention has overtaken it. */
+async function resolveStarts(
   { api, stopped }: KafkaParts,
   all: readonly ShardCommit[],
   context: RequestContext,
 ): Promise<void> {
-  const ends = all.filter(({ code, checkpoint }) => code === undefined && checkpoint.nextSeq < 0);
-  if (ends.length === 0) return;
-  await inParallel(ends, { width: looksAtOnce, signal: stopped }, async (end) => {
-    const { checkpoint } = end;
+  const starts = all.filter(({ code, checkpoint }) => code === undefined && checkpoint.nextSeq === earliest);
+  if (starts.length === 0) return;
+  await inParallel(starts, { width: looksAtOnce, signal: stopped }, async (start) => {
+    const { checkpoint } = start;
     try {
       const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);
-      end.checkpoint = { ...checkpoint, nextSeq: checkpoint.nextSeq === latest ? shard.nextSeq : shard.firstSeq };
+      start.checkpoint = { ...checkpoint, nextSeq: shard.firstSeq };
     } catch (error) {
-      end.code = groupErrorCode(error);
+      start.code = groupErrorCode(error);
     }
   });
 }
@@ -114,19 +118,18 @@ async function store(
   { api, groups }: KafkaParts,
   coordinator: Coordinator,
   request: CommitRequest,
-  checkpoints: readonly GroupCheckpoint[],
+  commits: readonly ExternalCommit[],
   context: RequestContext,
 ): Promise<readonly CommitResult[]> {
   const { groupId, generationId } = request;
-  if (checkpoints.length === 0) return [];
+  if (commits.length === 0) return [];
   // A consumer that chooses its partitions itself, as Flink does, has no generation. Any node takes its commits.
   if (generationId < 0) {
-    const commits = checkpoints.map((checkpoint) => ({ checkpoint }));
     return (await api.call('CommitCheckpoints', { group: groupId, commits, allowBeyondEnd: true }, context)).results;
   }
   return await coordinator.withGroup(groupId, [], context, (group) => {
     group.admitCommit(senderOf(request));
-    return groups.commit(groupId, generationId, checkpoints, context);
+    return groups.commit(groupId, generationId, commits, context);
   });
 }
 

@@ -99,6 +99,8 @@ export interface CheckpointCommit {
     | undefined;
   /** Of the member's lease; 0 without a member. */
   readonly generation: number;
+  /** Without a member: the group forgets its checkpoint of this shard. */
+  readonly remove: boolean;
 }
 
 export interface CommitCheckpointsRequest {
@@ -851,7 +853,7 @@ export const LeaveGroupResponse: MessageFns<LeaveGroupResponse> = {
 };
 
 function createBaseCheckpointCommit(): CheckpointCommit {
-  return { checkpoint: undefined, generation: 0 };
+  return { checkpoint: undefined, generation: 0, remove: false };
 }
 
 export const CheckpointCommit: MessageFns<CheckpointCommit> = {
@@ -861,6 +863,9 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
     }
     if (message.generation !== 0) {
       writer.uint32(16).uint64(message.generation);
+    }
+    if (message.remove !== false) {
+      writer.uint32(24).bool(message.remove);
     }
     return writer;
   },
@@ -894,6 +899,14 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
             message.generation = longToNumber(reader.uint64());
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.remove = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -915,6 +928,7 @@ export const CheckpointCommit: MessageFns<CheckpointCommit> = {
       ? GroupCheckpoint.fromPartial(object.checkpoint)
       : undefined;
     message.generation = object.generation ?? 0;
+    message.remove = object.remove ?? false;
     return message;
   },
 };
