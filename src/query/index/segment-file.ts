@@ -2,6 +2,7 @@
 import { closeSync, openSync, readSync, rmSync } from 'node:fs';
 import { basename } from 'node:path';
 import { crc32 } from '@node-rs/crc32';
+import { freeBytes } from '../../platform/free-bytes.js';
 import type { Block, Segment } from '../common/blocks.js';
 import type { Requirements, SourceCount } from '../common/records.js';
 import { noSummary, type BlockContent, type BlockFacts, type Summary } from './block-content.js';
@@ -121,7 +122,9 @@ export class SegmentFile {
     return this.#stripes.get(stripe);
   }
 
+  /** What `stripe` has answered is empty afterwards. */
   dropStripes(): void {
+    for (const stripe of this.#stripes.values()) if (stripe !== undefined) freeBytes(stripe);
     this.#stripes.clear();
   }
 
