@@ -30,6 +30,10 @@ const uncaught = [
   'position-before-producer',
   'shards-counted-before-they-exist',
   'retention-switches-the-index-on',
+  'lost-lease-commits',
+  'old-commit-moves-the-checkpoint',
+  'new-shard-starts-at-its-end',
+  'record-in-hand-is-committed',
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;
