@@ -19,6 +19,12 @@ interface NumberedStream {
   readonly stream: StreamPlan;
 }
 
+interface AnyStream {
+  /** Undefined for one that is in no book. */
+  readonly index: number | undefined;
+  readonly stream: StreamPlan;
+}
+
 export class Witness extends Client {
   readonly #partition: number;
   readonly #streams: readonly NumberedStream[];
@@ -52,10 +58,17 @@ export class Witness extends Client {
     }
   }
 
-  /** Reads every stream of the partition at one node, to the end. */
-  async readAll(nodeId: number): Promise<ReadBack> {
+  /**
+   * Reads every stream of the partition at one node, to the end.
+   *
+   * @param names of all that the partition has; some are in no book, and may hold the damaged record all the same
+   */
+  async readAll(nodeId: number, names: readonly string[]): Promise<ReadBack> {
     const endMs = this.cluster.world.nowMs + answerMsMax;
-    for (const numbered of this.#streams) {
+    const unbooked = names
+      .filter((name) => !this.#streams.some(({ stream }) => stream.name === name))
+      .map((name) => ({ index: undefined, stream: { name, partition: this.#partition, ...keptForEver } }));
+    for (const numbered of [...this.#streams, ...unbooked]) {
       for (;;) {
         const readBack = await this.#readStream(nodeId, numbered);
         if (readBack === 'told') return readBack;
@@ -67,20 +80,20 @@ export class Witness extends Client {
     return 'whole';
   }
 
-  async #readStream(nodeId: number, { index, stream }: NumberedStream): Promise<ReadBack> {
+  async #readStream(nodeId: number, { index, stream }: AnyStream): Promise<ReadBack> {
     const records: ReadRecord[] = [];
     let start: ReadStart = { type: 'edge' };
     try {
       for (;;) {
         const request = { start, direction: 'forward', limit: 1000, acceptCodecs: [0, 1] } as const;
         const page: SeenPage = await this.call(nodeId, (node) => node.readPage(stream, request));
-        this.books.read(index, page.stream.epoch, page.records);
+        if (index !== undefined) this.books.read(index, page.stream.epoch, page.records);
         records.push(...page.records);
         start = { type: 'token', token: page.nextPageToken };
         if (page.end !== 'stream') continue;
         // Retention went on meanwhile: once more.
         if (records.length > 0 && records[0]?.seq !== page.stream.firstSeq) return 'refused';
-        this.books.readBack(index, page.stream, records);
+        if (index !== undefined) this.books.readBack(index, page.stream, records);
         return 'whole';
       }
     } catch (error) {

@@ -3,6 +3,7 @@
  * refuses the data, elects nobody, or answers that a record is damaged. Never may it answer as if nothing were missing.
  */
 import { isLogboomError } from '../../src/base/errors.js';
+import { isSystemStream } from '../../src/base/shards.js';
 import { contentDigest } from '../checkers/content-digest.js';
 import { isQuorum } from '../checkers/quorums.js';
 import type { StreamBooks } from '../checkers/stream-books.js';
@@ -75,7 +76,9 @@ async function mustTell(
   { partitionId, lsn }: { readonly partitionId: number; readonly lsn: number },
 ): Promise<void> {
   const parts = { cluster, history, books, id: 100 + node.id, kind: 'witness', isRunning: () => true };
-  const readBack = await new Witness(parts, partitionId).readAll(node.id);
+  const replica = node.manager?.replicas.find((candidate) => candidate.partitionId === partitionId);
+  const names = replica?.machine.sortedStreamNames().filter((name) => !isSystemStream(name)) ?? [];
+  const readBack = await new Witness(parts, partitionId).readAll(node.id, names);
   const found = await readLsns(node, partitionId).catch((error: unknown) => error);
   // Retention may take the record meanwhile; what is still there was there when the client read.
   const isGone = Array.isArray(found) && !found.includes(lsn);
