@@ -166,6 +166,11 @@ export const methodTable: MethodTable = {
     requires: onStream('read'),
     handle: ({ topicReads }, ...call) => topicReads.tail(...call),
   },
+  ReadArchive: {
+    requires: onStream('read'),
+    route: routes.thisNode,
+    handle: ({ archives }, bytes, context) => archives().read(bytes, context),
+  },
   GetShardPlan: {
     // This and the next are steps of EnsureTopic too.
     requires: onStream('append', 'admin'),

@@ -18,6 +18,7 @@ import { TransferMethod, type TransferredReplica } from './admin/transfer-method
 import { VerifyMethod } from './admin/verify-method.js';
 import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
 import { AppendAdmission } from './common/admission.js';
+import type { ArchiveMethods } from './common/archive-methods.js';
 import { Budget, waitingReads } from './common/budget.js';
 import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
@@ -60,6 +61,7 @@ export interface ServicesParts {
   /** This and the next are functions, because they are built on these services. */
   readonly queries: () => QueryMethods;
   readonly groups: () => GroupMethods;
+  readonly archives: () => ArchiveMethods;
   readonly checkPipelines: CheckPipelines;
 }
 
@@ -71,7 +73,7 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'queries' | 'groups' | 'drain'> {
+interface SharedServices extends Pick<ServicesParts, 'queries' | 'groups' | 'archives' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -144,6 +146,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
     queries: parts.queries,
     groups: parts.groups,
+    archives: parts.archives,
     drain,
     router,
     admission,

@@ -272,6 +272,26 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'Stored bytes fail their checksum; they are not served.',
   },
+  ARCHIVE_INCOMPLETE: {
+    status: GrpcStatus.dataLoss,
+    retryable: false,
+    explanation: 'An export lacks these records: their object was deleted, or retention was faster than the export.',
+  },
+  ARCHIVE_CORRUPT: {
+    status: GrpcStatus.dataLoss,
+    retryable: false,
+    explanation: 'An object of an export fails its checksum; it is not served.',
+  },
+  ARCHIVE_UNAVAILABLE: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation: 'The location of an export is unreachable or timed out.',
+  },
+  ARCHIVE_REFUSED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The location of an export denies access or is misconfigured. An operator must fix it.',
+  },
   PARTITION_NOT_FOUND: {
     status: GrpcStatus.notFound,
     retryable: false,

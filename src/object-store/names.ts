@@ -3,7 +3,7 @@ import { ObjectStoreError } from './types.js';
 
 const nameCharactersMax = 512;
 const partCharactersMax = 200;
-const allowed = /^[A-Za-z0-9._/-]*$/;
+const allowed = /^[A-Za-z0-9._=/-]*$/;
 
 /** @throws ObjectStoreError INVALID with the name and what is wrong with it */
 export function checkObjectName(name: string): void {
@@ -28,7 +28,7 @@ export function checkNameBeginning(field: 'prefix' | 'after', value: string): vo
   throw new ObjectStoreError(
     'INVALID',
     `The ${field} ${JSON.stringify(value.slice(0, 60))} of a list is not the beginning of an object name: those are up to ` +
-      `${nameCharactersMax} of A-Z a-z 0-9 . _ - /.`,
+      `${nameCharactersMax} of A-Z a-z 0-9 . _ = - /.`,
   );
 }
 
@@ -41,7 +41,7 @@ export function checkListLimit(limit: number): void {
 function nameProblem(name: string): string | undefined {
   if (name.length === 0) return 'is empty';
   if (name.length > nameCharactersMax) return `has ${name.length} characters, more than ${nameCharactersMax}`;
-  if (!allowed.test(name)) return 'has other characters than A-Z a-z 0-9 . _ - /';
+  if (!allowed.test(name)) return 'has other characters than A-Z a-z 0-9 . _ = - /';
   for (const part of name.split('/')) {
     if (part === '') return 'has an empty part';
     if (part.startsWith('.')) return `has a part that begins with a dot, ${JSON.stringify(part)}`;

@@ -2,7 +2,7 @@
  * Objects by name: a file system, S3, or a simulated store with every fault that one has. Its contract is the suite in
  * test/contracts/object-store.ts, which every implementation passes.
  *
- * Names are relative to where the store was opened, 1 to 512 of `A-Z a-z 0-9 . _ - /`; of the parts between the `/` none
+ * Names are relative to where the store was opened, 1 to 512 of `A-Z a-z 0-9 . _ = - /`; of the parts between the `/` none
  * is empty, begins with a dot or has more than 200 characters. No name may be a folder of another (`a` and `a/b`): a file
  * system cannot hold both, and a store that cannot rejects the second, with INVALID where it can tell.
  *

@@ -135,6 +135,10 @@ const { stream: topic, ...readFields } = readRequest.fields;
 const { stream: _, ...tailFields } = tailRequest.fields;
 export const readTopicRequest = message({ topic, ...readFields });
 export const readTopicResponse = message({ ...readResponse.fields, shardCount: field.uint32(8) });
+const { bound: _bound, ...archiveFields } = readTopicRequest.fields;
+const { appliedLsn: _lsn, ...archivePageFields } = readTopicResponse.fields;
+export const readArchiveRequest = message({ ...archiveFields, archive: field.string(11), oneShard: field.bool(12) });
+export const readArchiveResponse = message({ ...archivePageFields, filter: field.string(9) });
 export const tailTopicRequest = message({ topic, ...tailFields });
 export const tailTopicResponse = message({ ...tailResponse.fields, shardCount: field.uint32(8) });
 

@@ -25,6 +25,7 @@ const hotCodecs = {
   Tail: { request: hot.tailRequest, response: hot.tailResponse },
   GetContext: { request: hot.getContextRequest, response: hot.getContextResponse },
   ReadTopic: { request: hot.readTopicRequest, response: hot.readTopicResponse },
+  ReadArchive: { request: hot.readArchiveRequest, response: hot.readArchiveResponse },
   TailTopic: { request: hot.tailTopicRequest, response: hot.tailTopicResponse },
 };
 

@@ -47,6 +47,7 @@ const expected: Readonly<
   UpdateTopic: { stream: ['admin'] },
   DeleteTopic: { stream: ['admin'] },
   ReadTopic: { stream: ['read'] },
+  ReadArchive: { stream: ['read'] },
   TailTopic: { stream: ['read'] },
   GetShardPlan: { stream: ['append', 'admin'] },
   // It can delete a shard that a restore has left behind. With `newTopics.right: append`: test/api/agents/access.test.ts.
@@ -114,6 +115,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   UpdateTopic: (name) => ({ name, retentionBytes: 1_000_000 }),
   DeleteTopic: (name) => ({ name, expectedEpoch: 1 }),
   ReadTopic: (topic) => ({ topic }),
+  ReadArchive: (topic) => ({ topic, archive: 'missing' }),
   TailTopic: (topic) => ({ topic, fromSeq: 0 }),
   GetShardPlan: (name) => ({ name }),
   SyncShard: (name) => ({ name: `${name}#1` }),

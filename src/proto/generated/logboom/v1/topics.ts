@@ -126,6 +126,50 @@ export interface ReadTopicResponse {
   readonly appliedLsn: number;
 }
 
+/**
+ * As ReadTopicRequest. The archive ends where the export stands: a page token beyond that is SEQ_BEYOND_END backward, and
+ * answers an empty page forward.
+ */
+export interface ReadArchiveRequest {
+  /** The export's topic; with `one_shard` the stream of one of its shards: "web", "web#1". */
+  readonly topic: string;
+  readonly fromSeq?: number | undefined;
+  readonly sinceUnixMs?:
+    | number
+    | undefined;
+  /** Counts the records that the export's filter left out too. */
+  readonly last?: number | undefined;
+  readonly pageToken?: string | undefined;
+  readonly direction: Direction;
+  readonly limit?: number | undefined;
+  readonly maxBytes?: number | undefined;
+  readonly acceptCodecs: readonly Codec[];
+  readonly expectedEpoch?:
+    | number
+    | undefined;
+  /** The name of the export. */
+  readonly archive: string;
+  /** Reads as Read does, in place of ReadTopic. */
+  readonly oneShard: boolean;
+}
+
+/**
+ * As ReadTopicResponse; first_seq and next_seq are those of the archive. Slices have no lsn and no producer, and need not be cut
+ * as the appends were.
+ */
+export interface ReadArchiveResponse {
+  readonly batches: readonly BatchSlice[];
+  readonly recordCount: number;
+  readonly nextPageToken: string;
+  readonly end: PageEnd;
+  readonly firstSeq: number;
+  readonly nextSeq: number;
+  readonly streamEpoch: number;
+  readonly shardCount: number;
+  /** The export's filter, if it has one: records may be missing between slices, or be as the filter rewrote them. */
+  readonly filter: string;
+}
+
 /** As TailRequest, with the limits of ReadTopicRequest. */
 export interface TailTopicRequest {
   readonly topic: string;
@@ -1454,6 +1498,381 @@ export const ReadTopicResponse: MessageFns<ReadTopicResponse> = {
   },
 };
 
+function createBaseReadArchiveRequest(): ReadArchiveRequest {
+  return {
+    topic: "",
+    fromSeq: undefined,
+    sinceUnixMs: undefined,
+    last: undefined,
+    pageToken: undefined,
+    direction: 0,
+    limit: undefined,
+    maxBytes: undefined,
+    acceptCodecs: [],
+    expectedEpoch: undefined,
+    archive: "",
+    oneShard: false,
+  };
+}
+
+export const ReadArchiveRequest: MessageFns<ReadArchiveRequest> = {
+  encode(message: ReadArchiveRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.fromSeq !== undefined) {
+      writer.uint32(16).uint64(message.fromSeq);
+    }
+    if (message.sinceUnixMs !== undefined) {
+      writer.uint32(24).int64(message.sinceUnixMs);
+    }
+    if (message.last !== undefined) {
+      writer.uint32(32).uint64(message.last);
+    }
+    if (message.pageToken !== undefined) {
+      writer.uint32(42).string(message.pageToken);
+    }
+    if (message.direction !== 0) {
+      writer.uint32(48).int32(message.direction);
+    }
+    if (message.limit !== undefined) {
+      writer.uint32(56).uint32(message.limit);
+    }
+    if (message.maxBytes !== undefined) {
+      writer.uint32(64).uint32(message.maxBytes);
+    }
+    if (message.acceptCodecs.length !== 0) {
+      writer.uint32(74).fork();
+      for (const v of message.acceptCodecs) {
+        writer.int32(v);
+      }
+      writer.join();
+    }
+    if (message.expectedEpoch !== undefined) {
+      writer.uint32(80).uint64(message.expectedEpoch);
+    }
+    if (message.archive !== "") {
+      writer.uint32(90).string(message.archive);
+    }
+    if (message.oneShard !== false) {
+      writer.uint32(96).bool(message.oneShard);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadArchiveRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadArchiveRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.sinceUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.last = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.pageToken = reader.string();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.direction = reader.int32() as any;
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.maxBytes = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag === 72) {
+              message.acceptCodecs.push(reader.int32() as any);
+
+              continue;
+            }
+
+            if (tag === 74) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.acceptCodecs.push(reader.int32() as any);
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.expectedEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.archive = reader.string();
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.oneShard = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadArchiveRequest>): ReadArchiveRequest {
+    return ReadArchiveRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadArchiveRequest>): ReadArchiveRequest {
+    const message = createBaseReadArchiveRequest() as any;
+    message.topic = object.topic ?? "";
+    message.fromSeq = object.fromSeq ?? undefined;
+    message.sinceUnixMs = object.sinceUnixMs ?? undefined;
+    message.last = object.last ?? undefined;
+    message.pageToken = object.pageToken ?? undefined;
+    message.direction = object.direction ?? 0;
+    message.limit = object.limit ?? undefined;
+    message.maxBytes = object.maxBytes ?? undefined;
+    message.acceptCodecs = object.acceptCodecs?.map((e) => e) || [];
+    message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.archive = object.archive ?? "";
+    message.oneShard = object.oneShard ?? false;
+    return message;
+  },
+};
+
+function createBaseReadArchiveResponse(): ReadArchiveResponse {
+  return {
+    batches: [],
+    recordCount: 0,
+    nextPageToken: "",
+    end: 0,
+    firstSeq: 0,
+    nextSeq: 0,
+    streamEpoch: 0,
+    shardCount: 0,
+    filter: "",
+  };
+}
+
+export const ReadArchiveResponse: MessageFns<ReadArchiveResponse> = {
+  encode(message: ReadArchiveResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.batches) {
+      BatchSlice.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.recordCount !== 0) {
+      writer.uint32(16).uint32(message.recordCount);
+    }
+    if (message.nextPageToken !== "") {
+      writer.uint32(26).string(message.nextPageToken);
+    }
+    if (message.end !== 0) {
+      writer.uint32(32).int32(message.end);
+    }
+    if (message.firstSeq !== 0) {
+      writer.uint32(40).uint64(message.firstSeq);
+    }
+    if (message.nextSeq !== 0) {
+      writer.uint32(48).uint64(message.nextSeq);
+    }
+    if (message.streamEpoch !== 0) {
+      writer.uint32(56).uint64(message.streamEpoch);
+    }
+    if (message.shardCount !== 0) {
+      writer.uint32(64).uint32(message.shardCount);
+    }
+    if (message.filter !== "") {
+      writer.uint32(74).string(message.filter);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadArchiveResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadArchiveResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.batches.push(BatchSlice.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.recordCount = reader.uint32();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.nextPageToken = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.end = reader.int32() as any;
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.firstSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.nextSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.streamEpoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.shardCount = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.filter = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReadArchiveResponse>): ReadArchiveResponse {
+    return ReadArchiveResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReadArchiveResponse>): ReadArchiveResponse {
+    const message = createBaseReadArchiveResponse() as any;
+    message.batches = object.batches?.map((e) => BatchSlice.fromPartial(e)) || [];
+    message.recordCount = object.recordCount ?? 0;
+    message.nextPageToken = object.nextPageToken ?? "";
+    message.end = object.end ?? 0;
+    message.firstSeq = object.firstSeq ?? 0;
+    message.nextSeq = object.nextSeq ?? 0;
+    message.streamEpoch = object.streamEpoch ?? 0;
+    message.shardCount = object.shardCount ?? 0;
+    message.filter = object.filter ?? "";
+    return message;
+  },
+};
+
 function createBaseTailTopicRequest(): TailTopicRequest {
   return {
     topic: "",
@@ -2108,6 +2527,18 @@ export const TopicServiceDefinition = {
       requestStream: false,
       responseType: TailTopicResponse as typeof TailTopicResponse,
       responseStream: true,
+      options: {},
+    },
+    /**
+     * One page of what an export has stored, also after retention has deleted it. Its page tokens are those of ReadTopic and Read,
+     * and pass both ways. Where an export has the record, RECORD_TRIMMED names it in the fact `archive`.
+     */
+    readArchive: {
+      name: "ReadArchive",
+      requestType: ReadArchiveRequest as typeof ReadArchiveRequest,
+      requestStream: false,
+      responseType: ReadArchiveResponse as typeof ReadArchiveResponse,
+      responseStream: false,
       options: {},
     },
     /** What the first shard says of the others. */
