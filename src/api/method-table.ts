@@ -236,6 +236,43 @@ export const methodTable: MethodTable = {
     handle: ({ groups }, ...call) => groups().delete(...call),
   },
 
+  CreateExport: {
+    // An export has no rights of its own. This and the next rows check those on its topic.
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ exports }, ...call) => exports().create(...call),
+  },
+  ListExports: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().list(...call),
+  },
+  DescribeExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().describe(...call),
+  },
+  PauseExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().pause(...call),
+  },
+  ResumeExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: true }),
+    handle: ({ exports }, ...call) => exports().resume(...call),
+  },
+  FlushExport: {
+    requires: anyToken,
+    route: routes.heartbeatTo(routes.groupCoordinator),
+    handle: ({ exports }, ...call) => exports().flush(...call),
+  },
+  DeleteExport: {
+    requires: anyToken,
+    route: routes.groupCoordinator({ isIdempotent: false }),
+    handle: ({ exports }, ...call) => exports().delete(...call),
+  },
+
   Query: {
     // This and the next two leave out the topics that the token may not read.
     requires: anyToken,

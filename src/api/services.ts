@@ -22,6 +22,7 @@ import type { ArchiveMethods } from './common/archive-methods.js';
 import { Budget, waitingReads } from './common/budget.js';
 import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
+import type { ExportMethods } from './common/export-methods.js';
 import type { GroupMethods } from './common/group-methods.js';
 import type { QueryMethods } from './common/query-methods.js';
 import { Router } from './common/routing.js';
@@ -61,6 +62,7 @@ export interface ServicesParts {
   /** This and the next are functions, because they are built on these services. */
   readonly queries: () => QueryMethods;
   readonly groups: () => GroupMethods;
+  readonly exports: () => ExportMethods;
   readonly archives: () => ArchiveMethods;
   readonly checkPipelines: CheckPipelines;
 }
@@ -73,7 +75,7 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'queries' | 'groups' | 'archives' | 'drain'> {
+interface SharedServices extends Pick<ServicesParts, 'queries' | 'groups' | 'exports' | 'archives' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -146,6 +148,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
     queries: parts.queries,
     groups: parts.groups,
+    exports: parts.exports,
     archives: parts.archives,
     drain,
     router,

@@ -156,6 +156,36 @@ export const errorRegistry = {
     explanation:
       'There are as many consumer groups, members or checkpoints as there can be. The error names the limit; delete groups that are no longer used.',
   },
+  EXPORT_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no export of this name, or the token may not see its topic.',
+  },
+  EXPORT_ALREADY_EXISTS: {
+    status: GrpcStatus.alreadyExists,
+    retryable: false,
+    explanation: 'There is an export of this name already.',
+  },
+  EXPORT_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'There are as many exports as there can be. Delete those that are no longer used.',
+  },
+  EXPORT_LOCATION_NOT_ALLOWED: {
+    status: GrpcStatus.permissionDenied,
+    retryable: false,
+    explanation: 'The location is not at or below an entry of export.allowedLocations.',
+  },
+  EXPORT_LOCATION_UNUSABLE: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The location is not empty, belongs to another export, cannot be written, or differs between nodes.',
+  },
+  EXPORT_FAILED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'An export cannot be flushed now: it is paused, or an attempt has failed. The message has the cause.',
+  },
   MEMBER_FENCED: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,

@@ -186,6 +186,15 @@ export function addresses(options: Common<readonly string[]> & { defaultText: st
   return make('HOST:PORT, ...', schema, options, options.defaultText);
 }
 
+/** Places for objects: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
+export function locations(options: Common<readonly string[]>): Setting<readonly string[]> {
+  const schema = z
+    .union([scalar, z.array(scalar).max(64)])
+    .transform((raw) => (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim()))
+    .transform((items): readonly string[] => items.filter((item) => item !== ''));
+  return make('URL, ...', schema, options, 'none');
+}
+
 /** A node as `cluster.nodes` names it. */
 export interface ListedNode {
   readonly id: number;

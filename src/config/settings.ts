@@ -4,6 +4,7 @@
  */
 import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decision.js';
 import { listenerSettings } from './listener-settings.js';
+import { exportSettings } from './export-settings.js';
 import { querySettings } from './query-settings.js';
 import {
   addresses,
@@ -182,6 +183,7 @@ export const settings = {
   },
   ...listenerSettings,
   ...querySettings,
+  ...exportSettings,
   limits: {
     recordBytes: bytes({
       default: mib,

@@ -59,6 +59,7 @@ export class NodeServer {
   #services: Services | undefined;
   #api: Api | undefined;
   #groups: Groups | undefined;
+  #exports: { readonly methods: ReturnType<ServicesParts['exports']> } | undefined;
   #search: SearchService | undefined;
   #grpc: ServesGrpc | undefined;
   #advertised: readonly string[] = [];
@@ -165,6 +166,7 @@ export class NodeServer {
       authenticator: security.authenticator,
       queries: () => opened(this.#search).methods,
       groups: () => this.groups.methods,
+      exports: () => opened(this.#exports).methods,
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;

@@ -2,6 +2,7 @@
 import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
+import { ExportServiceDefinition } from './generated/logboom/v1/exports.js';
 import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
@@ -12,6 +13,7 @@ const services = [
   StreamServiceDefinition,
   TopicServiceDefinition,
   GroupServiceDefinition,
+  ExportServiceDefinition,
   QueryServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,

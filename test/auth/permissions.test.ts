@@ -62,6 +62,14 @@ const expected: Readonly<
   ListGroups: 'any token',
   DescribeGroup: 'any token',
   DeleteGroup: 'any token',
+  // It takes both `read` and `admin`. That, and what the next six require on an export's topic: test/export/methods.test.ts.
+  CreateExport: { stream: [] },
+  ListExports: 'any token',
+  DescribeExport: 'any token',
+  PauseExport: 'any token',
+  ResumeExport: 'any token',
+  FlushExport: 'any token',
+  DeleteExport: 'any token',
   // What these three show of topics that the token may not read is tested in test/query.
   Query: 'any token',
   TailQuery: 'any token',
@@ -128,6 +136,13 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListGroups: () => ({}),
   DescribeGroup: () => ({ group: 'none' }),
   DeleteGroup: () => ({ group: 'none' }),
+  CreateExport: (topic) => ({ definition: { name: 'web', topic, location: '/nowhere' } }),
+  ListExports: () => ({}),
+  DescribeExport: () => ({ name: 'none' }),
+  PauseExport: () => ({ name: 'none' }),
+  ResumeExport: () => ({ name: 'none' }),
+  FlushExport: () => ({ name: 'none' }),
+  DeleteExport: () => ({ name: 'none' }),
   Query: () => ({ query: '{}' }),
   TailQuery: () => ({ query: '{}' }),
   ListSources: () => ({}),
@@ -218,6 +233,8 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
         'REPOSITORY_NOT_CONFIGURED',
         'PIPELINE_NOT_FOUND',
         'GROUP_NOT_FOUND',
+        'EXPORT_NOT_FOUND',
+        'EXPORT_LOCATION_NOT_ALLOWED',
         ...alone,
       ];
       const outcome = beyond.includes(reason) ? 'OK' : reason;

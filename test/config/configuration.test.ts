@@ -85,6 +85,8 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'workers.threads': ['4', 4],
   'workers.heapBytes': ['1GiB', 2 ** 30],
   'workers.timeoutMs': ['5s', 5000],
+  'export.allowedLocations': ['/srv/logs,s3://logs/web', ['/srv/logs', 's3://logs/web']],
+  'export.concurrentFiles': ['4', 4],
   'query.threads': ['4', 4],
   'query.heapBytes': ['1GiB', 2 ** 30],
   'query.timeoutMs': ['5s', 5000],

@@ -31,6 +31,7 @@ export const packageDefinition = loadSync(
     'logboom/v1/streams.proto',
     'logboom/v1/topics.proto',
     'logboom/v1/groups.proto',
+    'logboom/v1/exports.proto',
     'logboom/v1/query.proto',
     'logboom/v1/agents.proto',
     'logboom/v1/cluster.proto',

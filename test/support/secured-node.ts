@@ -17,9 +17,15 @@ type Method = MethodDefinition<object, object>;
 
 /** Of all services, by name. */
 export const protoMethods: ReadonlyMap<string, Method> = new Map(
-  ['StreamService', 'TopicService', 'GroupService', 'QueryService', 'AgentService', 'ClusterService'].flatMap(
-    (service) => Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition),
-  ),
+  [
+    'StreamService',
+    'TopicService',
+    'GroupService',
+    'ExportService',
+    'QueryService',
+    'AgentService',
+    'ClusterService',
+  ].flatMap((service) => Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition)),
 );
 
 export interface TestToken {

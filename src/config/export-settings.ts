@@ -1,0 +1,18 @@
+/** The settings of exports. Part of the table in settings.ts. */
+import { integer, locations } from './setting-kinds.js';
+
+export const exportSettings = {
+  export: {
+    allowedLocations: locations({
+      default: [],
+      description:
+        'Directories and S3 prefixes at or below which exports may write: absolute paths, file:///path or s3://bucket/prefix?region=... Give every node the same list. Without any, no export can be created.',
+    }),
+    concurrentFiles: integer({
+      default: 2,
+      min: 1,
+      max: 64,
+      description: 'Files that the node builds at a time. One export takes at most half of them, or one.',
+    }),
+  },
+} as const;
