@@ -296,6 +296,22 @@ export const methodTable: MethodTable = {
     handle: ({ queries }, ...call) => queries().searchShard(...call),
   },
 
+  ExecuteSql: {
+    // It checks the right to read on each table.
+    requires: anyToken,
+    handle: ({ sql }, ...call) => sql().execute(...call),
+  },
+  SelectShardRanges: {
+    requires: onStream('read'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ sql }, ...call) => sql().selectRanges(...call),
+  },
+  LoadShardRange: {
+    requires: onStream('read'),
+    route: routes.streamLeader({ isIdempotent: true }),
+    handle: ({ sql }, ...call) => sql().loadRange(...call),
+  },
+
   ApplyPipelines: {
     requires: onCluster('pipelines'),
     route: routes.pipelinesLeader({ isIdempotent: true }),

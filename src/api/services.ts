@@ -26,6 +26,7 @@ import type { ExportMethods } from './common/export-methods.js';
 import type { GroupMethods } from './common/group-methods.js';
 import type { QueryMethods } from './common/query-methods.js';
 import { Router } from './common/routing.js';
+import type { SqlMethods } from './common/sql-methods.js';
 import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
 import { allStreams, type ListStreams } from './streams/all-streams.js';
@@ -61,6 +62,7 @@ export interface ServicesParts {
   readonly authenticator: Authenticator;
   /** This and the next are functions, because they are built on these services. */
   readonly queries: () => QueryMethods;
+  readonly sql: () => SqlMethods;
   readonly groups: () => GroupMethods;
   readonly exports: () => ExportMethods;
   readonly archives: () => ArchiveMethods;
@@ -75,7 +77,7 @@ export interface ClusterAccess {
   readonly featureLevel: () => number;
 }
 
-interface SharedServices extends Pick<ServicesParts, 'queries' | 'groups' | 'exports' | 'archives' | 'drain'> {
+interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups' | 'exports' | 'archives' | 'drain'> {
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -147,6 +149,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
   return {
     calls: new Calls({ errors, clock, authenticator, sendTimeoutMs: read.sendTimeoutMs, isMemoryAwaited }),
     queries: parts.queries,
+    sql: parts.sql,
     groups: parts.groups,
     exports: parts.exports,
     archives: parts.archives,

@@ -91,6 +91,26 @@ export const errorRegistry = {
     retryable: false,
     explanation: 'In a metric query, a pipeline stage failed on a record, or an operator could not match its series.',
   },
+  SQL_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The SQL statement has a syntax error, names an unknown column or function, or lacks a parameter.',
+  },
+  SQL_NOT_ALLOWED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The SQL statement does more than read topics: it writes, or uses files, extensions or settings.',
+  },
+  SQL_FAILED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The SQL statement failed while it ran, for example on a value that cannot be converted.',
+  },
+  SQL_UNAVAILABLE: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The node cannot start DuckDB, an optional dependency, and so answers no SQL.',
+  },
   STREAM_NAME_INVALID: {
     status: GrpcStatus.invalidArgument,
     retryable: false,

@@ -6,6 +6,7 @@ import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decisio
 import { listenerSettings } from './listener-settings.js';
 import { exportSettings } from './export-settings.js';
 import { querySettings } from './query-settings.js';
+import { sqlSettings } from './sql-settings.js';
 import {
   addresses,
   bytes,
@@ -183,6 +184,7 @@ export const settings = {
   },
   ...listenerSettings,
   ...querySettings,
+  ...sqlSettings,
   ...exportSettings,
   limits: {
     recordBytes: bytes({

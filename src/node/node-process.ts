@@ -20,6 +20,7 @@ import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../auth/node-security.js';
 import { WorkerPool } from '../platform/worker-pool.js';
 import { startSearch } from '../query/search-service.js';
+import { SqlService } from '../sql/sql-service.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
@@ -248,6 +249,7 @@ class NodeProcess implements RunningNode {
       onDirectory: () => this.#startHttp(),
       checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }),
+      startSql: (parts, { index }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index),
       onApi: () => this.#startListeners(security),
       onReplay: (progress) => this.#replay.report(progress),
       onFatal: (error, what) => this.#onFatal(error, what),
@@ -281,6 +283,7 @@ class NodeProcess implements RunningNode {
       configuration: this.#configuration,
       api: server.api,
       groups: server.groups.external,
+      sql: server.sql,
       queryWorkers: this.#queryWorkers,
       authenticator: security.authenticator,
       tls,

@@ -29,6 +29,7 @@ import type { MakeGrpcServer, ServesGrpc } from '../protocols/grpc/grpc-server.j
 import type { NodeSecurity } from '../auth/node-security.js';
 import type { QueryParts } from '../query/common/parts.js';
 import type { SearchService } from '../query/search-service.js';
+import type { SqlService } from '../sql/sql-service.js';
 import type { NodeFacts } from '../api/admin/cluster-service.js';
 
 /** How long clients that were asked to leave may take before their connections are closed. */
@@ -43,6 +44,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly memoryRssBytes: () => number;
   /** The simulator has no worker threads, and does without. */
   readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
+  readonly startSql?: (parts: Omit<QueryParts, 'workers'>, search: SearchService) => SqlService;
   readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
@@ -61,6 +63,7 @@ export class NodeServer {
   #groups: Groups | undefined;
   #exports: { readonly methods: ReturnType<ServicesParts['exports']> } | undefined;
   #search: SearchService | undefined;
+  #sql: SqlService | undefined;
   #grpc: ServesGrpc | undefined;
   #advertised: readonly string[] = [];
   #draining: Promise<void> | undefined;
@@ -102,6 +105,11 @@ export class NodeServer {
   /** From `onApi` on. */
   get groups(): Groups {
     return opened(this.#groups);
+  }
+
+  /** From `onApi` on. */
+  get sql(): SqlService {
+    return opened(this.#sql);
   }
 
   get clusterId(): string {
@@ -165,6 +173,7 @@ export class NodeServer {
       cluster: cluster.access,
       authenticator: security.authenticator,
       queries: () => opened(this.#search).methods,
+      sql: () => this.sql.methods,
       groups: () => this.groups.methods,
       exports: () => opened(this.#exports).methods,
       checkPipelines: this.#parts.checkPipelines,
@@ -186,8 +195,11 @@ export class NodeServer {
     this.#groups = groups;
     groups.run();
     this.#stops.push(() => groups.stop());
-    this.#search = this.#parts.startSearch?.({ ...shared, cluster: cluster.access, api: this.#api });
+    const queryParts = { ...shared, cluster: cluster.access, api: this.#api };
+    this.#search = this.#parts.startSearch?.(queryParts);
     this.#stops.push(() => this.#search?.stop());
+    this.#sql = this.#search && this.#parts.startSql?.(queryParts, this.#search);
+    this.#stops.push(() => this.#sql?.stop());
     return encodedApi;
   }
 

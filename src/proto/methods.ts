@@ -5,6 +5,7 @@ import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
 import { ExportServiceDefinition } from './generated/logboom/v1/exports.js';
 import { GroupServiceDefinition } from './generated/logboom/v1/groups.js';
 import { QueryServiceDefinition } from './generated/logboom/v1/query.js';
+import { SqlServiceDefinition } from './generated/logboom/v1/sql.js';
 import { StreamServiceDefinition } from './generated/logboom/v1/streams.js';
 import { TopicServiceDefinition } from './generated/logboom/v1/topics.js';
 import * as hot from './hot-messages.js';
@@ -15,6 +16,7 @@ const services = [
   GroupServiceDefinition,
   ExportServiceDefinition,
   QueryServiceDefinition,
+  SqlServiceDefinition,
   AgentServiceDefinition,
   ClusterServiceDefinition,
 ] as const;

@@ -1,5 +1,6 @@
 /** Puts search together. */
 import type { QueryMethods } from '../api/common/query-methods.js';
+import type { BlockIndex } from './common/blocks.js';
 import type { QueryParts } from './common/parts.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
 import { filteredTails } from './follow/filtered-tail.js';
@@ -9,6 +10,7 @@ import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
   readonly methods: QueryMethods;
+  readonly index: BlockIndex;
   stop(): Promise<void>;
 }
 
@@ -22,6 +24,7 @@ export function startSearch(parts: QueryParts): SearchService {
       tailQuery: filteredTails(parts),
       getSourceContext: sourceContexts(parts),
     },
+    index,
     stop: () => index.stop(),
   };
 }

@@ -22,6 +22,7 @@ export const definition = loadSync(
     'logboom/v1/groups.proto',
     'logboom/v1/exports.proto',
     'logboom/v1/query.proto',
+    'logboom/v1/sql.proto',
     'logboom/v1/agents.proto',
     'logboom/v1/cluster.proto',
   ],

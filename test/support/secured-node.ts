@@ -23,6 +23,7 @@ export const protoMethods: ReadonlyMap<string, Method> = new Map(
     'GroupService',
     'ExportService',
     'QueryService',
+    'SqlService',
     'AgentService',
     'ClusterService',
   ].flatMap((service) => Object.entries(packageDefinition[`logboom.v1.${service}`] as ServiceDefinition)),

@@ -7,12 +7,14 @@ import type { Configuration } from '../../config/index.js';
 import type { ExternalGroups } from '../../groups/external-groups.js';
 import type { Sink } from '../../ingest/sink.js';
 import type { Workers } from '../../platform/worker-pool.js';
+import type { Sql } from '../../sql/common/sql.js';
 
 export interface ListenerParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
   readonly api: Api;
   readonly groups: ExternalGroups;
+  readonly sql: Sql;
   readonly sink: Sink;
   readonly workers: Workers;
   /** For the results of queries, so that they hold up no sender. */
