@@ -14,8 +14,6 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import { leftovers, patient, replicaOn, settingsWith, until, WrittenCluster } from '../support/written-cluster.js';
 import { isSoak, rounds } from '../../support/rounds.js';
 
-/** A node loses its disk so often. */
-
 /** The leader dies somewhere on the way of a snapshot; it is asked for again, of the next one. */
 async function killLeader(running: WrittenCluster, random: SeededRandom): Promise<void> {
   const { cluster, client } = running;
@@ -120,12 +118,15 @@ test('three nodes with a directory each take snapshots, trim nothing, and say wh
     ]);
   }
   const env = { LOGBOOM_ADDRESS: cluster.node(1).address };
-  const explained = await runHere(['trim', 'explain', '--output', 'json'], { env });
-  const lines = explained.text
-    .trim()
-    .split('\n')
-    .map((line) => JSON.parse(line) as unknown);
-  expect(lines).toMatchObject([
+  const explained = async (): Promise<unknown[]> => {
+    const { text } = await runHere(['trim', 'explain', '--output', 'json'], { env });
+    return text
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line) as unknown);
+  };
+  // A leader decides once a second what holds its log, so the reason comes a moment after an election or a first snapshot.
+  await expect.poll(explained).toMatchObject([
     // The metadata; there may be no snapshot of them yet.
     { partition: 0, trim_point: 0, held: [{}] },
     { partition: 1, trim_point: 0, held: [{ kind: 'REPOSITORY_NOT_PROVED' }] },
