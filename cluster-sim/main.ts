@@ -91,9 +91,11 @@ withSeedFlags(sim.command('run').description('runs a range of seeds'))
 sim
   .command('stored')
   .description('runs the seeds that have found a bug')
-  .action(async () => {
+  .option('--up-to <duration>', 'only those that simulate no more time than this', parseDuration)
+  .action(async ({ upTo = Infinity }: { upTo?: number }) => {
     let status = 0;
     for (const { seed, profile, durationMs, found } of storedSeeds) {
+      if (durationMs > upTo) continue;
       const { report } = await inMacrotask(() => runPlan(makePlan(seed, profile, durationMs), {}));
       print(`${profile}, --time ${durationMs / 1000}s, ${describeReport(report)}`);
       if (report.outcome.type !== 'passed') print(`FAILED; the bug that this seed once found: ${found}`);

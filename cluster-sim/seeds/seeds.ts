@@ -1,5 +1,5 @@
 /**
- * Seeds that found a real bug, one line each of what it was; CI runs them (`npm run sim -- stored`). A later change of the simulator
+ * Seeds that found a real bug, one line each of what it was; `npm run sim -- stored` runs them. A later change of the simulator
  * may lead such a seed past its bug: it stays all the same, and a bug that matters has a test of its own beside.
  */
 import type { Profile } from '../plan.js';

@@ -180,47 +180,47 @@ test('a caller that stops reading loses its turn at the timeout', async () => {
   await expect(stalled.next()).rejects.toMatchObject({ facts: { limit: 'query.timeoutMs' } });
 });
 
-test('the heaviest queries cause no election, and end at their timeout or when their callers leave', async () => {
-  const timeoutMs = rounds(4000, 60_000);
-  // Beside other clusters on two cores, a node can get no processor for half a second whatever it does. One of these queries on
-  // its main thread would keep it for far longer than this. The soak has the default.
-  const electionTimeoutMs = rounds(4000, 500);
-  const { cluster, client } = await clusterWithTopic({ query: { timeoutMs }, cluster: { electionTimeoutMs } });
-  // Balancing the leaders raises a term as an election does.
-  await client.cluster.setSetting('leader-return-delay-ms', '3600000');
-  await fill(client, rounds(10_000, 100_000), (seq) => `id=${seq % 10_000} text=${seq.toString(2).repeat(12)}`);
-  const terms = async (): Promise<number[][]> =>
-    (await client.cluster.partitions()).map(({ replicas }) => replicas.map(({ term }) => term));
-  const sum = async (host: ServerHost, name: string): Promise<number> => (await host.metrics()).sum(name);
-  const before = await terms();
-  const stopAppending = keepAppending(client);
+test.runIf(isSoak)(
+  'the heaviest queries cause no election, and end at their timeout or when their callers leave',
+  async () => {
+    const timeoutMs = 60_000;
+    const { cluster, client } = await clusterWithTopic({ query: { timeoutMs } });
+    // Balancing the leaders raises a term as an election does.
+    await client.cluster.setSetting('leader-return-delay-ms', '3600000');
+    await fill(client, 100_000, (seq) => `id=${seq % 10_000} text=${seq.toString(2).repeat(12)}`);
+    const terms = async (): Promise<number[][]> =>
+      (await client.cluster.partitions()).map(({ replicas }) => replicas.map(({ term }) => term));
+    const sum = async (host: ServerHost, name: string): Promise<number> => (await host.metrics()).sum(name);
+    const before = await terms();
+    const stopAppending = keepAppending(client);
 
-  const slow = '{} |~ `(?:[01]*1[01]{40}0?){8}[^01]`';
-  const steps = { startNanos: timestampNanos, endNanos: timestampNanos + 11_000_000_000n, stepMs: 1 };
-  const outcomes = await Promise.allSettled(
-    cluster.hosts.flatMap((host) => {
-      const { search } = host.client();
-      return [1, 2].flatMap(() => [
-        search.page(slow),
-        search.page('{} | logfmt', { limit: 10_000 }),
-        search.metrics('sum by (id) (count_over_time({} | logfmt [20ms]))', steps),
-        search.metrics('topk(10, sum by (id) (rate({} | logfmt [1h])))', steps),
-      ]);
-    }),
-  );
-  const failures = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [outcome.reason as Error] : []));
-  expect(failures).toMatchObject(failures.map(() => ({ reason: 'QUERY_LIMIT_EXCEEDED' })));
-  expect(failures.map(({ message }) => message)).toContainEqual(expect.stringMatching(/query\.timeoutMs.*Narrow/));
-  expect(await stopAppending()).toBeGreaterThan(0);
-  expect(await terms()).toEqual(before);
+    const slow = '{} |~ `(?:[01]*1[01]{40}0?){8}[^01]`';
+    const steps = { startNanos: timestampNanos, endNanos: timestampNanos + 11_000_000_000n, stepMs: 1 };
+    const outcomes = await Promise.allSettled(
+      cluster.hosts.flatMap((host) => {
+        const { search } = host.client();
+        return [1, 2].flatMap(() => [
+          search.page(slow),
+          search.page('{} | logfmt', { limit: 10_000 }),
+          search.metrics('sum by (id) (count_over_time({} | logfmt [20ms]))', steps),
+          search.metrics('topk(10, sum by (id) (rate({} | logfmt [1h])))', steps),
+        ]);
+      }),
+    );
+    const failures = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? [outcome.reason as Error] : []));
+    expect(failures).toMatchObject(failures.map(() => ({ reason: 'QUERY_LIMIT_EXCEEDED' })));
+    expect(failures.map(({ message }) => message)).toContainEqual(expect.stringMatching(/query\.timeoutMs.*Narrow/));
+    expect(await stopAppending()).toBeGreaterThan(0);
+    expect(await terms()).toEqual(before);
 
-  // Progress comes while the shards are searched, and no node goes on when the caller has left.
-  const call = new RawClient(cluster.node(1).address).open('Query', { query: slow }, authorizationOf(undefined));
-  await call.until(2);
-  expect(call.messages[1]).toMatchObject({ done: false, stats: {} });
-  call.cancel();
-  for (const host of cluster.hosts) {
-    await expect.poll(() => sum(host, 'logboom_query_running')).toBe(0);
-    await expect.poll(() => sum(host, 'logboom_query_shards_running')).toBe(0);
-  }
-});
+    // Progress comes while the shards are searched, and no node goes on when the caller has left.
+    const call = new RawClient(cluster.node(1).address).open('Query', { query: slow }, authorizationOf(undefined));
+    await call.until(2);
+    expect(call.messages[1]).toMatchObject({ done: false, stats: {} });
+    call.cancel();
+    for (const host of cluster.hosts) {
+      await expect.poll(() => sum(host, 'logboom_query_running')).toBe(0);
+      await expect.poll(() => sum(host, 'logboom_query_shards_running')).toBe(0);
+    }
+  },
+);

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { sampled } from '../../support/rounds.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const logs = path.resolve(root, '../shared/data/loghub');
@@ -53,12 +54,14 @@ const withLastLf = (bytes: Buffer): Buffer =>
 const linesOf = (bytes: Buffer): number => withLastLf(bytes).filter((byte) => byte === 0x0a).length;
 
 test.skipIf(files.length === 0)(
-  'every loghub file goes in and comes out unchanged, also when it is appended twice',
+  'a loghub file goes in and comes out unchanged, also when it is appended twice',
   async () => {
     const host = await ServerHost.make(settings);
     await host.start();
     let bytes = 0;
-    for (const [index, file] of files.entries()) {
+    const chosen = sampled(files.length, 4);
+    for (const index of chosen) {
+      const file = files[index]!;
       const content = readFileSync(path.join(logs, file));
       const append = [
         'append',
@@ -82,7 +85,7 @@ test.skipIf(files.length === 0)(
     }
     expect(files.length).toBeGreaterThan(10);
     console.log(
-      `loghub: ${files.length} files, ${bytes} bytes, in and out unchanged; the second append of each appended nothing`,
+      `loghub: ${chosen.length} files, ${bytes} bytes, in and out unchanged; the second append of each appended nothing`,
     );
   },
 );

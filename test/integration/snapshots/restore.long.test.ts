@@ -10,6 +10,7 @@ import { ClusterHosts, pause } from '../support/cluster-hosts.js';
 import { ServerHost } from '../support/server-process.js';
 import type { Settings } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { isSoak } from '../../support/rounds.js';
 
 const streams = ['a', 'b', 'c', 'd', 'e'];
 const settingsWith = (repository: string): Settings => ({
@@ -201,7 +202,7 @@ test('all nodes are lost: a new cluster comes back as of the newest snapshots, a
   await appendMany(after, 60, 65);
 });
 
-test('a node alone comes back, without what is damaged, and again from what came of it', async () => {
+test.runIf(isSoak)('a node alone comes back, without what is damaged, and again from what came of it', async () => {
   const repository = temporaryDirectory();
   const host = await ServerHost.make({ ...settingsWith(repository), partitions: 1 });
   await host.start();
