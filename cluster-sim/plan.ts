@@ -11,7 +11,8 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * never rest. In the others the simulator wires replicas together, and so reaches configurations that placement never asks for. `wired`:
  * every kind of fault; `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added;
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
- * far as is allowed, leaders that are cut off. `groups` is `swarm` with a consumer group in place of most other clients.
+ * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
+ * `groups` is `swarm` with a consumer group in place of most other clients.
  */
 export const profiles = [
   'swarm',
@@ -22,6 +23,7 @@ export const profiles = [
   'churn',
   'single',
   'lease',
+  'quiet',
   'groups',
 ] as const;
 export type Profile = (typeof profiles)[number];

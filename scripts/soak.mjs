@@ -29,7 +29,7 @@ const parts = {
     commands: [range('swarm', '1..200', '10m')],
   },
   profiles: {
-    about: 'simulator: a range of each other profile, and seeds that are run twice',
+    about: 'simulator: a range of each other profile, the stored seeds, and seeds that are run twice',
     lane: 'simulator',
     commands: [
       range('wired', '1..80', '10m'),
@@ -39,7 +39,9 @@ const parts = {
       range('bootstrap', '1..60', '1m'),
       range('single', '1..30', '1m'),
       range('lease', '1..30', '1m'),
+      range('quiet', '1..30', '2m'),
       range('calm', '1..3', '10m'),
+      `${sim} stored`,
       ...[3, 5, 8].map((replayed) => `${sim} replay ${replayed} --time 2m`),
     ],
   },

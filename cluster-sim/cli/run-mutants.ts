@@ -39,6 +39,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   'collect-without-grace': 'bootstrap',
   'damage-is-cut-away': 'churn',
   'deleted-replica-is-forgotten': 'cluster',
+  'epoch-is-never-withdrawn': 'quiet',
   'half-import-accepted': 'bootstrap',
   'joint-election-by-all-voters': 'churn',
   'joint-election-by-new-voters': 'churn',

@@ -254,6 +254,7 @@ const ofSnapshots: ReadonlySet<ActionKind> = new Set<ActionKind>([
 
 /** Kinds that a profile has in every seed. */
 const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
+  quiet: [],
   calm: [],
   swarm: ['flush'],
   groups: ['flush', 'transfer-leader'],

@@ -43,6 +43,7 @@ const importBytesPerMsMin = 32;
 const requestsInGraceMin = 400;
 
 const oddsOf: Readonly<Record<Profile, number>> = {
+  quiet: 0,
   calm: 0,
   swarm: 0.5,
   wired: 0.5,

@@ -34,6 +34,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return clusterPlan(seed, durationMs);
     case 'calm':
       return calmPlan(seed, durationMs);
+    case 'quiet':
+      return quietPlan(seed, durationMs);
     case 'groups':
       return withGroup(swarmPlan(seed, durationMs, profile));
     case 'swarm':
@@ -134,6 +136,19 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 
+/** Any other fault wakes the followers, or ends a process and its epoch with it, and so hides a follower that would sleep on. */
+function quietPlan(seed: number, durationMs: number): Plan {
+  const plan = swarmPlan(seed, durationMs, 'quiet');
+  return {
+    ...plan,
+    flushAgeMs: 1000,
+    network: fairWeather,
+    disk: calmDisk,
+    clients: { ...plan.clients, lullMs: 12_000, lullEveryMs: 20_000 },
+    actions: [],
+  };
+}
+
 /** Few other clients are left: the processor's time goes to the group. */
 function withGroup(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'group plan');
@@ -161,7 +176,7 @@ function withGroup(plan: Plan): Plan {
 
 function nodesOf(random: RandomStream, profile: Profile): number {
   if (profile === 'single') return 1;
-  if (profile === 'lease') return random.pick([3, 5]);
+  if (profile === 'lease' || profile === 'quiet') return random.pick([3, 5]);
   if (profile === 'bootstrap') return random.pick([3, 4, 4, 5]);
   return random.pick(profile === 'churn' ? [4, 5] : [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5]);
 }

@@ -216,6 +216,7 @@ const required: Readonly<Record<Profile, readonly string[]>> = {
     'network cuts',
     'reads of leaders after elections',
   ],
+  quiet: ['appends acknowledged', 'groups fallen quiet', 'leaders of quiet groups that stepped down unheard'],
   single: [
     'appends acknowledged',
     'crashes',

@@ -1,4 +1,4 @@
-/** Short runs; CI runs the stored seeds, and the soak wide ranges. */
+/** Short runs; CI runs the short stored seeds, and the soak the others and wide ranges. */
 import { describe, expect, test } from 'vitest';
 import { inMacrotask } from '../../cluster-sim/cli/run-range.js';
 import { describeOutcome, kindOf, mutantOptions, runPlan, type SeedReport } from '../../cluster-sim/cli/run-seed.js';
@@ -22,6 +22,7 @@ describe('a seed takes the same course each time', () => {
     ['churn', 5],
     ['single', 6],
     ['lease', 7],
+    ['quiet', 8],
     ['cluster', 5],
     ['groups', 3],
   ])('%s %i', async (profile, seed) => {
