@@ -8,10 +8,11 @@
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
 //                   nginx, ripgrep, victoria-logs, kcat, confluent, kafkajava, franzgo, franztests, flink, pyspark, sparkkafka,
-//                   containers or faults
+//                   pyarrow, sparks3, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import { kcat, nginx, rsyslog, syslogNg } from './services/debian-daemons.mjs';
+import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
@@ -49,6 +50,8 @@ const services = new Map([
   ['flink', kafka.flink],
   ['pyspark', kafka.pyspark],
   ['sparkkafka', kafka.sparkConnector],
+  ['pyarrow', exportReaders.pyarrow],
+  ['sparks3', exportReaders.sparkS3],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

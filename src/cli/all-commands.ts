@@ -4,6 +4,7 @@ import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
 import { addCompletionCommands } from './commands/completion.js';
 import { addContextCommand } from './commands/context.js';
+import { addExportCommands } from './commands/exports/export.js';
 import { addConsumeCommand } from './commands/groups/consume.js';
 import { addGroupCommands } from './commands/groups/group.js';
 import { addNodeCommands } from './commands/node.js';
@@ -35,6 +36,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addConsumeCommand(program, io);
   addGroupCommands(program, io);
   addSearchCommands(program, io);
+  addExportCommands(program, io);
   addPipelineCommands(program, io);
   addStatusCommand(program, io);
   addPartitionCommands(program, io);

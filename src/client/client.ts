@@ -31,6 +31,7 @@ import { Search } from './search/search.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
+import { Exports } from './admin/exports.js';
 import { Groups } from './admin/groups.js';
 import { Consumer } from './consume/consumer.js';
 import { consumerSettings } from './consume/options.js';
@@ -130,6 +131,7 @@ export class LogboomClient {
   readonly streams: Streams;
   readonly topics: Topics;
   readonly groups: Groups;
+  readonly exports: Exports;
   /** The central configuration of agents. */
   readonly pipelines: Pipelines;
   readonly agents: Agents;
@@ -176,6 +178,7 @@ export class LogboomClient {
     this.streams = new Streams(this.#connection);
     this.topics = new Topics(this.#connection);
     this.groups = new Groups(this.#connection);
+    this.exports = new Exports(this.#connection);
     this.pipelines = new Pipelines(this.#connection);
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);

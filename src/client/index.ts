@@ -73,6 +73,15 @@ export type {
   ResetGroupOptions,
   RetentionHold,
 } from './admin/groups.js';
+export type {
+  CreateExportOptions,
+  ExportDefinition,
+  ExportDescription,
+  ExportGap,
+  ExportInfo,
+  Exports,
+  ExportShard,
+} from './admin/exports.js';
 export type { Consumer } from './consume/consumer.js';
 export type { ConsumedPage, ConsumeOptions, OwnedShard, RecordLoss } from './consume/options.js';
 export type { TailOptions, TailPage } from './read/tail.js';

@@ -6,7 +6,7 @@ import type { CommonOptions } from '../common/context.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument, NameOption } from '../common/name-arguments.js';
 import type { NameKind } from '../common/name-arguments.js';
-import { someGroupNames, someStreamNames, someTopicNames } from '../common/stream-names.js';
+import { someExportNames, someGroupNames, someStreamNames, someTopicNames } from '../common/stream-names.js';
 
 const scripts = {
   // COMP_WORDS is split at ":" and "=" too, and bash replaces only the part behind them.
@@ -41,7 +41,8 @@ complete -c logboom -f -a '(__logboom_complete)'
 };
 
 const examples = `
-Completes commands, options, their choices, and stream, topic and group names.
+Completes commands, options, their choices, and the names of streams, topics,
+groups and exports.
 
 Examples:
   logboom completion fish > ~/.config/fish/completions/logboom.fish
@@ -53,6 +54,7 @@ const namesByKind: Readonly<Record<NameKind, typeof someStreamNames>> = {
   stream: someStreamNames,
   topic: someTopicNames,
   group: someGroupNames,
+  export: someExportNames,
   topics: async (client, word = '') => {
     const earlier = word.slice(0, word.lastIndexOf(',') + 1);
     return (await someTopicNames(client, word.slice(earlier.length))).map((name) => earlier + name);

@@ -1,9 +1,9 @@
 import { Argument, Option } from 'commander';
 
 /** `topics` is a comma-separated list. */
-export type NameKind = 'stream' | 'topic' | 'topics' | 'group';
+export type NameKind = 'stream' | 'topic' | 'topics' | 'group' | 'export';
 
-/** An argument that names existing streams, topics or groups, which shell completion gets from the server. */
+/** An argument that names existing streams, topics, groups or exports, which shell completion gets from the server. */
 export class NameArgument extends Argument {
   readonly kind: NameKind;
 

@@ -26,6 +26,12 @@ export async function someGroupNames(client: LogboomClient): Promise<string[]> {
   return (await someNames((signal) => client.groups.list({ signal }))).filter((name) => /^\w[\w./:-]*$/.test(name));
 }
 
+export function someExportNames(client: LogboomClient): Promise<string[]> {
+  return someNames(async function* (signal) {
+    yield* await client.exports.list({ signal });
+  });
+}
+
 export async function someTopicNames(client: LogboomClient, prefix?: string): Promise<string[]> {
   return (await someStreamNames(client, prefix)).filter((name) => shardIndexOf(name) === 0);
 }

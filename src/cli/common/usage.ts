@@ -14,13 +14,14 @@ export function helpHint(command: Command): string {
 /** What other tools call the commands. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   append: ['write', 'produce', 'send', 'push', 'put', 'ingest', 'import'],
-  read: ['cat', 'get', 'log', 'logs', 'export', 'head'],
+  read: ['cat', 'get', 'log', 'logs', 'head'],
   tail: ['follow', 'watch'],
   search: ['grep', 'rg', 'find'],
   query: ['logql'],
   dev: ['start', 'run', 'up'],
   'stream list': ['streams', 'topics'],
   'group list': ['groups', 'consumers', 'lag'],
+  'export list': ['exports', 'archives'],
   consume: ['subscribe'],
   '--version': ['version'],
 };

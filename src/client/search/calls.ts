@@ -1,4 +1,4 @@
-/** Calls of the query service. Any node serves them, and all are safe to repeat. */
+/** Calls that last as long as their work: queries, and flushes of exports. Any node serves them, and all are safe to repeat. */
 import { LogboomError } from '../../base/errors.js';
 import type { Init } from '../../proto/codec.js';
 import type { Method } from '../../proto/methods.js';
@@ -38,7 +38,8 @@ export async function* responses<Request, Response>(
   } catch (error) {
     if (signal?.aborted) throw abortError(signal);
     if (!isUnknownMethod(error)) throw abandoned ?? error;
-    const message = `the server at ${route.address} cannot search (it has no method ${method.name}): upgrade it`;
+    const what = method.path.includes('QueryService') ? 'search' : 'do this';
+    const message = `the server at ${route.address} cannot ${what} (it has no method ${method.name}): upgrade it`;
     throw new LogboomError('UNIMPLEMENTED', message, { facts: { address: route.address }, cause: error });
   } finally {
     watch.end();

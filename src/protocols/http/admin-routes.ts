@@ -1,14 +1,10 @@
 /** Topics and the status of the cluster: the methods of the gRPC API, with the field names of proto/. */
 import { z } from 'zod';
 import type { Api } from '../../api/api.js';
-import { LogboomError } from '../../base/errors.js';
 import type { UpdateTopicRequest } from '../../proto/generated/logboom/v1/topics.js';
-import type { Exchange, Route } from './server/exchange.js';
-import { withProtoNames } from './server/proto-names.js';
-import { Query } from './server/query.js';
+import type { Route } from './server/exchange.js';
+import { bodyOf, route } from './server/json-route.js';
 
-/** These bodies are parsed on the thread that runs consensus. */
-const bodyBytesMax = 16 * 1024;
 const uint32Max = 0xffff_ffff;
 
 const topicChange = z.strictObject({
@@ -62,36 +58,4 @@ function configOf(body: z.infer<typeof topicChange>): Omit<UpdateTopicRequest, '
     retentionBytes: body.retention_bytes,
     indexDisabled: body.index_disabled,
   };
-}
-
-function route<Name extends string>(
-  method: Route['method'],
-  path: string,
-  parameters: readonly Name[],
-  answer: (exchange: Exchange, query: Query<Name>) => Promise<readonly [status: number, message: unknown]>,
-): Route {
-  return {
-    method,
-    path,
-    async handle(exchange) {
-      const [status, message] = await answer(exchange, new Query(exchange.query, parameters));
-      if (message === undefined) exchange.send(status);
-      else exchange.json(status, withProtoNames(message));
-    },
-  };
-}
-
-/** Whatever `Content-Type` says, because `curl -d` says that it sends a form. @throws LogboomError INVALID_ARGUMENT */
-async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
-  const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
-  let value: unknown;
-  try {
-    value = JSON.parse(text);
-  } catch (cause) {
-    throw new LogboomError('INVALID_ARGUMENT', `the body must be a JSON object: ${(cause as Error).message}`);
-  }
-  const parsed = schema.safeParse(value);
-  if (parsed.success) return parsed.data;
-  const problems = parsed.error.issues.map(({ path, message }) => `${path.join('.') || 'the body'}: ${message}`);
-  throw new LogboomError('INVALID_ARGUMENT', problems.join('; '));
 }

@@ -3,6 +3,7 @@ import { listenerAddress } from '../../config/index.js';
 import { formatAddress } from '../../platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
 import { adminRoutes } from './admin-routes.js';
+import { exportRoutes } from './export-routes.js';
 import { openApiRoute } from './openapi-route.js';
 import { appendRoute } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
@@ -17,6 +18,7 @@ export function apiRoutes(parts: ListenerParts): Route[] {
     ...readRoutes(parts),
     ...searchRoutes(parts),
     ...adminRoutes(parts.api),
+    ...exportRoutes(parts.api),
     openApiRoute(),
   ];
 }

@@ -1,0 +1,213 @@
+import { Option, type Command } from 'commander';
+import { isLogboomError } from '../../../base/errors.js';
+import type { CreateExportOptions, LogboomClient } from '../../../client/index.js';
+import {
+  durationArgument,
+  makeContext,
+  sizeArgument,
+  toJsonLine,
+  withClient,
+  withCommonOptions,
+} from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { CommandError } from '../../common/failure.js';
+import { escapeControls, formatBytes, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { NameArgument, NameOption } from '../../common/name-arguments.js';
+import { exportDescription, exportTable } from '../../output/export-view.js';
+import { print } from '../stream.js';
+
+type Defined = 'topic' | 'format' | 'compression' | 'filter' | 'rawCsv' | 'partitionBy' | 'start' | 'adopt';
+
+interface CreateOptions extends Pick<CreateExportOptions, Defined> {
+  readonly to: string;
+  readonly column?: readonly string[];
+  readonly fileSize?: number;
+  readonly fileAge?: number;
+  readonly hold?: number;
+}
+
+type Action = (client: LogboomClient, context: CommandContext, name: string, command: Command) => Promise<void>;
+
+const overview = `
+An export copies the records of a topic into files in a directory or in S3. Each
+record is in exactly one file. \`logboom read --archive NAME\` reads them back.
+
+Examples:
+  logboom export create lake --topic web --to s3://logs/web
+  logboom export list
+  logboom export flush lake
+  logboom export describe lake
+`;
+
+export function addExportCommands(program: Command, io: CommandIo): void {
+  const parent = program
+    .command('export')
+    .description('copy topics into Parquet, CSV or JSON files')
+    .addHelpText('after', overview);
+  const named = (name: string, description: string): Command =>
+    parent
+      .command(name)
+      .description(description)
+      .addArgument(new NameArgument('<name>', 'name of the export', 'export'));
+  const finish = (command: Command, action: Action, help: string): Command =>
+    withCommonOptions(command, io, ['text', 'json'])
+      .addHelpText('after', help)
+      .action(() => {
+        const options = command.opts<CommonOptions>();
+        const [name = ''] = command.args;
+        return withClient(options, (client) => action(client, makeContext(io, options.output), name, command));
+      });
+
+  const creating = parent.command('create').description('begin an export').argument('<name>', 'name of the export');
+  finish(withDefinitionOptions(creating), create, createHelp);
+  const listing = parent.command('list').alias('ls').description('list exports with their lag');
+  finish(
+    listing.addOption(new NameOption('--topic <name>', 'only the exports of this topic', 'topic')),
+    list,
+    listHelp,
+  );
+  finish(named('describe', 'show an export: positions, lag, gaps and failures'), describe, describeHelp);
+  finish(named('pause', 'begin no further files'), pause, pauseHelp);
+  finish(named('resume', 'go on after a pause'), resume, '\nExamples:\n  logboom export resume lake\n');
+  const { options } = finish(named('flush', 'write all records now, and wait for it'), flush, flushHelp);
+  const deadline = options.find(({ long }) => long === '--deadline');
+  if (deadline) deadline.defaultValueDescription = 'none';
+  finish(named('delete', 'delete an export, but not its files'), remove, deleteHelp);
+}
+
+function withDefinitionOptions(command: Command): Command {
+  const names = (text: string, earlier: readonly string[] = []): string[] => [...earlier, ...text.split(',')];
+  const choice = (flags: string, description: string, ...choices: string[]): Option =>
+    new Option(flags, description).choices(choices);
+  return command
+    .addOption(new NameOption('--topic <name>', 'the topic', 'topic').makeOptionMandatory())
+    .requiredOption('--to <location>', 'an absolute path on the servers, or s3://BUCKET/PREFIX')
+    .addOption(choice('--format <format>', 'of the files', 'parquet', 'csv', 'json').default('parquet'))
+    .addOption(choice('--compression <codec>', 'instead of the format’s default', 'none', 'gzip', 'snappy', 'zstd'))
+    .option('--filter <logql>', 'only records that pass this log query')
+    .option('--column <name,...>', 'attributes, or fields that the filter extracts, as columns; repeatable', names)
+    .option('--raw-csv', 'in CSV, do not guard cells that a spreadsheet would run as formulas')
+    .option('--file-size <size>', 'end a file at about this size (default: 64MiB)', sizeArgument)
+    .option('--file-age <duration>', 'write a file when its oldest record is this old (default: 5m)', durationArgument)
+    .addOption(choice('--partition-by <unit>', 'of the folders, by append time', 'hour', 'day').default('hour'))
+    .option('--hold <size>', 'most that retention keeps of each shard for it; 0 for none (default: 1GiB)', sizeArgument)
+    .addOption(choice('--start <end>', 'where in the topic it begins', 'oldest', 'newest').default('oldest'))
+    .option('--adopt', 'go on after the files of an export that is gone');
+}
+
+const createHelp = `
+The location must be empty, and at or below one of the servers' setting
+export.allowedLocations. In a cluster, a directory must be shared by all nodes.
+
+Examples:
+  logboom export create lake --topic web --to s3://logs/web
+  logboom export create daily --topic web --to /srv/logs/daily \\
+    --format json --compression gzip --partition-by day --file-age 1h
+  logboom export create errors --topic web --to s3://logs/errors --format csv \\
+    --filter '{topic="web"} | json | status >= 500' --column status,path
+`;
+
+const create: Action = async (client, context, name, command) => {
+  const options = command.opts<CreateOptions>();
+  const { topic, format, compression, filter, rawCsv, partitionBy, start, adopt } = options;
+  const created = await client.exports.create(name, {
+    ...{ topic, format, compression, filter, rawCsv, partitionBy, start, adopt },
+    location: options.to,
+    columns: options.column,
+    fileBytes: options.fileSize,
+    fileAgeMs: options.fileAge,
+    holdBytes: options.hold,
+    signal: context.signal,
+  });
+  const where = `${created.format} files in ${escapeControls(created.location)}`;
+  await print(context, created, `created export ${name}: topic ${topic} goes to ${where}`);
+};
+
+const listHelp = `
+LAG is the number of stored records that are not exported, and BEHIND is the age
+of the oldest of them.
+
+Examples:
+  logboom export list
+  logboom export list --topic web --output json
+`;
+
+const list: Action = async (client, context, _, command) => {
+  const { topic, token, tokenFile } = command.opts<CommonOptions & { readonly topic?: string }>();
+  const exports = await client.exports.list({ topic, signal: context.signal });
+  if (context.format === 'json') return context.output.write(exports.map(toJsonLine).join(''));
+  if (exports.length > 0) return context.output.write(exportTable(exports, context.columns));
+  const which = topic === undefined ? '' : ` of topic ${topic}`;
+  const isLimited = token !== undefined || tokenFile !== undefined;
+  context.note(`no exports${which}${isLimited ? ' that this token may see' : '; `logboom export create` makes one'}`);
+};
+
+const describeHelp = `
+NEXT is the first record of a shard that is not exported. LOST counts records
+that were deleted before the export got them.
+
+Examples:
+  logboom export describe lake
+  logboom export describe lake --output json | jq .lag_records
+`;
+
+const describe: Action = async (client, context, name) => {
+  const description = await client.exports.describe(name, { signal: context.signal });
+  await print(context, description, exportDescription(description, context.columns));
+};
+
+const pauseHelp = `
+A file that is being uploaded may still appear. Retention goes on waiting for
+the export, up to its --hold.
+
+Examples:
+  logboom export pause lake
+`;
+
+const pause: Action = async (client, context, name) => {
+  await print(context, await client.exports.pause(name, { signal: context.signal }), `paused export ${name}`);
+};
+
+const resume: Action = async (client, context, name) => {
+  await print(context, await client.exports.resume(name, { signal: context.signal }), `resumed export ${name}`);
+};
+
+const flushHelp = `
+Waits until every record that was acknowledged before is in a file, filtered
+out, or reported as lost. It fails as soon as an attempt to write does.
+
+Examples:
+  logboom export flush lake
+  logboom export flush lake --deadline 5m
+`;
+
+const flush: Action = async (client, context, name, command) => {
+  const isLimited = command.getOptionValueSource('deadline') !== 'default';
+  const deadlineMs = isLimited ? command.opts<CommonOptions>().deadline : undefined;
+  const flushed = await client.exports.flush(name, { signal: context.signal, deadlineMs }).catch((error: unknown) => {
+    if (isLogboomError(error) || !context.io.interrupted.aborted) throw error;
+    throw new CommandError('INTERRUPTED', 'interrupted: not everything may be exported yet');
+  });
+  const { objects, objectBytes, lostRecords } = flushed;
+  await print(
+    context,
+    flushed,
+    `flushed export ${name}: it has ${plural(objects, 'file')}, ${formatBytes(objectBytes)}`,
+  );
+  if (lostRecords > 0)
+    context.note(`it lacks ${plural(lostRecords, 'deleted record')}: see \`logboom export describe ${name}\``);
+};
+
+const deleteHelp = `
+Retention waits for it no longer, and its archive cannot be read through
+Logboom. \`logboom export create --adopt\` takes the files up again.
+
+Examples:
+  logboom export delete lake
+`;
+
+const remove: Action = async (client, context, name) => {
+  await client.exports.delete(name, { signal: context.signal });
+  await print(context, { name }, `deleted export ${name}; its files stay`);
+};

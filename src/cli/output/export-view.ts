@@ -1,0 +1,95 @@
+/** Exports as text. Locations, filters and a store's error messages are written by others, and so are escaped. */
+import type { ExportDescription, ExportGap, ExportInfo, ExportShard } from '../../client/index.js';
+import {
+  escapeControls,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatTable,
+  formatTime,
+  plural,
+} from '../common/format.js';
+
+const behindText = ({ lagRecords, lagMs }: Pick<ExportInfo, 'lagRecords' | 'lagMs'>): string =>
+  lagMs === undefined || lagRecords === 0 ? '-' : formatDuration(lagMs);
+
+export function exportTable(exports: readonly ExportInfo[], columns: number | undefined): string {
+  const hasLoss = exports.some(({ lostRecords }) => lostRecords > 0);
+  const rows = exports.map((each) => [
+    each.name,
+    each.topic,
+    each.state,
+    each.lagRecords === undefined ? '-' : formatCount(each.lagRecords),
+    behindText(each),
+    ...(hasLoss ? [formatCount(each.lostRecords)] : []),
+    each.format,
+    escapeControls(each.location),
+  ]);
+  const header = ['NAME', 'TOPIC', 'STATE', 'LAG', 'BEHIND', ...(hasLoss ? ['LOST'] : []), 'FORMAT', 'LOCATION'];
+  const errors = exports.map(({ name, error }) => error && `${name}: ${escapeControls(error)}\n`).join('');
+  return formatTable(header, rows, columns) + (errors && `\n${errors}`);
+}
+
+export function exportDescription(found: ExportDescription, columns: number | undefined): string {
+  const { format, compression, holdBytes = 0, shards } = found;
+  const style = [format, compression === 'none' ? 'not compressed' : compression, found.rawCsv ? 'raw cells' : []];
+  const fields = {
+    name: found.name,
+    topic: found.topic,
+    state: found.state,
+    location: found.location,
+    format: style.flat().join(', '),
+    filter: found.filter,
+    columns: found.columns.join(', '),
+    'a file': `${formatBytes(found.fileBytes)} or ${formatDuration(found.fileAgeMs)}, in folders by ${found.partitionBy}`,
+    hold: holdBytes === 0 ? 'none' : `${formatBytes(holdBytes)} of each shard`,
+    written: `${plural(found.objects, 'file')}, ${formatBytes(found.objectBytes)}`,
+    lag: lagText(found),
+  };
+  const parts = [
+    Object.entries(fields).map(([field, value]) => value && `${field.padEnd(16)}${escapeControls(value)}\n`),
+    shards.length === 0 ? [] : [shardTable(shards, columns)],
+    shards.flatMap(({ shard, error, gaps }) =>
+      [...gaps.map(gapText), ...(error === '' ? [] : [escapeControls(error)])].map(
+        (text) => `shard ${shard}: ${text}\n`,
+      ),
+    ),
+  ];
+  return parts
+    .map((lines) => lines.join(''))
+    .filter((part) => part !== '')
+    .join('\n')
+    .trimEnd();
+}
+
+function lagText(found: ExportInfo): string {
+  if (found.lagRecords === undefined) return 'unknown: a shard does not answer';
+  return found.lagRecords === 0 ? 'none' : `${plural(found.lagRecords, 'record')}, ${behindText(found)} behind`;
+}
+
+function gapText({ firstSeq, endSeq, timeUnixMs }: ExportGap): string {
+  const what =
+    endSeq === undefined
+      ? `the topic was deleted, with any records from seq ${firstSeq} on`
+      : `records ${firstSeq} to ${endSeq - 1} were deleted before they were exported`;
+  return `${what} (noticed ${formatTime(timeUnixMs)})`;
+}
+
+function shardTable(shards: readonly ExportShard[], columns: number | undefined): string {
+  const hasLoss = shards.some(({ lostRecords }) => lostRecords > 0);
+  const rows = shards.map((shard) => {
+    const known = (text: string): string => (shard.streamEpoch === 0 ? '-' : text);
+    return [
+      shard.shard,
+      formatCount(shard.nextSeq),
+      known(formatCount(shard.endSeq)),
+      known(formatCount(shard.lagRecords)),
+      known(behindText(shard)),
+      formatCount(shard.objects),
+      formatBytes(shard.objectBytes),
+      ...(hasLoss ? [formatCount(shard.lostRecords)] : []),
+    ];
+  });
+  const header = ['SHARD', 'NEXT', 'END', 'LAG', 'BEHIND', 'FILES', 'SIZE', ...(hasLoss ? ['LOST'] : [])];
+  return formatTable(header, rows, columns);
+}
