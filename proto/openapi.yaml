@@ -4,7 +4,7 @@ info:
   version: '1'
   license: { name: Apache-2.0, identifier: Apache-2.0 }
   description: >-
-    Records, search, topics and the status of a Logboom cluster. Any node takes any request. Later versions may add fields to answers. The
+    Records, search, SQL, topics, exports and the status of a Logboom cluster. Any node takes any request. Later versions may add fields to answers. The
     same port serves OTLP and Loki's API, which their own specifications describe.
 servers:
   - url: /
@@ -126,6 +126,10 @@ paths:
           in: header
           description: When following, the id of the last event. It wins over the parameters that say where to begin.
           schema: { type: string }
+        - name: archive
+          in: query
+          description: Reads the files of this export, with the same page tokens. Not with follow or stale.
+          schema: { type: string }
         - $ref: '#/components/parameters/shard'
         - $ref: '#/components/parameters/readFormat'
         - $ref: '#/components/parameters/stale'
@@ -141,6 +145,7 @@ paths:
                   records: { type: array, items: { $ref: '#/components/schemas/Record' } }
                   next_page_token: { type: string, description: At the end it goes on with what is appended later. }
                   more: { type: boolean, description: False when every shard was read to its end. }
+                  filtered: { type: boolean, description: 'With archive: the export has only what passed its filter.' }
             text/plain:
               schema:
                 type: string
@@ -326,6 +331,79 @@ paths:
         '429': { $ref: '#/components/responses/Retry' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/sql:
+    post:
+      operationId: executeSql
+      summary: Run one SQL statement over topics and archives
+      description: >-
+        The result streams. A failure after its first 256 KiB is written as a last line with a Failure, and the connection is then cut
+        off. Closing the connection cancels the statement.
+      parameters:
+        - name: format
+          in: query
+          description: In `csv`, text that a spreadsheet would take for a formula gets an apostrophe in front. In `raw_csv` it does not.
+          schema: { type: string, enum: [json, jsonl, csv, raw_csv], default: json }
+        - name: allow_partial
+          in: query
+          description: Records that were deleted meanwhile, or that an archive lacks, are listed in `gaps` and are no error. Only with json.
+          schema: { type: boolean, default: false }
+        - name: no_pushdown
+          in: query
+          description: Reads every record, without the search index. The answer is the same.
+          schema: { type: boolean, default: false }
+      requestBody:
+        required: true
+        description: The statement as it is, or a JSON object, whatever Content-Type says. At most 256 KiB.
+        content:
+          text/plain:
+            schema: { type: string }
+          application/json:
+            schema:
+              type: object
+              required: [statement]
+              properties:
+                statement: { type: string }
+                parameters:
+                  type: array
+                  description: For $1, $2 ... A string becomes whatever type the statement needs in its place.
+                  maxItems: 1000
+                  items: { type: [string, number, boolean, 'null'] }
+      responses:
+        '200':
+          description: The result.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [columns, rows, gaps, stats]
+                properties:
+                  columns:
+                    type: array
+                    items:
+                      type: object
+                      required: [name, type]
+                      properties:
+                        name: { type: string }
+                        type: { type: string, description: As DuckDB names it. }
+                  rows: { type: array, items: { type: object, description: By the names of the columns. } }
+                  gaps: { $ref: '#/components/schemas/Gaps' }
+                  stats:
+                    type: object
+                    description: The message SqlStats of sql.proto, which explains its fields.
+                    properties:
+                      rows: { type: integer, format: int64 }
+                      shards: { type: integer }
+                      records_skipped: { type: integer, format: int64 }
+                      records_scanned: { type: integer, format: int64 }
+                      bytes_scanned: { type: integer, format: int64 }
+                      elapsed_ms: { type: number }
+            application/x-ndjson:
+              schema: { type: string, description: One row on each line. }
+            text/csv:
+              schema: { type: string, description: 'RFC 4180, with a header.' }
+        '429': { $ref: '#/components/responses/Retry' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/topics:
     get:
       operationId: listTopics
@@ -411,6 +489,101 @@ paths:
         '204': { description: The topic is deleted. }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/exports:
+    get:
+      operationId: listExports
+      summary: List the exports, by name
+      parameters:
+        - { name: topic, in: query, description: Only those of this topic., schema: { type: string } }
+      responses:
+        '200':
+          description: The exports of the topics that the token may see.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [exports]
+                properties:
+                  exports: { type: array, items: { $ref: '#/components/schemas/Export' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: createExport
+      summary: Create an export
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: The fields of ExportDefinition and CreateExportRequest in exports.proto, which explains them.
+              required: [name, topic, location]
+              properties:
+                name: { type: string }
+                topic: { type: string }
+                location: { type: string, description: At or below an entry of the setting export.allowedLocations. }
+                format: { type: string, enum: [parquet, csv, json], default: parquet }
+                compression: { type: string, enum: [none, gzip, snappy, zstd] }
+                filter: { type: string }
+                columns: { type: array, items: { type: string } }
+                raw_csv: { type: boolean, default: false }
+                file_bytes: { type: integer, minimum: 0 }
+                file_age_ms: { type: integer, minimum: 0 }
+                partition_by: { type: string, enum: [hour, day], default: hour }
+                hold_bytes: { type: integer, format: int64, minimum: 0 }
+                from_newest: { type: boolean, default: false }
+                adopt: { type: boolean, default: false }
+      responses:
+        '201': { $ref: '#/components/responses/Export' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/exports/{name}:
+    parameters:
+      - $ref: '#/components/parameters/export'
+    get:
+      operationId: describeExport
+      summary: Describe an export and its shards
+      responses:
+        '200': { $ref: '#/components/responses/Export' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deleteExport
+      summary: Delete an export; its files stay
+      responses:
+        '204': { description: The export is deleted. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/exports/{name}/pause:
+    parameters:
+      - $ref: '#/components/parameters/export'
+    post:
+      operationId: pauseExport
+      summary: Begin no further files
+      responses:
+        '200': { $ref: '#/components/responses/Export' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/exports/{name}/resume:
+    parameters:
+      - $ref: '#/components/parameters/export'
+    post:
+      operationId: resumeExport
+      summary: Go on after a pause
+      responses:
+        '200': { $ref: '#/components/responses/Export' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/exports/{name}/flush:
+    parameters:
+      - $ref: '#/components/parameters/export'
+    post:
+      operationId: flushExport
+      summary: Write all records now, and answer when that is done
+      responses:
+        '200': { $ref: '#/components/responses/Export' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/cluster:
     get:
       operationId: getCluster
@@ -446,6 +619,7 @@ components:
       required: true
       description: A `/` in the name is written `%2F`.
       schema: { type: string }
+    export: { name: name, in: path, required: true, schema: { type: string } }
     shard:
       name: shard
       in: query
@@ -511,6 +685,11 @@ components:
       content:
         application/json:
           schema: { $ref: '#/components/schemas/Topic' }
+    Export:
+      description: The export.
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Export' }
     Refusal:
       description: Sending the same request again does not help.
       content:
@@ -679,6 +858,61 @@ components:
         producer_count: { type: integer }
         shard_count: { type: integer }
         deleting: { type: boolean }
+    Export:
+      type: object
+      description: The message Export of exports.proto, which explains its fields.
+      required: [definition, state]
+      properties:
+        definition:
+          type: object
+          required: [name, topic, location, format]
+          properties:
+            name: { type: string }
+            topic: { type: string }
+            location: { type: string }
+            format: { type: string }
+            compression: { type: string }
+            filter: { type: string }
+            columns: { type: array, items: { type: string } }
+            raw_csv: { type: boolean }
+            file_bytes: { type: integer, format: int64 }
+            file_age_ms: { type: integer, format: int64 }
+            partition_by: { type: string }
+            hold_bytes: { type: integer, format: int64 }
+        state: { type: string, enum: [running, paused, failing] }
+        created_unix_ms: { type: integer, format: int64 }
+        lag_records: { type: integer, format: int64 }
+        lag_ms: { type: integer, format: int64 }
+        objects: { type: integer, format: int64 }
+        object_bytes: { type: integer, format: int64 }
+        lost_records: { type: integer, format: int64 }
+        error: { type: string }
+        shards:
+          { type: array, description: Only of describeExport., items: { $ref: '#/components/schemas/ExportShard' } }
+    ExportShard:
+      type: object
+      description: The message ExportShard of exports.proto.
+      properties:
+        shard: { type: integer }
+        next_seq: { type: integer, format: int64 }
+        stream_epoch: { type: integer, format: int64 }
+        end_seq: { type: integer, format: int64 }
+        lag_records: { type: integer, format: int64 }
+        lag_ms: { type: integer, format: int64 }
+        objects: { type: integer, format: int64 }
+        object_bytes: { type: integer, format: int64 }
+        last_object: { type: string }
+        lost_records: { type: integer, format: int64 }
+        error: { type: string }
+        gaps:
+          type: array
+          items:
+            type: object
+            properties:
+              stream_epoch: { type: integer, format: int64 }
+              first_seq: { type: integer, format: int64 }
+              end_seq: { type: integer, format: int64 }
+              time_unix_ms: { type: integer, format: int64 }
     Cluster:
       type: object
       description: The messages of cluster.proto, which explains all of their fields.

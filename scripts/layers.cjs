@@ -140,7 +140,7 @@ const rooms = {
   snapshot: ['common', 'format', 'read', 'write', 'restore', 'gc'],
   transport: ['common', 'http2'],
   proto: ['generated'],
-  client: ['common', 'wire', 'routing', 'read', 'search', 'admin', 'append', 'consume'],
+  client: ['common', 'wire', 'routing', 'read', 'search', 'sql', 'admin', 'append', 'consume'],
   tailer: ['content'],
   partition: ['common', 'checkpoint', 'apply', 'consensus', 'archive', 'install', 'replica', 'manager'],
   cluster: ['common', 'formation', 'peers', 'membership', 'leadership', 'placement'],
@@ -161,7 +161,7 @@ const rooms = {
     'central',
     'status',
   ],
-  cli: ['common', 'input', 'output', 'search', 'agent', 'local-cluster', 'commands'],
+  cli: ['common', 'input', 'output', 'search', 'sql', 'agent', 'local-cluster', 'commands'],
 };
 
 /**

@@ -13,6 +13,7 @@ import { addPipelineCommands } from './commands/pipeline.js';
 import { addReadCommand } from './commands/read.js';
 import { addSearchCommands } from './commands/search.js';
 import { addSnapshotCommands } from './commands/snapshot.js';
+import { addSqlCommand } from './commands/sql/sql.js';
 import { addStatusCommand } from './commands/status.js';
 import { addStreamCommands } from './commands/stream.js';
 import { addTailCommand } from './commands/tail.js';
@@ -36,6 +37,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addConsumeCommand(program, io);
   addGroupCommands(program, io);
   addSearchCommands(program, io);
+  addSqlCommand(program, io);
   addExportCommands(program, io);
   addPipelineCommands(program, io);
   addStatusCommand(program, io);

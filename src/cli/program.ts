@@ -97,7 +97,8 @@ const outputFormats = ['text', 'json', 'raw'];
 function checkOutputVariable(command: Command, io: CommandIo): void {
   const wanted = io.env['LOGBOOM_OUTPUT'];
   if (wanted === undefined || outputFormats.includes(wanted)) return;
-  if (!command.options.some(({ long }) => long === '--output')) return;
+  const option = command.options.find(({ long }) => long === '--output');
+  if (option === undefined || option.argChoices?.includes(wanted)) return;
   throw new UsageError(`LOGBOOM_OUTPUT: "${wanted}" is not valid: it must be one of ${outputFormats.join(', ')}`);
 }
 

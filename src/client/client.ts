@@ -28,6 +28,7 @@ import type { LogRecord } from './wire/records.js';
 import { abortError, defaultRetry, expectListeners } from './common/retry.js';
 import type { RetryOptions } from './common/retry.js';
 import { Search } from './search/search.js';
+import { Sql } from './sql/sql.js';
 import { SessionCalls } from './append/session-calls.js';
 import { Streams } from './admin/streams.js';
 import { Agents, Pipelines } from './admin/agents.js';
@@ -137,6 +138,7 @@ export class LogboomClient {
   readonly agents: Agents;
   readonly cluster: Cluster;
   readonly search: Search;
+  readonly sql: Sql;
   readonly checkpoints: Checkpoints;
   readonly #connection: Connection;
   readonly #sessionCalls: SessionCalls;
@@ -183,6 +185,7 @@ export class LogboomClient {
     this.agents = new Agents(this.#connection);
     this.cluster = new Cluster(this.#connection);
     this.search = new Search(this.#connection);
+    this.sql = new Sql(this.#connection);
     this.checkpoints = new Checkpoints({
       calls: this.#sessionCalls,
       compressor: this.#compressor,

@@ -109,6 +109,8 @@ export type {
   SourceContext,
   SourceList,
 } from './search/results.js';
+export type { Sql, SqlColumn, SqlOptions, SqlPage, SqlResult, SqlRow, SqlStats, SqlTextOptions } from './sql/sql.js';
+export type { SqlParameter, SqlValue } from './sql/values.js';
 export { errorRegistry, isLogboomError, LogboomError } from '../base/errors.js';
 export type { ErrorFacts, Reason } from '../base/errors.js';
 export { noLogger } from '../base/ports/logger.js';

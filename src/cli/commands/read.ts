@@ -11,11 +11,11 @@ import {
   withCommonOptions,
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
-import { CommandError } from '../common/failure.js';
-import { formatTime } from '../common/format.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import { escapeControls, formatTime } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
-import { NameArgument } from '../common/name-arguments.js';
+import { NameArgument, NameOption } from '../common/name-arguments.js';
 import { attributesOption, noRecordsText, RecordPrinter, type PrintOptions } from '../output/record-output.js';
 import { followStream } from './follow-stream.js';
 
@@ -29,6 +29,7 @@ interface ReadCommandOptions extends CommonOptions, BoundOptions, PrintOptions, 
   readonly limit?: number;
   readonly to?: number;
   readonly until?: number;
+  readonly archive?: string;
 }
 
 const examples = `
@@ -48,6 +49,9 @@ A read includes every acknowledged append, which requires a leader. With --stale
 or --min-lsn any replica can answer, even without a leader. --output json gives
 each record's lsn, and the applied LSN in the last line.
 
+--archive reads the files of an export, also what retention has deleted. Page
+tokens pass both ways. The topic may be left out.
+
 Examples:
   logboom read web --last 20
   logboom read web --last 20 --attributes
@@ -59,6 +63,7 @@ Examples:
   logboom read web --last 20 --stale
   logboom read web --output raw > copy.log
   logboom read web -n 20 -f
+  logboom read --archive lake --since 2026-01-31 --limit 100
   logboom read web -o json |
     jq -r 'select(.seq) | .value // (.value_base64 | @base64d)'
 `;
@@ -100,7 +105,7 @@ export function addReadCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('read')
     .description('print records of a topic or a stream')
-    .addArgument(new NameArgument('<stream>', 'name of the topic or stream', 'stream'))
+    .addArgument(new NameArgument('[stream]', 'name of the topic or stream', 'stream'))
     .addOption(
       new Option('-n, --last <n>', 'start with the last N records')
         .argParser(positiveArgument)
@@ -117,27 +122,39 @@ export function addReadCommand(program: Command, io: CommandIo): void {
         .argParser(timeArgument)
         .conflicts(['reverse']),
     )
+    .addOption(
+      new NameOption('--archive <export>', 'read the files of this export', 'export').conflicts([
+        'follow',
+        'minLsn',
+        'stale',
+      ]),
+    )
     .addOption(attributesOption())
     .addHelpText('after', examples)
-    .action((stream: string, options: ReadCommandOptions) => {
-      const { follow, last } = options;
-      return follow
+    .action((stream: string | undefined, options: ReadCommandOptions) => {
+      const { follow, last, archive } = options;
+      if (stream === undefined && archive === undefined) throw new UsageError('missing required argument stream');
+      return follow && stream !== undefined
         ? followStream(io, stream, options, last === undefined ? { sinceMs: 0 } : { last })
         : read(io, stream, options);
     });
   withCommonOptions(addBoundOptions(addStartOptions(command)), io, ['text', 'json', 'raw']);
 }
 
-function whereItEnded({ end, nextPageToken, nextSeq, shardCount }: Page, reverse = false): string {
+function whereItEnded(
+  { end, nextPageToken, nextSeq, shardCount }: Page,
+  { reverse, archive }: ReadCommandOptions,
+): string {
   if (end === 'limit') return `more with --page-token ${nextPageToken}${reverse ? ' --reverse' : ''}`;
   if (reverse) return 'that was the oldest';
+  if (archive !== undefined) return `end of the archive; go on without --archive: --page-token ${nextPageToken}`;
   const place = shardCount > 1 ? 'end of the topic' : `end of the stream, next seq ${nextSeq}`;
   return `${place}; what comes later: --page-token ${nextPageToken}`;
 }
 
 /** What the last line of JSON says beside the token. */
-function stateOf({ shardCount, firstSeq, nextSeq, appliedLsn }: Page): object {
-  return shardCount > 1 ? { shardCount } : { firstSeq, nextSeq, appliedLsn };
+function stateOf({ shardCount, firstSeq, nextSeq, appliedLsn, filter }: Page): object {
+  return { ...(shardCount > 1 ? { shardCount } : { firstSeq, nextSeq, appliedLsn }), filter };
 }
 
 /** Undefined when neither `--to` nor `--until` is given. */
@@ -147,13 +164,14 @@ function boundOf({ to, until, reverse }: ReadCommandOptions): ((record: LogRecor
   return (record) => isBehind(record) || (until !== undefined && record.appendTimeMs >= until);
 }
 
-async function read(io: CommandIo, stream: string, options: ReadCommandOptions): Promise<void> {
+async function read(io: CommandIo, stream: string | undefined, options: ReadCommandOptions): Promise<void> {
   const context = makeContext(io, options.output);
-  const { from: fromSeq, since: sinceMs, last, pageToken, reverse, limit, minLsn, stale } = options;
+  const { from: fromSeq, since: sinceMs, last, pageToken, reverse, limit, minLsn, stale, archive } = options;
   const start = { fromSeq, sinceMs, last, pageToken };
-  const wanted: ReadOptions = { ...start, reverse, limit, minLsn, stale, signal: context.signal };
-  const { name, isTopic } = readSourceOf(stream, options);
+  const wanted: ReadOptions = { ...start, reverse, limit, minLsn, stale, archive, signal: context.signal };
   await withClient(options, async (client) => {
+    const named = stream ?? (await client.exports.describe(archive ?? '', { signal: context.signal })).topic;
+    const { name, isTopic } = readSourceOf(named, options);
     const printer = new RecordPrinter(context, options);
     let end: Page | undefined;
     const isBeyond = boundOf(options);
@@ -162,6 +180,8 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
     try {
       for await (const page of client[isTopic ? 'readTopicPages' : 'readPages'](name, wanted)) {
         if (options.to !== undefined && page.shardCount > 1) throw needsOneShard('--to', name, page.shardCount);
+        if (end === undefined && page.filter !== undefined)
+          context.note(`the archive has only what passed its filter: ${escapeControls(page.filter)}`);
         const records = isBeyond === undefined ? undefined : [...page];
         beyond = isBeyond && records?.find(isBeyond);
         await printer.print(records?.slice(0, beyond && records.indexOf(beyond)) ?? page, page);
@@ -188,6 +208,6 @@ async function read(io: CommandIo, stream: string, options: ReadCommandOptions):
     }
     if (options.output === 'json')
       await context.output.write(toJsonLine({ nextPageToken: end.nextPageToken, end: end.end, ...stateOf(end) }));
-    else if (options.output === 'text') context.note(context.messagePalette.dim(whereItEnded(end, reverse)));
+    else if (options.output === 'text') context.note(context.messagePalette.dim(whereItEnded(end, options)));
   });
 }

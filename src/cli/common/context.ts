@@ -13,7 +13,7 @@ import type { CommandIo } from './io.js';
 import { suggestName } from './stream-names.js';
 import { parseTime } from './time.js';
 
-export type OutputFormat = 'text' | 'json' | 'raw';
+export type OutputFormat = 'text' | 'json' | 'raw' | 'csv';
 
 /** Options that every client command takes. */
 export interface CommonOptions {

@@ -40,7 +40,7 @@ export const searchExitCode = { noMatch: 1, failed: 2 } as const;
 
 /** What the user wrote is wrong, whoever found that out. */
 export function isWrongUsage(error: unknown): boolean {
-  const reasons = ['CONFIGURATION_INVALID', 'QUERY_INVALID', 'QUERY_NOT_SUPPORTED'];
+  const reasons = ['CONFIGURATION_INVALID', 'QUERY_INVALID', 'QUERY_NOT_SUPPORTED', 'SQL_INVALID', 'SQL_NOT_ALLOWED'];
   return error instanceof UsageError || (isLogboomError(error) && reasons.includes(error.reason));
 }
 
@@ -77,6 +77,14 @@ const hints: Readonly<Record<string, string>> = {
   DATA_CORRUPT: 'Run `logboom partition verify` to see what is damaged, and see the server’s log.',
   PARTITION_STOPPED: 'See `logboom status` and the server’s log for the fault.',
   PIPELINE_NOT_FOUND: 'See `logboom pipeline list`, and `logboom pipeline show NAME --history`.',
+  EXPORT_NOT_FOUND: 'See `logboom export list`.',
+  EXPORT_ALREADY_EXISTS: 'See `logboom export describe NAME`, or choose another name.',
+  EXPORT_LIMIT_REACHED: 'See `logboom export list`, and `logboom export delete NAME`.',
+  EXPORT_LOCATION_NOT_ALLOWED: 'Add the place to export.allowedLocations on every node; see docs/export.md.',
+  EXPORT_LOCATION_UNUSABLE: 'Choose an empty place that all nodes see, or continue earlier files with --adopt.',
+  EXPORT_FAILED: 'See `logboom export describe NAME`. An export that is not paused tries again by itself.',
+  ARCHIVE_INCOMPLETE: 'See `logboom export describe NAME` for its gaps, and go on behind the gap with --from.',
+  SQL_UNAVAILABLE: 'Install Logboom on the node with its optional dependencies; see docs/sql.md.',
   NODE_NOT_FOUND: 'See `logboom cluster status` for the nodes, and for those that wait.',
   NODE_HAS_REPLICAS: 'Empty it first: `logboom cluster drain NODE --wait`.',
   REPLICATION_FACTOR_TOO_HIGH: 'Let another node join first, or lower it: `logboom cluster set replication-factor N`.',
@@ -142,6 +150,8 @@ export const hasOwnHint = (error: LogboomError): boolean => ownHints.has(error);
 function hintOf({ reason, facts }: LogboomError): string | undefined {
   if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')
     return 'Leave the token out: the stream has none. `logboom stream update NAME --fencing-token TOKEN` gives it one.';
+  if (reason === 'RECORD_TRIMMED' && facts['archive'] !== undefined)
+    return `An export has that part: read it with \`logboom read --archive ${escapeControls(String(facts['archive']))}\` and the same --from or --page-token.`;
   // A file of a data directory, which no running node could look at.
   if (reason === 'DATA_CORRUPT' && facts['file'] !== undefined)
     return 'Copy the directory before anything else; see docs/recovery.md.';

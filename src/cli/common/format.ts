@@ -54,6 +54,14 @@ export function formatTable(
   return parts.map((shown) => cells.map((row) => `${line(row, shown)}\n`).join('')).join('\n');
 }
 
+/** Chinese, Japanese, Korean and emoji take two cells of a terminal, and accents none. */
+export function cellsOf(text: string): number {
+  if (/^[ -~]*$/.test(text)) return text.length;
+  const wide =
+    /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{Emoji_Presentation}\u3000-\u303f\uff01-\uff60]/gu;
+  return [...text.replaceAll(/\p{M}/gu, '').replaceAll(wide, '  ')].length;
+}
+
 // eslint-disable-next-line no-control-regex -- the characters that a terminal would obey
 const controlCharacters = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g;
 

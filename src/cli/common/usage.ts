@@ -18,6 +18,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   tail: ['follow', 'watch'],
   search: ['grep', 'rg', 'find'],
   query: ['logql'],
+  sql: ['select', 'psql'],
   dev: ['start', 'run', 'up'],
   'stream list': ['streams', 'topics'],
   'group list': ['groups', 'consumers', 'lag'],
@@ -41,6 +42,7 @@ const flagSynonyms: Readonly<Record<string, Readonly<Record<string, string>>>> =
 
 const excessHints: Readonly<Record<string, string>> = {
   search: 'Put quotes around a pattern with spaces and around a glob, and commas between topics. ',
+  sql: 'Put the whole statement in quotes. ',
   query: `Put the whole query in single quotes. It names its topic: '{topic="web"}'. `,
 };
 

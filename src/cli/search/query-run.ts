@@ -5,7 +5,15 @@ import type { Gap, LogboomClient, QueryOptions, QueryStats } from '../../client/
 import { makeContext, withClient } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
-import { escapeControls, formatBytes, formatCount, formatDuration, formatTime, makePalette } from '../common/format.js';
+import {
+  cellsOf,
+  escapeControls,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatTime,
+  makePalette,
+} from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { suggestName } from '../common/stream-names.js';
 import { Progress } from '../output/progress.js';
@@ -228,11 +236,4 @@ export function pointAt(query: string, line: number, column: number): string {
   const before = (start > 0 ? '...' : '') + harmless(characters.slice(start, column - 1).join(''));
   const rest = harmless(characters.slice(column - 1, end).join('')) + (end < characters.length ? '...' : '');
   return `  ${before}${rest}\n  ${' '.repeat(cellsOf(before))}^`;
-}
-
-/** Chinese, Japanese, Korean and emoji take two cells of a terminal, and accents none. */
-function cellsOf(text: string): number {
-  const wide =
-    /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{Emoji_Presentation}\u3000-\u303f\uff01-\uff60]/gu;
-  return [...text.replaceAll(/\p{M}/gu, '').replaceAll(wide, '  ')].length;
 }

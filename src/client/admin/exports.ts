@@ -1,5 +1,6 @@
 /** Management of exports: `client.exports`. */
 import { LogboomError } from '../../base/errors.js';
+import { systemStreams } from '../../base/shards.js';
 import type { Init } from '../../proto/codec.js';
 import type * as messages from '../../proto/generated/logboom/v1/exports.js';
 import { methods, type Method } from '../../proto/methods.js';
@@ -90,7 +91,11 @@ export class Exports {
     idempotent = true,
   ): Promise<Response> {
     try {
-      return await this.#connection.unary(method, request, { ...bounds(options), idempotent });
+      return await this.#connection.unary(method, request, {
+        ...bounds(options),
+        stream: systemStreams.groups,
+        idempotent,
+      });
     } catch (cause) {
       if (!isUnknownMethod(cause)) throw cause;
       throw new LogboomError('UNIMPLEMENTED', 'the server has no exports: upgrade every node', { cause });

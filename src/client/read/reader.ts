@@ -1,13 +1,14 @@
 import { linkAbort } from '../../base/abort.js';
+import { LogboomError } from '../../base/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
-import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
+import { boundMessage, isBounded, leaderNeeded } from '../wire/read-bound.js';
 import type { ReadBound } from '../wire/read-bound.js';
 import { unpackBatches } from '../wire/records.js';
 import type { BatchRecords, LogRecord } from '../wire/records.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { expectListeners } from '../common/retry.js';
-import { methods, type ResponseOf } from '../../proto/methods.js';
+import { methods, type RequestInit, type ResponseOf } from '../../proto/methods.js';
 
 /** Where a read begins: at most one of these; without any at the oldest record, or backward at the newest. */
 export interface ReadStart {
@@ -30,6 +31,11 @@ export interface ReadPageOptions extends ReadStart, ReadBound, CallOptions {
   readonly maxBytes?: number | undefined;
   /** Only when this is the stream's epoch. */
   readonly expectedEpoch?: number | undefined;
+  /**
+   * The name of an export, whose files are read in place of the live records, with the same page tokens. RECORD_TRIMMED has it
+   * as the fact `archive`. Not with `minLsn` or `stale`.
+   */
+  readonly archive?: string | undefined;
 }
 
 export interface ReadOptions extends ReadPageOptions {
@@ -37,7 +43,7 @@ export interface ReadOptions extends ReadPageOptions {
   readonly limit?: number | undefined;
 }
 
-type ReadResponse = ResponseOf<'Read'> & { readonly shardCount?: number };
+type ReadResponse = ResponseOf<'Read'> & { readonly shardCount?: number; readonly filter?: string };
 
 /** What is read: one stream, or all shards of a topic. */
 export interface Source {
@@ -64,6 +70,8 @@ export class Page implements Iterable<LogRecord> {
   readonly streamEpoch: number;
   /** The page shows the stream's partition as of this LSN, or newer: a `minLsn` for what is read next. */
   readonly appliedLsn: number;
+  /** Of an archive whose export has a filter: it has only the records that passed, as the filter wrote them. */
+  readonly filter: string | undefined;
 
   constructor(response: ReadResponse, batches: readonly BatchRecords[], backward: boolean) {
     this.batches = batches;
@@ -78,6 +86,7 @@ export class Page implements Iterable<LogRecord> {
     this.nextSeq = response.nextSeq;
     this.streamEpoch = response.streamEpoch;
     this.appliedLsn = response.appliedLsn;
+    this.filter = response.filter || undefined;
   }
 
   *[Symbol.iterator](): Generator<LogRecord> {
@@ -144,6 +153,7 @@ export async function fetchPage(setup: ReaderSetup, source: Source, options: Rea
     expectedEpoch: options.expectedEpoch,
     bound: boundMessage(options),
   };
+  if (options.archive !== undefined) return fetchArchivePage(setup, source, value, options);
   const { signal, deadlineMs } = options;
   const bounds = { stream: leaderNeeded(source.name, options), signal, deadlineMs, idempotent: true };
   try {
@@ -154,6 +164,24 @@ export async function fetchPage(setup: ReaderSetup, source: Source, options: Rea
     if (!isUnknownMethod(error)) throw error;
   }
   return setup.connection.unary(methods.Read, { stream: source.name, ...value }, bounds);
+}
+
+async function fetchArchivePage(
+  { connection }: ReaderSetup,
+  { name, isTopic }: Source,
+  value: RequestInit<'ReadArchive'>,
+  options: ReadPageOptions,
+): Promise<ReadResponse> {
+  if (isBounded(options)) throw new RangeError('an archive has no replicas, so it is read without minLsn and stale');
+  const { archive, signal, deadlineMs } = options;
+  const request = { ...value, topic: name, archive, oneShard: !isTopic };
+  try {
+    const page = await connection.unary(methods.ReadArchive, request, { signal, deadlineMs, idempotent: true });
+    return { ...page, shardCount: page.shardCount || 1, appliedLsn: 0 };
+  } catch (cause) {
+    if (!isUnknownMethod(cause)) throw cause;
+    throw new LogboomError('UNIMPLEMENTED', 'the server has no archives: upgrade every node', { cause });
+  }
 }
 
 async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = false }: ReadPageOptions): Promise<Page> {
@@ -170,7 +198,7 @@ export async function* readPages(setup: ReaderSetup, source: Source, options: Re
   const { signal } = stopped;
   expectListeners(options.signal);
   const unlink = linkAbort(stopped, options.signal);
-  const { deadlineMs, maxBytes, reverse, expectedEpoch, stale } = options;
+  const { deadlineMs, maxBytes, reverse, expectedEpoch, stale, archive } = options;
   let upcoming: Promise<ReadResponse> | undefined = fetchPage(setup, source, { ...options, limit: limit(), signal });
   try {
     while (upcoming) {
@@ -186,6 +214,7 @@ export async function* readPages(setup: ReaderSetup, source: Source, options: Re
           reverse,
           expectedEpoch,
           stale,
+          archive,
           minLsn,
           pageToken: page.nextPageToken,
         };

@@ -10,6 +10,7 @@ import { readRoutes } from './records/read-routes.js';
 import { searchRoutes } from './search/search-routes.js';
 import type { Route } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
+import { sqlRoute } from './sql-route.js';
 
 /** The routes that proto/openapi.yaml describes. */
 export function apiRoutes(parts: ListenerParts): Route[] {
@@ -17,6 +18,7 @@ export function apiRoutes(parts: ListenerParts): Route[] {
     appendRoute(parts.sink),
     ...readRoutes(parts),
     ...searchRoutes(parts),
+    sqlRoute(parts),
     ...adminRoutes(parts.api),
     ...exportRoutes(parts.api),
     openApiRoute(),

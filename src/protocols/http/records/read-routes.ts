@@ -2,6 +2,7 @@
 import { Budget, waitingReads } from '../../../api/common/budget.js';
 import { PageEnd } from '../../../proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
+import type { ResponseOf } from '../../../proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, Route } from '../server/exchange.js';
 import { badParameter, Query } from '../server/query.js';
@@ -10,7 +11,14 @@ import { followRecords } from './follow.js';
 import { isSet, sourceOf, sourceParameters, startOf, startParameters } from './read-query.js';
 import { chunkBytes, writeRecords, type Rendering } from './rendered-records.js';
 
-export const readParameters = [...startParameters, 'limit', 'reverse', 'follow', ...sourceParameters] as const;
+export const readParameters = [
+  ...startParameters,
+  'limit',
+  'reverse',
+  'follow',
+  'archive',
+  ...sourceParameters,
+] as const;
 export const contextParameters = ['seq', 'before', 'after', 'same_producer', ...sourceParameters] as const;
 
 /** Of the batches of a page, as they are stored. */
@@ -22,6 +30,11 @@ interface Page {
   /** What the answer says beside its records: fields of the JSON, or with plain lines headers. */
   readonly facts: Readonly<Record<string, string | number | boolean>>;
 }
+
+const factsOf = ({ nextPageToken, end }: Pick<ResponseOf<'Read'>, 'nextPageToken' | 'end'>): Page['facts'] => ({
+  next_page_token: nextPageToken,
+  more: end !== PageEnd.PAGE_END_STREAM,
+});
 
 export function readRoutes(parts: ListenerParts): Route[] {
   const reads = new HttpReads(parts);
@@ -47,7 +60,10 @@ class HttpReads {
     const start = startOf(query, environment.clock.wallMs());
     const limit = query.count('limit', uint32Max);
     const isBackward = isSet(query, 'reverse');
+    const archive = query.text('archive');
+    if (archive !== undefined && isSet(query, 'stale')) throw badParameter('archive', 'cannot go with stale');
     if (isSet(query, 'follow') || exchange.header('accept') === 'text/event-stream') {
+      if (archive !== undefined) throw badParameter('archive', 'cannot go with follow');
       if (isBackward || limit !== undefined)
         throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot go with follow');
       // A browser comes back with the same URL, and this header.
@@ -56,10 +72,15 @@ class HttpReads {
     }
     const request = { ...source.fields, ...start, limit, maxBytes, direction: isBackward ? 1 : 0 };
     return this.#answer(exchange, { ...source, isBackward }, async () => {
-      const { batches, nextPageToken, end } = await (source.shard === undefined
-        ? api.call('ReadTopic', { topic: source.name, ...request }, context)
-        : api.call('Read', { stream: source.name, ...request }, context));
-      return { batches, facts: { next_page_token: nextPageToken, more: end !== PageEnd.PAGE_END_STREAM } };
+      const oneShard = source.shard !== undefined;
+      if (archive !== undefined) {
+        const page = await api.call('ReadArchive', { topic: source.name, archive, oneShard, ...request }, context);
+        return { batches: page.batches, facts: { ...factsOf(page), filtered: page.filter !== '' } };
+      }
+      const page = await (oneShard
+        ? api.call('Read', { stream: source.name, ...request }, context)
+        : api.call('ReadTopic', { topic: source.name, ...request }, context));
+      return { batches: page.batches, facts: factsOf(page) };
     });
   }
 

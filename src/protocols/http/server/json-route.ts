@@ -27,7 +27,11 @@ export function route<Name extends string>(
 
 /** Whatever `Content-Type` says, because `curl -d` says that it sends a form. @throws LogboomError INVALID_ARGUMENT */
 export async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
-  const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
+  return parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), schema);
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function parsedBody<Body>(text: string, schema: z.ZodType<Body>): Body {
   let value: unknown;
   try {
     value = JSON.parse(text);

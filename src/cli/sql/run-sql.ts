@@ -1,0 +1,39 @@
+/** What `logboom sql` does. */
+import { addAbortSignal } from 'node:stream';
+import { text as readText } from 'node:stream/consumers';
+import { makeContext, withClient } from '../common/context.js';
+import { CommandError, UsageError } from '../common/failure.js';
+import type { CommandIo } from '../common/io.js';
+import { runPrompt } from './prompt.js';
+import { runStatement, type SqlCommandOptions, type SqlRun } from './run-statement.js';
+import { splitStatements } from './statements.js';
+
+export async function runSql(io: CommandIo, statement: string | undefined, options: SqlCommandOptions): Promise<void> {
+  if (options.rawCsv && options.output !== 'csv') throw new UsageError('--raw-csv needs --output csv');
+  const context = makeContext(io, options.output);
+  await withClient(options, async (client) => {
+    const run = { client, context, options };
+    if (statement === undefined && io.stdin.isTTY === true) {
+      // Before anything is typed: a server that is not there, or a token that is refused.
+      await client.topics.list({ signal: context.signal }).next();
+      return runPrompt(run);
+    }
+    try {
+      await runScript(run, statement ?? (await readText(addAbortSignal(io.interrupted, io.stdin))));
+    } catch (error) {
+      // Whoever makes a copy must not take a part of it for the whole.
+      if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: the result is not complete');
+      if (!context.output.closed.aborted) throw error;
+    }
+  });
+}
+
+async function runScript(run: SqlRun, script: string): Promise<void> {
+  const { statements, rest } = splitStatements(script);
+  if (rest !== '') statements.push(rest);
+  if (statements.length === 0) throw new UsageError('there is no statement');
+  for (const [index, statement] of statements.entries()) {
+    if (index > 0 && run.context.format === 'text') await run.context.output.write('\n');
+    await runStatement(run, statement);
+  }
+}

@@ -1,0 +1,100 @@
+/** Runs one statement and prints its result. */
+import { isLogboomError } from '../../base/errors.js';
+import type { LogboomError } from '../../base/errors.js';
+import type { Gap, LogboomClient, SqlOptions, SqlStats } from '../../client/index.js';
+import { toJsonLine } from '../common/context.js';
+import type { CommandContext, CommonOptions } from '../common/context.js';
+import { setHint } from '../common/failure.js';
+import {
+  escapeControls,
+  escapeQuotedControls,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  plural,
+} from '../common/format.js';
+import { suggestName } from '../common/stream-names.js';
+import { printTable } from './table.js';
+
+export interface SqlCommandOptions extends CommonOptions {
+  readonly param?: readonly string[];
+  readonly rawCsv?: boolean;
+  readonly partial?: boolean;
+  readonly explain?: boolean;
+  readonly pushdown: boolean;
+  /** `--deadline`, if it was given. */
+  readonly statementDeadlineMs: number | undefined;
+}
+
+export interface SqlRun {
+  readonly client: LogboomClient;
+  readonly context: CommandContext;
+  readonly options: SqlCommandOptions;
+}
+
+export async function runStatement({ client, context, options }: SqlRun, statement: string): Promise<void> {
+  const gaps: Gap[] = [];
+  let stats: SqlStats | undefined;
+  const request: SqlOptions = {
+    parameters: options.param,
+    noPushdown: !options.pushdown,
+    deadlineMs: options.statementDeadlineMs,
+    signal: context.signal,
+    onGap: options.partial ? (gap) => void gaps.push(gap) : undefined,
+    onStats: (told) => void (stats = told),
+  };
+  try {
+    if (context.format === 'text') {
+      const count = await printTable(context, client.sql.pages(statement, { ...request, keepJson: true }));
+      if (context.io.stdout.isTTY === true) context.note(context.messagePalette.dim(plural(count, 'row')));
+    } else {
+      const format = context.format === 'json' ? 'json' : options.rawCsv ? 'raw-csv' : 'csv';
+      await printLines(context, client.sql.text(statement, { ...request, format }));
+    }
+  } catch (error) {
+    if (!isLogboomError(error)) throw error;
+    const hint = await hintOf(error, client);
+    if (hint !== undefined) setHint(error, hint);
+    throw error;
+  }
+  report(context, gaps, options.explain ? stats : undefined);
+}
+
+/** CSV, and in part JSON, leave characters as they are that a terminal obeys. */
+async function printLines({ io, output, format }: CommandContext, chunks: AsyncIterable<Uint8Array>): Promise<void> {
+  const escape = format === 'json' ? escapeQuotedControls : escapeControls;
+  const forTerminal = (chunk: Uint8Array): string =>
+    Buffer.from(chunk).toString().split(/\r?\n/).map(escape).join('\n');
+  for await (const chunk of chunks) await output.write(io.stdout.isTTY === true ? forTerminal(chunk) : chunk);
+}
+
+/** On standard error in every format, because standard output has only rows. */
+function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats | undefined): void {
+  if (context.format === 'json' && (gaps.length > 0 || stats))
+    context.io.stderr.write(`${escapeQuotedControls(toJsonLine({ gaps, explain: stats }).trimEnd())}\n`);
+  for (const { topic, shard, reason, message } of gaps) {
+    const text = `incomplete: records of ${topic}#${shard} are missing: ${message} (${reason})`;
+    context.note(context.messagePalette.yellow(escapeControls(text)));
+  }
+  if (stats === undefined) return;
+  const lines = [
+    `shards   ${formatCount(stats.shards)}`,
+    `records  ${formatCount(stats.recordsScanned)} scanned, ${formatCount(stats.recordsSkipped)} skipped by the index`,
+    `bytes    ${formatBytes(stats.bytesScanned)} scanned`,
+    `time     ${formatDuration(stats.elapsedMs)} on the server`,
+  ];
+  context.note(lines.join('\n'));
+}
+
+async function hintOf(error: LogboomError, client: LogboomClient): Promise<string | undefined> {
+  const { reason, facts } = error;
+  if (reason === 'STREAM_NOT_FOUND')
+    return (
+      (await suggestName(client, error, 'topic')) ??
+      'See `logboom topic list`. A name with - . / or : needs double quotes: FROM "app-logs".'
+    );
+  if (reason === 'DEADLINE_EXCEEDED')
+    return 'Narrow the statement by time, or allow more: --deadline, and sql.timeoutMs of the server.';
+  const isGap = 'shard' in facts && (reason === 'RECORD_TRIMMED' || reason === 'ARCHIVE_INCOMPLETE');
+  return isGap ? 'With --partial the result counts without them, and what is missing is told.' : undefined;
+}

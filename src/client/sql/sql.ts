@@ -1,0 +1,146 @@
+import { SqlFormat, SqlStats as StatsMessage } from '../../proto/generated/logboom/v1/sql.js';
+import type * as wire from '../../proto/generated/logboom/v1/sql.js';
+import { methods } from '../../proto/methods.js';
+import { ClientError } from '../common/errors.js';
+import type { CallOptions, Connection } from '../routing/connection.js';
+import { responses } from '../search/calls.js';
+import { reportGaps, type GapOptions } from '../search/results.js';
+import { parameterMessage, valueOf, type SqlParameter, type SqlValue } from './values.js';
+
+export type SqlColumn = wire.SqlColumn;
+export type SqlStats = wire.SqlStats;
+
+/** By the names of the columns. Of columns with one name, later ones get `:1`, `:2` ... appended. */
+export type SqlRow = Readonly<Record<string, SqlValue>>;
+
+/** There is no deadline unless `deadlineMs` sets one: the server ends a statement at `sql.timeoutMs`. */
+export interface SqlOptions extends CallOptions, GapOptions {
+  /** For `$1`, `$2` ... or for each `?`. */
+  readonly parameters?: readonly SqlParameter[] | undefined;
+  /** Leaves JSON, lists, structs and maps as JSON text. Parsing rounds the integers in them that are beyond 2^53. */
+  readonly keepJson?: boolean | undefined;
+  /** Reads every record, without asking the search index. The answer is the same. */
+  readonly noPushdown?: boolean | undefined;
+  /** Told the work that was done, at the end. */
+  readonly onStats?: ((stats: SqlStats) => void) | undefined;
+}
+
+export interface SqlTextOptions extends Omit<SqlOptions, 'keepJson'> {
+  /** `json`: an object on each line. `csv`: with a header, and safe to open in a spreadsheet, which `raw-csv` is not. */
+  readonly format: 'json' | 'csv' | 'raw-csv';
+}
+
+export interface SqlPage {
+  readonly columns: readonly SqlColumn[];
+  /** In the order of the columns. */
+  readonly rows: readonly (readonly SqlValue[])[];
+}
+
+export interface SqlResult {
+  readonly columns: readonly SqlColumn[];
+  readonly rows: readonly SqlRow[];
+  readonly stats: SqlStats;
+}
+
+const textFormats = {
+  json: SqlFormat.SQL_FORMAT_JSON,
+  csv: SqlFormat.SQL_FORMAT_CSV,
+  'raw-csv': SqlFormat.SQL_FORMAT_RAW_CSV,
+} as const;
+
+/**
+ * Statements in DuckDB's SQL; `client.sql`. A statement is sent to another node if its own fails before the first row, and never
+ * later. Leaving a loop cancels it.
+ */
+export class Sql {
+  readonly #connection: Connection;
+
+  constructor(connection: Connection) {
+    this.#connection = connection;
+  }
+
+  /** The whole result, in memory. */
+  async query(statement: string, options: SqlOptions = {}): Promise<SqlResult> {
+    let stats = StatsMessage.create();
+    const onStats = (told: SqlStats): void => {
+      stats = told;
+      options.onStats?.(told);
+    };
+    let columns: readonly SqlColumn[] = [];
+    const rows: SqlRow[] = [];
+    for await (const page of this.pages(statement, { ...options, onStats })) {
+      ({ columns } = page);
+      for (const row of rowsOf(page)) rows.push(row);
+    }
+    return { columns, rows, stats };
+  }
+
+  /** Row by row, as they come. */
+  async *rows(statement: string, options: SqlOptions = {}): AsyncIterableIterator<SqlRow> {
+    for await (const page of this.pages(statement, options)) yield* rowsOf(page);
+  }
+
+  /** In the portions in which they arrive. The first has no rows, so that an empty result has its columns too. */
+  async *pages(statement: string, options: SqlOptions = {}): AsyncIterableIterator<SqlPage> {
+    const { keepJson = false } = options;
+    let columns: readonly SqlColumn[] | undefined;
+    for await (const message of this.#messages(statement, SqlFormat.SQL_FORMAT_ROWS, options)) {
+      columns ??= message.columns;
+      yield { columns, rows: message.rows.map(({ values }) => values.map((value) => valueOf(value, keepJson))) };
+    }
+  }
+
+  /** Whole lines of CSV or JSON in UTF-8, as the server wrote them: the fast way to a file. */
+  async *text(statement: string, options: SqlTextOptions): AsyncIterableIterator<Uint8Array> {
+    if (!Object.hasOwn(textFormats, options.format))
+      throw new RangeError(`the format is json, csv or raw-csv, not ${options.format}`);
+    for await (const { data } of this.#messages(statement, textFormats[options.format], options))
+      if (data.length > 0) yield data;
+  }
+
+  /** All but the last, whose gaps and statistics go to the caller's options. */
+  async *#messages(statement: string, format: SqlFormat, options: SqlOptions): AsyncGenerator<wire.ExecuteSqlResponse> {
+    const connection = this.#connection;
+    const { clock } = connection;
+    const { signal, deadlineMs, noPushdown } = options;
+    const request = { statement, parameters: options.parameters?.map(parameterMessage), format, noPushdown };
+    const deadlineAtMs = deadlineMs === undefined ? undefined : clock.wallMs() + deadlineMs;
+    const call = { what: methods.ExecuteSql.path, idempotent: true };
+    const { ahead, rest } = await connection.retrying(call, { signal, deadlineAtMs }, async (route) => {
+      const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
+      const answers = responses(connection, methods.ExecuteSql, request, route, { signal, deadlineMs: leftMs });
+      // The columns, and then the first rows or the end.
+      return { ahead: [await nextOf(answers), await nextOf(answers)], rest: answers };
+    });
+    try {
+      for (;;) {
+        const message = ahead.shift() ?? (await nextOf(rest));
+        if (!message.done) {
+          yield message;
+          continue;
+        }
+        options.onStats?.(message.stats ?? StatsMessage.create());
+        return reportGaps(message.gaps, options);
+      }
+    } finally {
+      await rest.return(undefined);
+    }
+  }
+}
+
+async function nextOf(answers: AsyncIterator<wire.ExecuteSqlResponse>): Promise<wire.ExecuteSqlResponse> {
+  const next = await answers.next();
+  if (next.done === true) throw new ClientError('CONNECTION_LOST', 'the server ended the result before its last row');
+  return next.value;
+}
+
+function rowsOf({ columns, rows }: SqlPage): SqlRow[] {
+  const names = new Set<string>();
+  for (const { name } of columns) {
+    let unique = name;
+    for (let count = 1; names.has(unique); count += 1) unique = `${name}:${count}`;
+    names.add(unique);
+  }
+  const keys = [...names];
+  return rows.map((row) => Object.fromEntries(keys.map((key, index) => [key, row[index] ?? null])));
+}

@@ -1,0 +1,37 @@
+/** Values of SQL as those of JavaScript. */
+import type { Init } from '../../proto/codec.js';
+import type * as wire from '../../proto/generated/logboom/v1/sql.js';
+
+/**
+ * An integer is a number, or a bigint where a number would round it. Times (RFC 3339, in UTC) and decimals are strings. JSON,
+ * lists, structs and maps are parsed.
+ */
+export type SqlValue =
+  null | boolean | number | bigint | string | Uint8Array | readonly SqlValue[] | { readonly [key: string]: SqlValue };
+
+/** A string becomes whatever type the statement needs in its place. */
+export type SqlParameter = null | boolean | number | bigint | string | Uint8Array | Date;
+
+/** @throws RangeError */
+export function parameterMessage(value: SqlParameter): Init<wire.SqlValue> {
+  if (value === null) return {};
+  if (typeof value === 'boolean') return { boolean: value };
+  if (typeof value === 'string') return { text: value };
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? { integer: String(value) } : { real: value };
+  if (typeof value === 'bigint')
+    return BigInt.asIntN(64, value) === value ? { integer: String(value) } : { text: String(value) };
+  if (value instanceof Uint8Array) return { blob: value };
+  if (value instanceof Date) return { text: value.toISOString() };
+  throw new RangeError(`a parameter is null, a boolean, a number, a string, bytes or a Date, not ${typeof value}`);
+}
+
+export function valueOf({ boolean, integer, real, text, blob, json }: wire.SqlValue, keepsJson: boolean): SqlValue {
+  if (integer !== undefined) return Number.isSafeInteger(Number(integer)) ? Number(integer) : BigInt(integer);
+  if (json === undefined) return text ?? real ?? boolean ?? blob ?? null;
+  try {
+    return keepsJson ? json : (JSON.parse(json) as SqlValue);
+  } catch {
+    // DuckDB's JSON may have NaN, or a comma at the end of a list.
+    return json;
+  }
+}
