@@ -58,7 +58,7 @@ const layers = {
     'cluster',
     'api',
   ],
-  sql: ['base', 'streams', 'proto', 'config', 'platform', 'auth', 'cluster', 'api', 'query'],
+  sql: ['base', 'streams', 'proto', 'config', 'platform', 'auth', 'cluster', 'api', 'query', 'export/archive/types.ts'],
   protocols: [
     'base',
     'proto',

@@ -4,13 +4,8 @@ import { methods } from '../proto/methods.js';
 import type { Method, RequestInit, ResponseOf, ServerStreamMethodName, UnaryMethodName } from '../proto/methods.js';
 import type { Api, AppendSession, RequestContext } from './api.js';
 import type { EncodedApi } from './encoded-api.js';
-import { encodeRequest, LocalCall } from './local-call.js';
+import { encodeRequest, LocalCall, pulled } from './local-call.js';
 import { LocalSession } from './local-session.js';
-
-interface Written {
-  readonly bytes: Buffer;
-  readonly onSent: () => void;
-}
 
 /** The typed API. It encodes its requests, so that they take the same path as those of gRPC, forwarding included. */
 export class LocalApi implements Api {
@@ -64,31 +59,9 @@ export class LocalApi implements Api {
     const method = methods[name] as Method<unknown, ResponseOf<Name>>;
     const bytes = encodeRequest(method.request, request, this.#encoded.requestBytesMax);
     const call = new LocalCall(this.#clock, context);
-    // It has one message at most: a method waits for `onSent` before it writes the next.
-    const written: Written[] = [];
-    let outcome: Promise<void> | undefined;
-    let wake = (): void => {};
-    const write = (message: Buffer, onSent: () => void): void => {
-      written.push({ bytes: message, onSent });
-      wake();
-    };
     try {
       call.signal.throwIfAborted();
-      const running = orAborted(this.#encoded.serverStream(method, bytes, { write }, call), call.signal);
-      const onOver = (): void => {
-        outcome = running;
-        wake();
-      };
-      running.then(onOver, onOver);
-      while (outcome === undefined) {
-        const next = written.shift();
-        if (next === undefined) await new Promise<void>((resolve) => (wake = resolve));
-        else {
-          yield next.bytes;
-          next.onSent();
-        }
-      }
-      await outcome;
+      yield* pulled<Buffer>((write) => orAborted(this.#encoded.serverStream(method, bytes, { write }, call), call.signal));
     } finally {
       call.end();
     }

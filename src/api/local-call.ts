@@ -79,3 +79,30 @@ export function encodeRequest(codec: Codec<unknown>, request: object, bytesMax: 
     },
   );
 }
+
+/** What `produce` writes, until it ends. It is to wait for `onTaken` before it writes again, so one message is held at most. */
+export async function* pulled<Message>(
+  produce: (write: (message: Message, onTaken: () => void) => void) => Promise<unknown>,
+): AsyncGenerator<Message, void, void> {
+  const written: { readonly message: Message; readonly onTaken: () => void }[] = [];
+  let outcome: Promise<unknown> | undefined;
+  let wake = (): void => {};
+  const running = produce((message, onTaken) => {
+    written.push({ message, onTaken });
+    wake();
+  });
+  const onOver = (): void => {
+    outcome = running;
+    wake();
+  };
+  running.then(onOver, onOver);
+  while (outcome === undefined) {
+    const next = written.shift();
+    if (next === undefined) await new Promise<void>((resolve) => (wake = resolve));
+    else {
+      yield next.message;
+      next.onTaken();
+    }
+  }
+  await outcome;
+}

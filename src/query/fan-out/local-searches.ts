@@ -1,19 +1,16 @@
 /** Searches of the replicas on this node, for its own queries and for those of other nodes (SearchShard). */
 import { Budget } from '../../api/common/budget.js';
 import type { CallContext, MessageSink } from '../../api/common/context.js';
-import { withTimeout } from '../../api/common/timeout.js';
 import { orAborted } from '../../base/abort.js';
-import { LogboomError } from '../../base/errors.js';
 import type { Gauge } from '../../base/ports/metrics.js';
 import type { SearchShardRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { Init } from '../../proto/codec.js';
 import { methods, type ResponseOf } from '../../proto/methods.js';
-import { requireEpoch, requireStream, type StreamView } from '../../streams/index.js';
-import { localShard } from '../common/local-shard.js';
 import type { QueryParts } from '../common/parts.js';
 import { noWork } from '../common/shard-search.js';
 import type { ShardResult, ShardSearch, ShardSearcher, ShardSearchOptions } from '../common/shard-search.js';
 import { leavesOf } from '../logql/leaves.js';
+import { holdsShard, openShard } from './open-shard.js';
 import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { invalidField } from './requests.js';
@@ -44,9 +41,8 @@ export class LocalSearches {
     this.#runningGauge.set(0);
   }
 
-  /** Whether a replica here has applied the shard's range. Stored records never change, so it need not lead. */
   holds(shard: PinnedShard): boolean {
-    return this.#streamOf(shard) !== undefined;
+    return holdsShard(this.#parts, shard);
   }
 
   async search(shard: PinnedShard, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult> {
@@ -92,37 +88,13 @@ export class LocalSearches {
   }
 
   async #search(shard: PinnedShard, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult> {
-    const stream = this.#streamOf(shard) ?? (await this.#confirmedStreamOf(shard, options.signal));
-    const replica = this.#parts.services.router.replicaOfStream(shard.stream);
+    const local = await openShard(this.#parts, shard, options.signal);
     const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
     this.#runningGauge.set(++this.#running);
     try {
-      return await this.#searcher.search(localShard(replica, stream.id), range, search, options);
+      return await this.#searcher.search(local, range, search, options);
     } finally {
       this.#runningGauge.set(--this.#running);
     }
-  }
-
-  #streamOf({ stream: name, epoch, nextSeq }: PinnedShard): StreamView | undefined {
-    const { router, hasReplica } = this.#parts.services;
-    if (!hasReplica(router.partitionOf(name))) return undefined;
-    const stream = router.replicaOfStream(name).machine.streamByName(name);
-    const isThere = stream?.epoch === epoch && stream.nextSeq >= nextSeq && stream.sharding?.isDeleting !== true;
-    return isThere ? stream : undefined;
-  }
-
-  /** A replica that may lag never has the last word on what is missing. */
-  async #confirmedStreamOf(shard: PinnedShard, signal: AbortSignal): Promise<StreamView> {
-    const replica = this.#parts.services.router.replicaOfStream(shard.stream);
-    await withTimeout(
-      this.#parts.environment.clock,
-      { signal, deadlineUnixMs: Infinity },
-      () => new LogboomError('REPLICA_LAGGING', `the replica of partition ${replica.partitionId} is behind`),
-      (limited) => replica.awaitLinearizable(limited),
-    );
-    const stream = requireStream(replica.machine, shard.stream);
-    requireEpoch(stream, shard.epoch);
-    if (stream.nextSeq < shard.nextSeq) throw invalidField('to_seq', 'is beyond the end of the shard');
-    return stream;
   }
 }

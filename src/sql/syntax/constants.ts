@@ -1,0 +1,69 @@
+/** The expressions in conditions that have one value throughout a statement. DuckDB computes the values. */
+import type { Parameter } from '../common/sql.js';
+import { childrenOf, folded, nodesOf, plainCallOf, type Node } from './tree.js';
+
+export interface Constant {
+  /** DuckDB's name. */
+  readonly type: string;
+  readonly text: string;
+  /** Undefined if the text is no finite time. */
+  readonly unixMicros: bigint | undefined;
+}
+
+const constantsMax = 512;
+
+/** They depend only on their arguments and on the start of the transaction. */
+const stableFunctions = new Set(
+  `+ - * / || concat date_trunc epoch_ms lower make_timestamp make_timestamptz now strptime timezone today trunc upper
+  to_days to_hours to_microseconds to_milliseconds to_minutes to_months to_seconds to_timestamp to_weeks to_years`.split(/\s+/),
+);
+/** The parser takes these for columns. */
+const clockWords = new Set(['current_date', 'current_timestamp']);
+
+/** The largest ones in WHERE clauses. */
+export function constantsOf(root: Node, parameters: readonly Parameter[]): Node[] {
+  const nodes = nodesOf(root);
+  // A column of that name would hide the clock, and the statement would have to name it somewhere else.
+  const words = JSON.stringify(root, (key, value: unknown) => (key === 'column_names' ? undefined : value));
+  const isClockHidden = /current_(?:date|timestamp)/i.test(words);
+  const isConstant = (node: Node): boolean => {
+    switch (node.class) {
+      case 'CONSTANT':
+        return true;
+      case 'PARAMETER':
+        return typeof parameters[Number(node.identifier) - 1]?.value === 'string';
+      case 'COLUMN_REF':
+        return !isClockHidden && clockWords.has(folded(node.column_names?.join('.') ?? ''));
+      case 'CAST':
+        // A type with arguments may have a collation.
+        return (node.type_expr?.children?.length ?? 0) === 0 && node.child !== undefined && isConstant(node.child);
+      default: {
+        const call = plainCallOf(node);
+        return call !== undefined && stableFunctions.has(call.name) && call.operands.every(isConstant);
+      }
+    }
+  };
+  const within = (node: Node): Node[] => {
+    if (isConstant(node)) return [node];
+    return node.class === 'SUBQUERY' || node.class === 'TYPE' ? [] : childrenOf(node).flatMap(within);
+  };
+  return nodes.flatMap(({ where_clause: where }) => (where ? within(where) : [])).slice(0, constantsMax);
+}
+
+/** `SELECT` of the constants, for `json_deserialize_sql`. */
+export function selectionOf(constants: readonly Node[], parameters: readonly Parameter[]): string {
+  const node = {
+    type: 'SELECT_NODE',
+    cte_map: { map: [] },
+    select_list: constants,
+    from_table: { type: 'EMPTY' },
+    aggregate_handling: 'STANDARD_HANDLING',
+  };
+  return JSON.stringify({ statements: [{ node }] }, (key, value: Node | null) => {
+    // "Nowhere" is 2^64 - 1, which a JavaScript number does not hold.
+    if (key.startsWith('query_location')) return undefined;
+    if (value?.class !== 'PARAMETER') return value;
+    const text = parameters[Number(value.identifier) - 1]?.value;
+    return { class: 'CONSTANT', type: 'VALUE_CONSTANT', literal: { kind: 'STRING', text } };
+  });
+}

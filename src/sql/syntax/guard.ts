@@ -1,0 +1,38 @@
+/**
+ * Lets only statements pass that read. It is the first of three defences: DuckDB also has external access off and its settings
+ * locked (child/database.ts), and the statement runs in a read-only transaction of a database that is dropped afterwards.
+ */
+import { notAllowed } from '../common/errors.js';
+import { folded, nodesOf, type Node } from './tree.js';
+
+const queryTypes = new Set(['SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE']);
+
+/** Others read files or settings, or run SQL that is given as text. */
+const tableFunctions = new Set([
+  'duckdb_keywords',
+  'generate_series',
+  'json_each',
+  'json_tree',
+  'pg_timezone_names',
+  'range',
+  'repeat',
+  'unnest',
+]);
+
+const refusedFunctions = new Set(['current_setting', 'getvariable', 'json_serialize_plan', 'write_log']);
+
+/** @throws LogboomError SQL_NOT_ALLOWED */
+export function requireReadOnly(root: Node): void {
+  for (const node of nodesOf(root)) {
+    if (node.cte_map !== undefined && !queryTypes.has(node.type ?? '')) throw notAllowed('The statement changes data.');
+    if (node.type === 'SHOW_REF' && !node.query) throw notAllowed('This SHOW is not allowed.');
+    const isOfTable = node.type === 'TABLE_FUNCTION';
+    const name = folded((isOfTable ? node.function : node)?.function_name ?? '');
+    if (isOfTable ? !tableFunctions.has(name) : refusedFunctions.has(name)) {
+      throw notAllowed(`The function ${JSON.stringify(name.slice(0, 100))} is not allowed.`);
+    }
+  }
+}
+
+export const isShowTables = ({ from_table: from }: Node): boolean =>
+  from?.type === 'SHOW_REF' && from.table_name === '"tables"' && from.query_location_length === 0;

@@ -1,0 +1,31 @@
+import { invalidStatement } from '../common/errors.js';
+import type { Statement } from '../common/sql.js';
+import { nodesOf, type Node } from './tree.js';
+
+/** Such as `TIMESTAMP WITH TIME ZONE`, `DECIMAL(18,3)` or `VARCHAR[]`. */
+const typeName = /^\w[\w ]*(?:\(\d+(?:, ?\d+)?\))?(?:\[\])*$/;
+
+/**
+ * The text with a cast around each parameter that has a type. A statement is prepared before it has values, so this is the only way
+ * to give it the same types when it is described and when it is executed.
+ *
+ * @throws LogboomError SQL_INVALID
+ */
+export function withParameterTypes({ text, parameters }: Statement, root: Node): string {
+  const bytes = Buffer.from(text);
+  const placed = nodesOf(root).filter((node) => node.class === 'PARAMETER');
+  // The parser copies some expressions.
+  const byStart = new Map(placed.map((node) => [node.query_location ?? Infinity, node]));
+  let result = '';
+  let at = 0;
+  for (const [start, node] of [...byStart].sort(([left], [right]) => left - right)) {
+    const parameter = parameters[Number(node.identifier) - 1];
+    const type = parameter?.type ?? (parameter?.value instanceof Uint8Array ? 'BLOB' : undefined);
+    if (type === undefined || start >= bytes.length) continue;
+    if (!typeName.test(type)) throw invalidStatement(`${JSON.stringify(type)} is not the name of a type.`);
+    const end = start + (node.query_location_length ?? 0);
+    result += `${bytes.toString('utf8', at, start)} CAST(${bytes.toString('utf8', start, end)} AS ${type})`;
+    at = end;
+  }
+  return result + bytes.toString('utf8', at);
+}

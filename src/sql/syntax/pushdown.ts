@@ -1,0 +1,140 @@
+/**
+ * Finds what WHERE clauses demand of each table that their SELECT names. DuckDB still applies every condition, so all that matters
+ * is that no row is left out which could change the answer. What is not understood demands nothing.
+ */
+import { both, containing, either, unbounded, type Bounds, type Interval } from './bounds.js';
+import type { Constant } from './constants.js';
+import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
+
+/** By the nodes of tables. */
+export function boundsOfTables(root: Node, constants: ReadonlyMap<Node, Constant>): Map<Node, Bounds> {
+  const bounds = new Map<Node, Bounds>();
+  for (const { type, where_clause: where, from_table: from, sample } of nodesOf(root)) {
+    // A sample is taken before the condition is applied.
+    if (type !== 'SELECT_NODE' || !where || from === undefined || sample) continue;
+    const mergesColumns = nodesOf(from).some((node) => node.ref_type === 'NATURAL' || node.using_columns?.length);
+    for (const table of filteredTables(from)) {
+      bounds.set(table, new Conditions(table, mergesColumns, constants).boundsOf(where));
+    }
+  }
+  return bounds;
+}
+
+/**
+ * Outer joins count too. Without a row of the table they may make rows with NULL in its place, but NULL meets none of the conditions
+ * that are understood here.
+ */
+function filteredTables(from: Node | undefined): Node[] {
+  if (from === undefined || from.sample) return [];
+  if (from.type === 'BASE_TABLE') return from.column_name_alias?.length ? [] : [from];
+  const isPlainJoin =
+    from.type === 'JOIN' &&
+    !from.alias &&
+    ['REGULAR', 'CROSS', 'NATURAL'].includes(from.ref_type ?? '') &&
+    ['INNER', 'LEFT', 'RIGHT', 'FULL', 'OUTER'].includes(from.join_type ?? '');
+  return isPlainJoin ? [...filteredTables(from.left), ...filteredTables(from.right)] : [];
+}
+
+type Relation = 'equal' | 'atLeast' | 'atMost';
+
+/** As `left RELATION right`, and as `right RELATION left`. */
+const relations: Readonly<Record<string, readonly [Relation, Relation]>> = {
+  COMPARE_EQUAL: ['equal', 'equal'],
+  COMPARE_GREATERTHAN: ['atLeast', 'atMost'],
+  COMPARE_GREATERTHANOREQUALTO: ['atLeast', 'atMost'],
+  COMPARE_LESSTHAN: ['atMost', 'atLeast'],
+  COMPARE_LESSTHANOREQUALTO: ['atMost', 'atLeast'],
+};
+
+const timeTypes = new Set(['VARCHAR', 'DATE', 'TIMESTAMP', 'TIMESTAMP WITH TIME ZONE']);
+const substringFunctions = new Set(['contains', 'starts_with', 'prefix', '^@', 'ends_with', 'suffix']);
+
+class Conditions {
+  readonly #alias: string;
+  readonly #mergesColumns: boolean;
+  readonly #constants: ReadonlyMap<Node, Constant>;
+
+  constructor(table: Node, mergesColumns: boolean, constants: ReadonlyMap<Node, Constant>) {
+    this.#alias = folded(table.alias || (table.table_name ?? ''));
+    this.#mergesColumns = mergesColumns;
+    this.#constants = constants;
+  }
+
+  boundsOf(node: Node): Bounds {
+    const [first, ...others] = node.children ?? [];
+    switch (node.type) {
+      case 'CONJUNCTION_AND':
+        return (node.children ?? []).map((child) => this.boundsOf(child)).reduce(both);
+      case 'CONJUNCTION_OR':
+        return (node.children ?? []).map((child) => this.boundsOf(child)).reduce(either);
+      case 'COMPARE_IN':
+        return others.length === 0 ? unbounded : others.map((each) => this.#compare(first, 'equal', each)).reduce(either);
+      case 'COMPARE_BETWEEN':
+        return both(this.#compare(node.input, 'atLeast', node.lower), this.#compare(node.input, 'atMost', node.upper));
+      case 'FUNCTION':
+        return this.#match(node);
+      default: {
+        const relation = node.class === 'COMPARISON' ? relations[node.type ?? ''] : undefined;
+        if (relation === undefined) return unbounded;
+        return both(this.#compare(node.left, relation[0], node.right), this.#compare(node.right, relation[1], node.left));
+      }
+    }
+  }
+
+  #compare(subject: Node | undefined, relation: Relation, other: Node | undefined): Bounds {
+    const constant = other && this.#constants.get(other);
+    if (subject === undefined || constant === undefined) return unbounded;
+    const column = this.#columnOf(subject);
+    const within = (name: 'time' | 'seq' | 'shard', [low, high]: Interval): Bounds => {
+      const [min, max] = unbounded[name];
+      return both(unbounded, { ...unbounded, [name]: [relation === 'atMost' ? min : low, relation === 'atLeast' ? max : high] });
+    };
+    const { type, text, unixMicros } = constant;
+    if (column === 'time' && timeTypes.has(type) && unixMicros !== undefined) {
+      return within(column, [unixMicros * 1000n, unixMicros * 1000n + 999n]);
+    }
+    // A FLOAT would make the comparison inexact from 2^24 on.
+    if ((column === 'seq' || column === 'shard') && type !== 'FLOAT' && /^-?\d{1,15}(?:\.\d+)?$/.test(text)) {
+      return within(column, [BigInt(Math.floor(Number(text))), BigInt(Math.ceil(Number(text)))]);
+    }
+    if (relation !== 'equal' || type !== 'VARCHAR') return unbounded;
+    if (column === 'line') return containing([text]);
+    const name = this.#attributeOf(subject);
+    return name === undefined || /^$|\uFFFD/.test(text) ? unbounded : { ...unbounded, fields: [{ name, values: [text] }] };
+  }
+
+  #match(node: Node): Bounds {
+    const { name, text } = this.#callOn('line', node) ?? { name: '', text: '' };
+    if (substringFunctions.has(name)) return containing([text]);
+    // Whether a backslash escapes or not, the pieces around it are there.
+    if (name === '~~' || name === '~~*') return containing(text.split(/[%_\\]/), { ignoresCase: name === '~~*' });
+    // An escape could name U+FFFD or a single byte.
+    const isRegexp = (name === 'regexp_matches' || name === 'regexp_full_match') && !/\uFFFD|\\[xC0-7]/.test(text);
+    return isRegexp ? { ...unbounded, lines: [[text]] } : unbounded;
+  }
+
+  /** Of `attributes->>'name'`. */
+  #attributeOf(node: Node): string | undefined {
+    const call = this.#callOn('attributes', node);
+    if (call?.name !== '->>' && call?.name !== 'json_extract_string') return undefined;
+    const name = /^(?:\$\.)?([a-zA-Z_]\w*)$/.exec(call.text)?.[1];
+    // LogQL computes these itself.
+    return name === 'detected_level' || name?.startsWith('__') ? undefined : name;
+  }
+
+  /** Of `NAME(column, 'TEXT')`. */
+  #callOn(column: string, node: Node): { readonly name: string; readonly text: string } | undefined {
+    const call = plainCallOf(node);
+    const [subject, argument, ...more] = call?.operands ?? [];
+    const constant = argument && this.#constants.get(argument);
+    if (call === undefined || subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0) return undefined;
+    return this.#columnOf(subject) === column ? { name: call.name, text: constant.text } : undefined;
+  }
+
+  /** A bare name is the table's, or else ambiguous and an error, unless a join merges columns. */
+  #columnOf(node: Node): string | undefined {
+    const names = node.class === 'COLUMN_REF' ? (node.column_names ?? []).map(folded) : [];
+    if (names.length === 1) return this.#mergesColumns ? undefined : names[0];
+    return names.length === 2 && names[0] === this.#alias ? names[1] : undefined;
+  }
+}
