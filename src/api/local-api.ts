@@ -61,7 +61,9 @@ export class LocalApi implements Api {
     const call = new LocalCall(this.#clock, context);
     try {
       call.signal.throwIfAborted();
-      yield* pulled<Buffer>((write) => orAborted(this.#encoded.serverStream(method, bytes, { write }, call), call.signal));
+      yield* pulled<Buffer>((write) =>
+        orAborted(this.#encoded.serverStream(method, bytes, { write }, call), call.signal),
+      );
     } finally {
       call.end();
     }

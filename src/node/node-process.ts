@@ -25,6 +25,7 @@ import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
 import type { Sink } from '../ingest/sink.js';
+import type { Sql } from '../sql/common/sql.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { MakeLinks } from '../transport/index.js';
 import type { Logger } from '../base/ports/logger.js';
@@ -47,6 +48,7 @@ export interface RunningNode {
   /** For callers in this process. */
   readonly api: Api;
   readonly sink: Sink;
+  readonly sql: Sql;
   readonly addresses: Partial<Record<ListenerName, string>> & {
     /** `HOST:PORT` of gRPC. */
     readonly grpc: string;
@@ -150,6 +152,10 @@ class NodeProcess implements RunningNode {
 
   get api(): Api {
     return this.#started.api;
+  }
+
+  get sql(): Sql {
+    return this.#started.sql;
   }
 
   get sink(): Sink {

@@ -36,7 +36,10 @@ export class EngineProcess {
     const flags = [`--max-old-space-size=${Math.ceil(memoryBytes / 2 ** 20)}`, '--max-semi-space-size=4'];
     // The node's environment may hold credentials.
     const env = { TZ: 'UTC', MALLOC_ARENA_MAX: '2' };
-    const child = spawn(process.execPath, [...flags, childModule, JSON.stringify(options)], { env, stdio: ['ignore', 'ignore', 'pipe', 'pipe'] });
+    const child = spawn(process.execPath, [...flags, childModule, JSON.stringify(options)], {
+      env,
+      stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
+    });
     this.#child = child;
     this.ended = new Promise((resolve) => {
       const end = (how: string): void => {
@@ -49,7 +52,10 @@ export class EngineProcess {
     });
     if (child.pid === undefined) return;
     yieldToNode(child.pid);
-    child.stderr?.on('data', (bytes: Buffer) => (this.#errorText = (this.#errorText + bytes.toString()).slice(-keptErrorLength)));
+    child.stderr?.on(
+      'data',
+      (bytes: Buffer) => (this.#errorText = (this.#errorText + bytes.toString()).slice(-keptErrorLength)),
+    );
     this.#channel = child.stdio[channelDescriptor] as Duplex;
     // The end of the process reports it.
     this.#channel.on('error', () => {});
@@ -74,7 +80,8 @@ export class EngineProcess {
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED or WORKER_FAILED when the process has ended */
   async receive(): Promise<Question | Outcome> {
     for (;;) {
-      const size = this.#receivedBytes < lengthBytes ? Infinity : Buffer.concat(this.#received, lengthBytes).readUInt32LE();
+      const size =
+        this.#receivedBytes < lengthBytes ? Infinity : Buffer.concat(this.#received, lengthBytes).readUInt32LE();
       // The child sends nothing further before it has an answer.
       if (this.#receivedBytes >= lengthBytes + size) {
         this.#receivedBytes = 0;
@@ -93,7 +100,8 @@ export class EngineProcess {
   #failureOf(how: string, memoryBytes: number, logger: Logger): LogboomError {
     if (this.#errorText.includes(memoryMarker)) return outOfMemory(memoryBytes);
     if (!this.#isKilled) logger.warn('a process for SQL has ended unexpectedly', { how, output: this.#errorText });
-    const advice = "If the machine is short of memory, lower sql.memoryBytes or sql.concurrent. The node's log has more.";
+    const advice =
+      "If the machine is short of memory, lower sql.memoryBytes or sql.concurrent. The node's log has more.";
     return new LogboomError('WORKER_FAILED', `The process that ran the statement has ended (${how}). ${advice}`);
   }
 }

@@ -47,7 +47,9 @@ export class SqlService implements Sql {
 
   describe({ text, parameters }: Statement, request: RequestContext): Promise<Description> {
     return this.#call(request, async (context) => {
-      const outcome = await this.#statements.run({ type: 'describe', text, parameters }, context, () => Promise.resolve());
+      const outcome = await this.#statements.run({ type: 'describe', text, parameters }, context, () =>
+        Promise.resolve(),
+      );
       assert(outcome.type === 'described', () => `a statement was ${outcome.type}, not described`);
       return outcome.description;
     });
@@ -58,7 +60,11 @@ export class SqlService implements Sql {
     try {
       yield* pulled<SqlEvent>((write) =>
         this.#parts.services.calls.run('ExecuteSql', call, (context) =>
-          this.#statements.run({ ...execution, type: 'execute' }, context, (event) => new Promise((resolve) => write(event, resolve))),
+          this.#statements.run(
+            { ...execution, type: 'execute' },
+            context,
+            (event) => new Promise((resolve) => write(event, resolve)),
+          ),
         ),
       );
     } finally {
@@ -89,7 +95,8 @@ function executionOf({ statement, parameters, format, noPushdown }: ExecuteSqlRe
 function parameterOf({ boolean, integer, real, text, blob, json }: SqlValue): Parameter {
   if (boolean !== undefined) return { value: String(boolean), type: 'BOOLEAN' };
   // Functions that take an INTEGER refuse a BIGINT, and a literal of this size would be one too.
-  if (integer !== undefined) return { value: integer, type: Math.abs(Number(integer)) < 2 ** 31 ? 'INTEGER' : 'BIGINT' };
+  if (integer !== undefined)
+    return { value: integer, type: Math.abs(Number(integer)) < 2 ** 31 ? 'INTEGER' : 'BIGINT' };
   if (real !== undefined) return { value: String(real), type: 'DOUBLE' };
   if (json !== undefined) return { value: json, type: 'JSON' };
   return { value: text ?? blob ?? null };

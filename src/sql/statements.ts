@@ -47,7 +47,10 @@ export class Statements {
       'Time of a SQL statement, including its wait for sql.concurrent and for its caller.',
       [...latencyBoundsSeconds, 30, 60, 300],
     );
-    this.#scannedBytes = metrics.counter('logboom_sql_scanned_bytes_total', 'Uncompressed bytes that were fed to SQL statements.');
+    this.#scannedBytes = metrics.counter(
+      'logboom_sql_scanned_bytes_total',
+      'Uncompressed bytes that were fed to SQL statements.',
+    );
     this.#running = metrics.gauge('logboom_sql_running', 'SQL statements that have a turn (sql.concurrent).');
     this.#running.set(0);
   }
@@ -59,13 +62,16 @@ export class Statements {
     const startMs = environment.clock.monotonicMs();
     const elapsedMs = (): number => environment.clock.monotonicMs() - startMs;
     const advice = 'Narrow it with conditions on time, attributes or line, or raise the setting.';
-    const exceeded = (): LogboomError => limitExceeded('sql.timeoutMs', timeoutMs, 'The statement took too long', advice);
+    const exceeded = (): LogboomError =>
+      limitExceeded('sql.timeoutMs', timeoutMs, 'The statement took too long', advice);
     let label = 'complete';
     const work = async (context: CallContext): Promise<Outcome> => {
       const tables = new Tables(this.#parts, this.#local, context);
       const emitInTime: Emit = (event) => orAborted(emit(event), context.signal);
       const conversation = new Conversation(this.#parts, tables, context, emitInTime);
-      const outcome = await this.#inTurn(job, conversation, context).finally(() => this.#scannedBytes.add(tables.work.bytesScanned));
+      const outcome = await this.#inTurn(job, conversation, context).finally(() =>
+        this.#scannedBytes.add(tables.work.bytesScanned),
+      );
       const { gaps } = tables;
       if (gaps.length > 0) label = 'partial';
       if (outcome.type === 'executed') {

@@ -28,7 +28,11 @@ function streamOf({ services }: Parts, { stream: name, epoch, nextSeq }: PinnedS
 }
 
 /** A replica that may lag never has the last word on what is missing. */
-async function confirmedStreamOf({ services, environment }: Parts, shard: PinnedShard, signal: AbortSignal): Promise<StreamView> {
+async function confirmedStreamOf(
+  { services, environment }: Parts,
+  shard: PinnedShard,
+  signal: AbortSignal,
+): Promise<StreamView> {
   const replica = services.router.replicaOfStream(shard.stream);
   await withTimeout(
     environment.clock,

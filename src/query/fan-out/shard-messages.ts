@@ -34,7 +34,10 @@ export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<Se
 }
 
 /** The end of all time does not fit into 64 bits. */
-export function boundsOf({ startNanos, endNanos }: TimeRange): Pick<SearchShardRequest, 'startUnixNanos' | 'endUnixNanos'> {
+export function boundsOf({
+  startNanos,
+  endNanos,
+}: TimeRange): Pick<SearchShardRequest, 'startUnixNanos' | 'endUnixNanos'> {
   return {
     startUnixNanos: String(startNanos),
     endUnixNanos: endNanos < allTime.endNanos ? String(endNanos) : undefined,
@@ -42,7 +45,12 @@ export function boundsOf({ startNanos, endNanos }: TimeRange): Pick<SearchShardR
 }
 
 /** @throws LogboomError INVALID_ARGUMENT */
-export function pinnedShardOf({ stream, epoch, fromSeq, toSeq }: Pick<SearchShardRequest, 'stream' | 'epoch' | 'fromSeq' | 'toSeq'>): PinnedShard {
+export function pinnedShardOf({
+  stream,
+  epoch,
+  fromSeq,
+  toSeq,
+}: Pick<SearchShardRequest, 'stream' | 'epoch' | 'fromSeq' | 'toSeq'>): PinnedShard {
   if (toSeq < fromSeq) throw invalidField('to_seq', 'is below from_seq');
   return { ...shardOf(stream), epoch, firstSeq: fromSeq, nextSeq: toSeq };
 }

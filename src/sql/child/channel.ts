@@ -13,7 +13,7 @@ function die(): never {
 
 function read(size: number): Buffer {
   const bytes = Buffer.allocUnsafe(size);
-  for (let at = 0; at < size; ) at += readSync(channelDescriptor, bytes, at, size - at, null) || die();
+  for (let at = 0; at < size;) at += readSync(channelDescriptor, bytes, at, size - at, null) || die();
   return bytes;
 }
 
@@ -21,14 +21,17 @@ const receive = (): unknown => deserialize(read(read(lengthBytes).readUInt32LE()
 
 export function send(message: Question | Outcome): void {
   for (const bytes of frameOf(message)) {
-    for (let at = 0; at < bytes.length; ) at += writeSync(channelDescriptor, bytes, at);
+    for (let at = 0; at < bytes.length;) at += writeSync(channelDescriptor, bytes, at);
   }
 }
 
 export const nextJob = (): Job => receive() as Job;
 
 /** @throws LogboomError CANCELLED when the node refuses */
-export function ask<Type extends keyof Questions>(type: Type, value: Parameters<Questions[Type]>[0]): ReturnType<Questions[Type]> {
+export function ask<Type extends keyof Questions>(
+  type: Type,
+  value: Parameters<Questions[Type]>[0],
+): ReturnType<Questions[Type]> {
   send({ type, value } as Question);
   const answer = receive() as Answer;
   if ('isRefused' in answer) throw new LogboomError('CANCELLED', 'the node has refused');

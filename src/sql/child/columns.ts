@@ -14,7 +14,11 @@ const stringBytes = 16;
 const inlinedBytesMax = 12;
 const newline = 0x0a;
 
-export function putNumbers(vector: duckdb.Vector, values: BigInt64Array<ArrayBuffer> | Int32Array<ArrayBuffer>, rows: number): void {
+export function putNumbers(
+  vector: duckdb.Vector,
+  values: BigInt64Array<ArrayBuffer> | Int32Array<ArrayBuffer>,
+  rows: number,
+): void {
   duckdb.copy_data_to_vector(vector, 0, values.buffer, 0, rows * values.BYTES_PER_ELEMENT);
 }
 

@@ -66,10 +66,16 @@ export class Database {
   /** @throws LogboomError SQL_INVALID, SQL_NOT_ALLOWED */
   async parse(text: string): Promise<Node> {
     const [row] = await this.rows('SELECT json_serialize_sql($1::VARCHAR)', [text]);
-    const { statements, error_type: type, error_message: message = '', position } = JSON.parse(String(row?.[0])) as Parsed;
+    const {
+      statements,
+      error_type: type,
+      error_message: message = '',
+      position,
+    } = JSON.parse(String(row?.[0])) as Parsed;
     // Only a SELECT has a tree.
     if (type === 'not implemented') throw notAllowed('This kind of statement is not allowed.');
-    if (statements === undefined) throw errorOf({ exception_type: 'Parser', exception_message: message, position }, text);
+    if (statements === undefined)
+      throw errorOf({ exception_type: 'Parser', exception_message: message, position }, text);
     const [first, second] = statements;
     if (first === undefined) throw invalidStatement('The statement is empty.', 'Parser');
     if (second !== undefined) throw invalidStatement('There are several statements. Send one at a time.', 'Parser');
@@ -93,7 +99,10 @@ export function explained(error: unknown, text: string, memoryBytes: number): Lo
   return errorOf(parsed, text);
 }
 
-function errorOf({ exception_type: type, exception_message: whole, position }: DuckDbError, text: string): LogboomError {
+function errorOf(
+  { exception_type: type, exception_message: whole, position }: DuckDbError,
+  text: string,
+): LogboomError {
   const reason = ['Parser', 'Binder', 'Catalog', 'Syntax'].includes(type) ? 'SQL_INVALID' : 'SQL_FAILED';
   const message = whole.length > messageLengthMax ? `${whole.slice(0, messageLengthMax)}...` : whole;
   if (position === undefined) return new LogboomError(reason, message, { facts: { class: type } });

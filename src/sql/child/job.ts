@@ -36,7 +36,8 @@ export async function runJob(database: Database, job: Job, { memoryBytes }: Chil
   } catch (thrown) {
     const cause = run.scanFailure ?? thrown;
     const known = isLogboomError(cause) ? cause : explained(cause, run.text, memoryBytes);
-    const { reason, message, facts } = known ?? new LogboomError('SQL_FAILED', `The statement failed: ${String(cause)}`);
+    const { reason, message, facts } =
+      known ?? new LogboomError('SQL_FAILED', `The statement failed: ${String(cause)}`);
     const isClean = known !== undefined && run.scanFailure === undefined;
     return { type: 'failed', reason, message, facts, ...(isClean ? finish() : { isReusable: false }) };
   }
@@ -64,7 +65,9 @@ class Run {
   async plan(): Promise<void> {
     const database = this.#database;
     const written = await database.parse(this.text);
-    const text = isShowTables(written) ? tableList() : withParameterTypes({ text: this.text, parameters: this.#parameters }, written);
+    const text = isShowTables(written)
+      ? tableList()
+      : withParameterTypes({ text: this.text, parameters: this.#parameters }, written);
     this.#root = text === this.text ? written : await database.parse(text);
     this.text = text;
     requireReadOnly(this.#root);
@@ -86,11 +89,17 @@ class Run {
     );
     const indexes = Array.from({ length: prepared.columnCount }, (_, index) => index);
     if (indexes.every((index) => isKnown(prepared.columnTypeId(index)))) {
-      const columns = indexes.map((index) => ({ name: prepared.columnName(index), type: nameOf(prepared.columnType(index)) }));
+      const columns = indexes.map((index) => ({
+        name: prepared.columnName(index),
+        type: nameOf(prepared.columnType(index)),
+      }));
       return { parameterTypes, columns };
     }
     // The columns depend on a parameter without a type. Any text settles them as its value will.
-    const rows = await this.#database.rows(`DESCRIBE ${this.text}`, parameterTypes.map(() => '1'));
+    const rows = await this.#database.rows(
+      `DESCRIBE ${this.text}`,
+      parameterTypes.map(() => '1'),
+    );
     return { parameterTypes, columns: rows.map(([name, type]) => ({ name: String(name), type: String(type) })) };
   }
 
@@ -103,10 +112,17 @@ class Run {
     this.isStreaming = true;
     const columns = result.columnTypes().map((type, index) => ({ name: result.columnName(index), type }));
     const encoder = encoderOf(encoding, columns);
-    ask('columns', columns.map(({ name, type }) => ({ name, type: nameOf(type) })));
+    ask(
+      'columns',
+      columns.map(({ name, type }) => ({ name, type: nameOf(type) })),
+    );
     if (encoder.header !== undefined) ask('rows', encoder.header);
     let rows = 0;
-    for (let chunk = await result.fetchChunk(); chunk !== null && chunk.rowCount > 0; chunk = await result.fetchChunk()) {
+    for (
+      let chunk = await result.fetchChunk();
+      chunk !== null && chunk.rowCount > 0;
+      chunk = await result.fetchChunk()
+    ) {
       for (const piece of encoder.encode(chunk)) {
         if (piece.length > pieceBytesMax) throw rowTooLarge(piece.length);
         ask('rows', piece);
@@ -138,7 +154,9 @@ class Run {
     const bounds = boundsOfTables(this.#root, await this.#evaluate(constantsOf(this.#root, this.#parameters)));
     const filters: Filter[] = [];
     this.#uses.forEach(({ references }, index) => {
-      filters[this.#tables[index] ?? 0] = filterOf(references.map((node) => bounds.get(node) ?? unbounded).reduce(either));
+      filters[this.#tables[index] ?? 0] = filterOf(
+        references.map((node) => bounds.get(node) ?? unbounded).reduce(either),
+      );
     });
     this.#filters = filters;
   }
@@ -149,10 +167,16 @@ class Run {
     if (nodes.length === 0) return constants;
     const database = this.#database;
     const names = nodes.map((_, index) => `c${index}`);
-    const facts = names.map((name) => `typeof(${name}), ${name}::VARCHAR, epoch_us(TRY_CAST(${name}::VARCHAR AS TIMESTAMPTZ))`);
+    const facts = names.map(
+      (name) => `typeof(${name}), ${name}::VARCHAR, epoch_us(TRY_CAST(${name}::VARCHAR AS TIMESTAMPTZ))`,
+    );
     try {
-      const [selection] = await database.rows('SELECT json_deserialize_sql($1::JSON)', [selectionOf(nodes, this.#parameters)]);
-      const [row = []] = await database.rows(`SELECT ${facts.join(', ')} FROM (${String(selection?.[0])}) t(${names.join(', ')})`);
+      const [selection] = await database.rows('SELECT json_deserialize_sql($1::JSON)', [
+        selectionOf(nodes, this.#parameters),
+      ]);
+      const [row = []] = await database.rows(
+        `SELECT ${facts.join(', ')} FROM (${String(selection?.[0])}) t(${names.join(', ')})`,
+      );
       nodes.forEach((node, index) => {
         const [type, text, micros] = row.slice(3 * index);
         const unixMicros = typeof micros === 'bigint' ? micros : undefined;

@@ -22,8 +22,12 @@ const isWatched = new Promise((resolve) => watchdog.once('online', resolve));
 const isInstalled = await import('@duckdb/node-api').then(
   () => true,
   (error: unknown) => {
-    const cause = String(error).split('\n')[0]?.replace(/ imported from .*/, '') ?? '';
-    const advice = 'Install Logboom with its optional dependencies, on a platform that @duckdb/node-api has a binary for.';
+    const cause =
+      String(error)
+        .split('\n')[0]
+        ?.replace(/ imported from .*/, '') ?? '';
+    const advice =
+      'Install Logboom with its optional dependencies, on a platform that @duckdb/node-api has a binary for.';
     nextJob();
     const message = `This node answers no SQL, because DuckDB cannot be loaded (${cause}). ${advice}`;
     send({ type: 'failed', reason: 'SQL_UNAVAILABLE', message, facts: {}, isReusable: false });

@@ -43,7 +43,10 @@ let roomOwner: Candidates | undefined;
  *
  * @param onFailure gets the error of which DuckDB keeps only the message
  */
-export function scanFunction(filterOf: (table: number) => Filter, onFailure: (error: unknown) => void): DuckDBTableFunction {
+export function scanFunction(
+  filterOf: (table: number) => Filter,
+  onFailure: (error: unknown) => void,
+): DuckDBTableFunction {
   return DuckDBTableFunction.create({
     name: scanFunctionName,
     parameterTypes: [INTEGER],
@@ -106,7 +109,8 @@ class Scan {
       rows = this.#skipsRecords ? this.#count(batch, rows) : this.#decode(batch, rows);
       appendTimes.fill(BigInt(batch.appendTimeMs) * 1000n, from, rows);
     }
-    if (rows > 0) this.#used.forEach((name, index) => this.#put(name, duckdb.data_chunk_get_vector(chunk.chunk, index), rows));
+    if (rows > 0)
+      this.#used.forEach((name, index) => this.#put(name, duckdb.data_chunk_get_vector(chunk.chunk, index), rows));
     chunk.rowCount = rows;
   }
 

@@ -26,7 +26,8 @@ export function cellOf(value: DuckDBValue, type: DuckDBType): SqlValue {
   if (value === null) return {};
   if (typeof value === 'string') return type.alias === 'JSON' ? { json: value } : { text: value };
   if (typeof value === 'boolean') return { boolean: value };
-  if (typeof value === 'bigint') return BigInt.asIntN(64, value) === value ? { integer: `${value}` } : { text: `${value}` };
+  if (typeof value === 'bigint')
+    return BigInt.asIntN(64, value) === value ? { integer: `${value}` } : { text: `${value}` };
   if (typeof value === 'number') {
     const isReal = type.typeId === DuckDBTypeId.DOUBLE || type.typeId === DuckDBTypeId.FLOAT;
     return isReal ? { real: value } : { integer: `${value}` };
@@ -64,7 +65,8 @@ function nestedJsonOf(value: DuckDBValue, type: DuckDBType | undefined): string 
     const names = type?.typeId === DuckDBTypeId.STRUCT ? type.entryNames : Object.keys(value.entries);
     return objectOf(names.map((name, index) => [name, jsonOf(value.entries[name] ?? null, entryTypes?.[index])]));
   }
-  if (value instanceof DuckDBMapValue) return objectOf(value.entries.map((each) => [textOf(each.key), jsonOf(each.value, inner)]));
+  if (value instanceof DuckDBMapValue)
+    return objectOf(value.entries.map((each) => [textOf(each.key), jsonOf(each.value, inner)]));
   if (value instanceof DuckDBUnionValue || value instanceof DuckDBVariantValue) return jsonOf(value.value, undefined);
   return undefined;
 }

@@ -27,7 +27,8 @@ function rowsEncoder(columns: readonly ResultColumn[]): RowEncoder {
       const sized = inPieces(rows, (row) =>
         row.reduce((sum, { text, json, blob }) => sum + 16 + (text ?? json ?? blob ?? '').length, 0),
       );
-      for (const piece of sized) yield ExecuteSqlResponse.encode({ ...empty, rows: piece.map((values) => ({ values })) }).finish();
+      for (const piece of sized)
+        yield ExecuteSqlResponse.encode({ ...empty, rows: piece.map((values) => ({ values })) }).finish();
     },
   };
 }
@@ -40,7 +41,8 @@ function jsonEncoder(columns: readonly ResultColumn[]): RowEncoder {
     taken.add(key);
     return `${JSON.stringify(key)}:`;
   });
-  const lineOf = (row: readonly string[]): string => `{${row.map((json, index) => `${keys[index]}${json}`).join(',')}}\n`;
+  const lineOf = (row: readonly string[]): string =>
+    `{${row.map((json, index) => `${keys[index]}${json}`).join(',')}}\n`;
   return { encode: (chunk) => linesOf(rowsOf(chunk, columns, jsonOf), lineOf) };
 }
 

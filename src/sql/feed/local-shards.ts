@@ -53,7 +53,11 @@ export class LocalShards {
       const search = { type: 'hits', query: request.query, time, direction: 'forward', limit: 1, bytesMax: 1 } as const;
       const { series, resultBytes } = this.#parts.configuration.query;
       const subject = { search, topic: pinned.topic, shard: pinned.index, limits: { series, resultBytes } };
-      const input = { ...subject, segments: asked.map(({ segment }) => segment), range: { fromSeq: request.fromSeq, toSeq: nextSeq } };
+      const input = {
+        ...subject,
+        segments: asked.map(({ segment }) => segment),
+        range: { fromSeq: request.fromSeq, toSeq: nextSeq },
+      };
       const selection = await this.#parts.workers.run(selectBlocksTask, input, [], signal);
       for (const block of selection.blocks) ranges.push(block);
       for (const part of selection.unreadable.flatMap((at) => asked[at] ?? [])) {
@@ -73,7 +77,8 @@ export class LocalShards {
       try {
         const batches = recordsIn(range) === 0 ? [] : await orAborted(shard.load(range, loadBytes), signal);
         const last = batches.at(-1);
-        const loaded = last === undefined ? range : overlap(range, { fromSeq, toSeq: last.firstSeq + last.recordCount });
+        const loaded =
+          last === undefined ? range : overlap(range, { fromSeq, toSeq: last.firstSeq + last.recordCount });
         const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
         return { ...loaded, batches: encodeBatches(batches), uncompressedBytes };
       } catch (error) {

@@ -17,7 +17,7 @@ import type { TableName } from '../common/sql.js';
 import type { LocalShards } from './local-shards.js';
 
 export interface TableParts extends QueryParts {
-  readonly archives: () => Archives;
+  readonly archives?: () => Archives;
 }
 
 type Table = { readonly shards: readonly PinnedShard[] } | { readonly archive: Archive };
@@ -63,7 +63,8 @@ export class Tables {
   async *scan(number: number, filter: Filter): AsyncGenerator<Page, void, void> {
     const table = this.#tables[number];
     if (table === undefined) throw new Error(`there is no table ${number}`);
-    const pages = 'archive' in table ? this.#archivePages(table.archive, filter) : this.#topicPages(table.shards, filter);
+    const pages =
+      'archive' in table ? this.#archivePages(table.archive, filter) : this.#topicPages(table.shards, filter);
     for await (const page of pages) {
       this.work.recordsScanned += recordsIn(page);
       this.work.bytesScanned += page.uncompressedBytes;
@@ -79,10 +80,16 @@ export class Tables {
       const message = `The statement names more than ${tablesMax} tables. Split it.`;
       throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'tables', max: tablesMax } });
     }
-    const table = schema === 'archive' ? { archive: await this.#parts.archives().open(name, this.#context) } : await this.#pin(name);
+    const table =
+      schema === 'archive' ? { archive: await this.#archives().open(name, this.#context) } : await this.#pin(name);
     this.work.shards += ('archive' in table ? table.archive : table).shards.length;
     this.#numbers.set(key, this.#tables.length);
     return this.#tables.push(table) - 1;
+  }
+
+  #archives(): Archives {
+    if (this.#parts.archives === undefined) throw new LogboomError('EXPORT_NOT_FOUND', 'this node has no exports');
+    return this.#parts.archives();
   }
 
   async #pin(topic: string): Promise<Table> {
@@ -109,7 +116,8 @@ export class Tables {
         if (first.firstSeq >= range.toSeq) break;
         const held = overlap(range, { fromSeq: first.firstSeq, toSeq: last.firstSeq + last.recordCount });
         const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
-        if (recordsIn(held) > 0) yield { ...held, shard: shard.shard, batches: encodeBatches(batches), uncompressedBytes };
+        if (recordsIn(held) > 0)
+          yield { ...held, shard: shard.shard, batches: encodeBatches(batches), uncompressedBytes };
       }
     }
   }
@@ -118,7 +126,7 @@ export class Tables {
     for (const shard of shards) {
       const whole = this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, filter);
       for await (const { fromSeq, toSeq } of this.#select(shard, whole, filter)) {
-        for (let seq = fromSeq; seq < toSeq; ) {
+        for (let seq = fromSeq; seq < toSeq;) {
           const page = await this.#load(shard, { fromSeq: seq, toSeq });
           if (page.fromSeq > seq) this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq });
           seq = page.toSeq;
@@ -129,9 +137,17 @@ export class Tables {
   }
 
   async *#select(shard: PinnedShard, whole: SeqRange, { query, time }: Filter): AsyncGenerator<SeqRange, void, void> {
-    if (query === '{}' && time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos) return yield whole;
-    for (let { fromSeq } = whole; fromSeq < whole.toSeq; ) {
-      const request = { stream: shard.stream, epoch: shard.epoch, fromSeq, toSeq: whole.toSeq, query, ...boundsOf(time) };
+    if (query === '{}' && time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos)
+      return yield whole;
+    for (let { fromSeq } = whole; fromSeq < whole.toSeq;) {
+      const request = {
+        stream: shard.stream,
+        epoch: shard.epoch,
+        fromSeq,
+        toSeq: whole.toSeq,
+        query,
+        ...boundsOf(time),
+      };
       const { ranges, nextSeq } = await this.#onReplica(
         shard,
         () => this.#local.select(request, this.#context.signal),
@@ -153,7 +169,11 @@ export class Tables {
   }
 
   /** Stored records never change, so a replica here need not lead. */
-  async #onReplica<Result>(shard: PinnedShard, here: () => Promise<Result>, atLeader: () => Promise<Result>): Promise<Result> {
+  async #onReplica<Result>(
+    shard: PinnedShard,
+    here: () => Promise<Result>,
+    atLeader: () => Promise<Result>,
+  ): Promise<Result> {
     this.#context.caller.require(readRight, shard.topic);
     try {
       if (holdsShard(this.#parts, shard)) return await here();
@@ -179,18 +199,21 @@ function unreadable({ topic, shard, reason, message }: Gap): LogboomError {
 }
 
 /** Those that the caller may read. */
-export async function listTables({ api }: Pick<QueryParts, 'api'>, context: CallContext): Promise<TableName[]> {
+export async function listTables({ api, archives }: TableParts, context: CallContext): Promise<TableName[]> {
   const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readRight.anyOf);
   const tables: TableName[] = [];
   let pageToken = '';
   do {
     const page = await api.call('ListTopics', { limit: 1000, pageToken }, context);
-    for (const { name, deleting } of page.topics) if (!deleting && mayRead(name)) tables.push({ schema: 'public', name });
+    for (const { name, deleting } of page.topics)
+      if (!deleting && mayRead(name)) tables.push({ schema: 'public', name });
     pageToken = page.nextPageToken;
   } while (pageToken !== '');
+  if (archives === undefined) return tables;
   const { exports } = await api.call('ListExports', {}, context);
   for (const { definition } of exports) {
-    if (definition !== undefined && mayRead(definition.topic)) tables.push({ schema: 'archive', name: definition.name });
+    if (definition !== undefined && mayRead(definition.topic))
+      tables.push({ schema: 'archive', name: definition.name });
   }
   return tables;
 }

@@ -68,7 +68,9 @@ class Conditions {
       case 'CONJUNCTION_OR':
         return (node.children ?? []).map((child) => this.boundsOf(child)).reduce(either);
       case 'COMPARE_IN':
-        return others.length === 0 ? unbounded : others.map((each) => this.#compare(first, 'equal', each)).reduce(either);
+        return others.length === 0
+          ? unbounded
+          : others.map((each) => this.#compare(first, 'equal', each)).reduce(either);
       case 'COMPARE_BETWEEN':
         return both(this.#compare(node.input, 'atLeast', node.lower), this.#compare(node.input, 'atMost', node.upper));
       case 'FUNCTION':
@@ -76,7 +78,10 @@ class Conditions {
       default: {
         const relation = node.class === 'COMPARISON' ? relations[node.type ?? ''] : undefined;
         if (relation === undefined) return unbounded;
-        return both(this.#compare(node.left, relation[0], node.right), this.#compare(node.right, relation[1], node.left));
+        return both(
+          this.#compare(node.left, relation[0], node.right),
+          this.#compare(node.right, relation[1], node.left),
+        );
       }
     }
   }
@@ -87,7 +92,10 @@ class Conditions {
     const column = this.#columnOf(subject);
     const within = (name: 'time' | 'seq' | 'shard', [low, high]: Interval): Bounds => {
       const [min, max] = unbounded[name];
-      return both(unbounded, { ...unbounded, [name]: [relation === 'atMost' ? min : low, relation === 'atLeast' ? max : high] });
+      return both(unbounded, {
+        ...unbounded,
+        [name]: [relation === 'atMost' ? min : low, relation === 'atLeast' ? max : high],
+      });
     };
     const { type, text, unixMicros } = constant;
     if (column === 'time' && timeTypes.has(type) && unixMicros !== undefined) {
@@ -100,7 +108,9 @@ class Conditions {
     if (relation !== 'equal' || type !== 'VARCHAR') return unbounded;
     if (column === 'line') return containing([text]);
     const name = this.#attributeOf(subject);
-    return name === undefined || /^$|\uFFFD/.test(text) ? unbounded : { ...unbounded, fields: [{ name, values: [text] }] };
+    return name === undefined || /^$|\uFFFD/.test(text)
+      ? unbounded
+      : { ...unbounded, fields: [{ name, values: [text] }] };
   }
 
   #match(node: Node): Bounds {
@@ -127,7 +137,8 @@ class Conditions {
     const call = plainCallOf(node);
     const [subject, argument, ...more] = call?.operands ?? [];
     const constant = argument && this.#constants.get(argument);
-    if (call === undefined || subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0) return undefined;
+    if (call === undefined || subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0)
+      return undefined;
     return this.#columnOf(subject) === column ? { name: call.name, text: constant.text } : undefined;
   }
 

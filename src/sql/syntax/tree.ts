@@ -43,7 +43,9 @@ export interface Node {
 
 /** What the fields of a node hold, be it in lists. */
 export const childrenOf = (node: Node): Node[] =>
-  (Object.values(node) as unknown[]).flat().filter((value): value is Node => typeof value === 'object' && value !== null);
+  (Object.values(node) as unknown[])
+    .flat()
+    .filter((value): value is Node => typeof value === 'object' && value !== null);
 
 /** With the root. */
 export function nodesOf(root: Node): Node[] {
