@@ -2,7 +2,13 @@
 import { abortable } from '../src/base/abort.js';
 import { checkListLimit, checkNameBeginning, checkObjectName } from '../src/object-store/names.js';
 import { joined, totalBytes } from '../src/object-store/parts.js';
-import { ObjectStoreError, type ObjectEntry, type ObjectOptions, type ObjectStore } from '../src/object-store/types.js';
+import {
+  ObjectStoreError,
+  type GetOptions,
+  type ObjectEntry,
+  type ObjectOptions,
+  type ObjectStore,
+} from '../src/object-store/types.js';
 
 export interface StoredObject {
   readonly bytes: Uint8Array;
@@ -42,11 +48,12 @@ export class MemoryObjectStore implements ObjectStore {
     });
   }
 
-  get(name: string, { bytesMax, signal }: ObjectOptions & { readonly bytesMax: number }): Promise<Uint8Array> {
+  get(name: string, { bytesMax, offset, signal }: GetOptions): Promise<Uint8Array> {
     return abortable(signal, async () => {
       checkObjectName(name);
       const object = this.objects.get(name);
       if (object === undefined) throw new ObjectStoreError('NOT_FOUND', `There is no object ${name}.`);
+      if (offset !== undefined) return new Uint8Array(object.bytes.subarray(offset, offset + bytesMax));
       const { length } = object.bytes;
       if (length > bytesMax)
         throw new ObjectStoreError('TOO_LARGE', `${name} has ${length} bytes, more than ${bytesMax}.`);

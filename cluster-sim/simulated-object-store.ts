@@ -8,7 +8,12 @@
  */
 import type { Clock } from '../src/base/ports/clock.js';
 import { nextInteger, type Random } from '../src/base/ports/random.js';
-import { ObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../src/object-store/types.js';
+import {
+  ObjectStoreError,
+  type GetOptions,
+  type ObjectStore,
+  type ObjectStoreErrorCode,
+} from '../src/object-store/types.js';
 import { MemoryObjectStore } from './memory-object-store.js';
 
 export type ObjectOperationKind = 'put' | 'get' | 'list' | 'delete';
@@ -108,8 +113,8 @@ export class SimulatedObjectStore {
         const bytes = copies.reduce((sum, { length }) => sum + length, 0);
         return this.#operation({ life, signal, kind: 'put', name, bytes }, () => this.#put(name, copies));
       },
-      get: (name, { signal, bytesMax }) =>
-        this.#operation({ life, signal, kind: 'get', name }, (fault) => this.#get(name, bytesMax, fault)),
+      get: (name, { signal, ...part }) =>
+        this.#operation({ life, signal, kind: 'get', name }, (fault) => this.#get(name, part, fault)),
       list: (prefix, { signal, ...request }) =>
         this.#operation({ life, signal, kind: 'list', name: prefix }, async (fault) => {
           const entries = await contents.list(prefix, request);
@@ -150,9 +155,9 @@ export class SimulatedObjectStore {
     return 'created';
   }
 
-  async #get(name: string, bytesMax: number, fault: ObjectFault | undefined): Promise<Uint8Array> {
+  async #get(name: string, part: GetOptions, fault: ObjectFault | undefined): Promise<Uint8Array> {
     if (fault?.kind === 'overlook') throw new ObjectStoreError('NOT_FOUND', `There is no object ${name} (simulated).`);
-    const bytes = await this.contents.get(name, { bytesMax });
+    const bytes = await this.contents.get(name, part);
     if (bytes.length === 0) return bytes;
     if (fault?.kind === 'truncate') return bytes.subarray(0, nextInteger(this.#random, bytes.length));
     if (fault?.kind !== 'corrupt') return bytes;

@@ -3,6 +3,7 @@
  * demands a row for each method of proto/, and every adapter serves what is here.
  */
 import type { ClusterPermission, Requirement, StreamPermission } from '../auth/permissions.js';
+import { isLogboomError } from '../base/errors.js';
 import type { Init } from '../proto/codec.js';
 import type {
   HotMethodName,
@@ -18,6 +19,7 @@ import type { Services } from './services.js';
 import type { SessionChannel } from './streams/append-session.js';
 import { sessionRequirement } from './streams/authorized-appends.js';
 import { decodeGetContextRequest, decodeReadRequest } from './wire/requests.js';
+import { streamNameOf } from './wire/stream-name.js';
 
 export interface UnaryRow<Request, Response> {
   readonly requires: Requirement;
@@ -57,6 +59,21 @@ type MethodTable = {
 const anyToken: Requirement = { on: 'token' };
 const onStream = (...anyOf: StreamPermission[]): Requirement => ({ on: 'stream', anyOf });
 const onCluster = (...anyOf: ClusterPermission[]): Requirement => ({ on: 'cluster', anyOf });
+
+/** Waits for a read of the stream or topic that `bytes` name. When retention has deleted its records, an export may have them. */
+async function pointingToExports<Answer>(
+  { archives }: Services,
+  bytes: Buffer,
+  context: CallContext,
+  read: Promise<Answer>,
+): Promise<Answer> {
+  try {
+    return await read;
+  } catch (error) {
+    if (!isLogboomError(error, 'RECORD_TRIMMED') || 'archive' in error.facts) throw error;
+    throw await archives().pointToExport(error, streamNameOf(bytes) ?? '', context);
+  }
+}
 
 export const methodTable: MethodTable = {
   CreateStream: {
@@ -113,16 +130,21 @@ export const methodTable: MethodTable = {
   Read: {
     requires: onStream('read'),
     route: routes.pageSource(decodeReadRequest),
-    handle: ({ reads }, bytes, context) => reads.read(bytes, context),
+    handle: (services, bytes, context) =>
+      pointingToExports(services, bytes, context, services.reads.read(bytes, context)),
   },
   Tail: {
     requires: onStream('read'),
-    handle: ({ forwarding, tails }, ...call) => forwarding.tail((...local) => tails.tail(...local))(...call),
+    handle: (services, bytes, sink, context) => {
+      const tail = services.forwarding.tail((...local) => services.tails.tail(...local));
+      return pointingToExports(services, bytes, context, tail(bytes, sink, context));
+    },
   },
   GetContext: {
     requires: onStream('read'),
     route: routes.pageSource(decodeGetContextRequest),
-    handle: ({ reads }, bytes, context) => reads.getContext(bytes, context),
+    handle: (services, bytes, context) =>
+      pointingToExports(services, bytes, context, services.reads.getContext(bytes, context)),
   },
 
   CreateTopic: {
@@ -160,11 +182,13 @@ export const methodTable: MethodTable = {
   ReadTopic: {
     requires: onStream('read'),
     route: routes.thisNode,
-    handle: ({ topicReads }, bytes, context) => topicReads.read(bytes, context),
+    handle: (services, bytes, context) =>
+      pointingToExports(services, bytes, context, services.topicReads.read(bytes, context)),
   },
   TailTopic: {
     requires: onStream('read'),
-    handle: ({ topicReads }, ...call) => topicReads.tail(...call),
+    handle: (services, bytes, sink, context) =>
+      pointingToExports(services, bytes, context, services.topicReads.tail(bytes, sink, context)),
   },
   ReadArchive: {
     requires: onStream('read'),

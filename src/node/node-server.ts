@@ -12,6 +12,7 @@ import { Groups } from '../groups/groups.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../platform/listen.js';
 import { NodeStorage } from './node-storage.js';
+import { noArchives } from '../api/common/archive-methods.js';
 import { EncodedApi } from '../api/encoded-api.js';
 import { LocalApi } from '../api/local-api.js';
 import { makeServices, type Services, type ServicesParts } from '../api/services.js';
@@ -176,6 +177,7 @@ export class NodeServer {
       sql: () => this.sql.methods,
       groups: () => this.groups.methods,
       exports: () => opened(this.#exports).methods,
+      archives: () => noArchives,
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;

@@ -1,4 +1,5 @@
 /** The module of the query pool's threads: all that they can do. */
+import { fileTasks } from '../export/files/tasks.js';
 import { serveTasks } from '../platform/worker-pool.js';
 import { renderSearchTask } from '../protocols/http/search/render-task.js';
 import { lokiTasks } from '../protocols/loki/search/tasks.js';
@@ -15,6 +16,7 @@ serveTasks([
   ...scanTasks,
   renderSearchTask,
   ...lokiTasks,
+  ...fileTasks,
   {
     name: 'check-pipelines',
     // Loaded late: most threads only search.

@@ -15,7 +15,7 @@ import { nextIdentity, type Random } from '../base/ports/random.js';
 import { Slots } from '../base/slots.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { pieces } from './parts.js';
-import { ObjectStoreError, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
+import { ObjectStoreError, type GetOptions, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
 
 /** Not a name of an object: its first part begins with a dot. */
 const stagingName = '.staging';
@@ -85,10 +85,10 @@ export class FileObjectStore implements ObjectStore {
     });
   }
 
-  get(name: string, options: ObjectOptions & { readonly bytesMax: number }): Promise<Uint8Array> {
+  get(name: string, options: GetOptions): Promise<Uint8Array> {
     return this.#run(options, () => {
       checkObjectName(name);
-      return this.#get(name, options.bytesMax);
+      return this.#get(name, options);
     });
   }
 
@@ -197,7 +197,7 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  async #get(name: string, bytesMax: number): Promise<Uint8Array> {
+  async #get(name: string, { bytesMax, offset }: GetOptions): Promise<Uint8Array> {
     const path = this.#pathOf(name);
     if (!(await this.#isFile(path))) throw await this.#notFound(name);
     let file: DiskFile;
@@ -208,7 +208,8 @@ export class FileObjectStore implements ObjectStore {
       throw error;
     }
     try {
-      const sizeBytes = await file.sizeBytes();
+      const wholeBytes = await file.sizeBytes();
+      const sizeBytes = offset === undefined ? wholeBytes : Math.max(0, Math.min(bytesMax, wholeBytes - offset));
       if (sizeBytes > bytesMax) {
         throw new ObjectStoreError(
           'TOO_LARGE',
@@ -216,7 +217,7 @@ export class FileObjectStore implements ObjectStore {
         );
       }
       const bytes = new Uint8Array(sizeBytes);
-      const read = await file.read(bytes, 0);
+      const read = await file.read(bytes, offset ?? 0);
       if (read === sizeBytes) return bytes;
       throw new ObjectStoreError('CORRUPT', `${this.description}: ${name} ended after ${read} of ${sizeBytes} bytes.`);
     } finally {

@@ -38,6 +38,7 @@ import {
 import {
   isObjectStoreError,
   ObjectStoreError,
+  type GetOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
@@ -47,6 +48,8 @@ const checksumKey = 'logboom-crc32';
 /** Both are limits of S3. */
 const namesAPage = 1000;
 const namesADeletion = 1000;
+/** The HTTP status for a range that begins beyond the object's end. */
+const rangeNotSatisfiable = 416;
 /** S3 refuses smaller parts, but for the last. */
 const partBytesMin = 5 * 1024 * 1024;
 /** S3 refuses a request whose time is a quarter of an hour off. */
@@ -121,16 +124,20 @@ export class S3ObjectStore implements ObjectStore {
     return this.#putWhole(attempts, name, joined(parts), metadata);
   }
 
-  async get(name: string, { signal, bytesMax }: ObjectOptions & { readonly bytesMax: number }): Promise<Uint8Array> {
+  async get(name: string, { signal, bytesMax, offset }: GetOptions): Promise<Uint8Array> {
     const attempts = this.#begin(signal);
     checkObjectName(name);
     return attempts.run(
       async (abortSignal, transfers) => {
-        const command = new GetObjectCommand(this.#object(name));
-        const answer = await this.#client.send(command, { abortSignal });
+        const range = offset === undefined ? {} : { Range: `bytes=${offset}-${offset + bytesMax - 1}` };
+        const command = new GetObjectCommand({ ...this.#object(name), ...range });
+        const answer = await this.#client.send(command, { abortSignal }).catch((error: unknown) => {
+          if (offset === undefined || describeS3Error(error).status !== rangeNotSatisfiable) throw error;
+        });
+        if (answer === undefined) return new Uint8Array(0);
         transfers(Math.min(answer.ContentLength ?? bytesMax, bytesMax));
         const bytes = await this.#readBody(answer, name, bytesMax, abortSignal);
-        this.#checkContent(name, bytes, answer);
+        this.#checkContent(name, bytes, offset === undefined ? answer : { ...answer, Metadata: {} });
         return bytes;
       },
       (error) => this.#judge(`get ${name}`, error),

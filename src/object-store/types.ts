@@ -23,12 +23,12 @@ export interface ObjectStore {
    */
   putIfAbsent(name: string, parts: readonly Uint8Array[], options?: ObjectOptions): Promise<'created' | 'exists'>;
   /**
-   * The whole object; memory of the caller's own.
+   * The whole object, or a part of it; memory of the caller's own.
    *
    * @throws ObjectStoreError NOT_FOUND; TOO_LARGE when it has more than `bytesMax`; CORRUPT when what arrived is not what
    *   was stored, as far as the store can tell
    */
-  get(name: string, options: ObjectOptions & { readonly bytesMax: number }): Promise<Uint8Array>;
+  get(name: string, options: GetOptions): Promise<Uint8Array>;
   /**
    * Objects whose names begin with `prefix` and sort above `after`, ascending by the bytes of their names; at most `limit`
    * (1 or more), and fewer only when there are no more. Neither needs to be a whole name; `''` is every object's prefix.
@@ -44,6 +44,15 @@ export interface ObjectStore {
 
 export interface ObjectOptions {
   readonly signal?: AbortSignal;
+}
+
+export interface GetOptions extends ObjectOptions {
+  readonly bytesMax: number;
+  /**
+   * Asks for `bytesMax` bytes (1 or more) from here on, and gets fewer where the object ends before. The store's checksum is of
+   * the whole object, so the caller needs one of its own.
+   */
+  readonly offset?: number;
 }
 
 export interface ObjectEntry {

@@ -1,5 +1,11 @@
 import { abortable } from '../base/abort.js';
-import { isObjectStoreError, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
+import {
+  isObjectStoreError,
+  type GetOptions,
+  type ObjectEntry,
+  type ObjectOptions,
+  type ObjectStore,
+} from './types.js';
 
 /**
  * A store that was full when it was opened, so that nobody could try its put-if-absent. It can be read, and cleared, which is
@@ -34,7 +40,7 @@ export class UnprobedObjectStore implements ObjectStore {
     return this.#store.putIfAbsent(name, parts, options);
   }
 
-  get(name: string, options: ObjectOptions & { readonly bytesMax: number }): Promise<Uint8Array> {
+  get(name: string, options: GetOptions): Promise<Uint8Array> {
     return this.#store.get(name, options);
   }
 

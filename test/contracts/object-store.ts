@@ -138,6 +138,21 @@ export function objectStoreContract(name: string, { run }: ObjectStoreHarness): 
       expect(await store.get('eleven', { bytesMax: 11 })).toHaveLength(11);
     });
 
+    testStore('a get with an offset answers that part, as far as the object reaches', async (store) => {
+      const name = 'date=2026-03-01/eleven';
+      await store.putIfAbsent(name, [bytes('hello world')]);
+      const part = async (offset: number, bytesMax: number): Promise<string> =>
+        text(await store.get(name, { offset, bytesMax }));
+      expect([await part(0, 5), await part(6, 1), await part(6, 100), await part(20, 3)]).toEqual([
+        'hello',
+        'w',
+        'world',
+        '',
+      ]);
+      expect(await names(store)).toEqual([name]);
+      await expectError(store.get('absent', { offset: 1, bytesMax: 1 }), 'NOT_FOUND', 'absent');
+    });
+
     testStore('what is not there is not found', async (store) => {
       await expectError(store.get('absent', { bytesMax }), 'NOT_FOUND', 'absent');
       await put(store, 'folder/inner');

@@ -1,5 +1,6 @@
 /** An object store in memory, with the faults that one has: an operation fails, or happens and its answer is lost. */
 import {
+  type GetOptions,
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
@@ -35,10 +36,12 @@ export class MemoryObjectStore implements ObjectStore {
     });
   }
 
-  get(name: string, options: ObjectOptions & { readonly bytesMax: number }): Promise<Uint8Array> {
+  get(name: string, options: GetOptions): Promise<Uint8Array> {
     return this.#operate('get', name, options, () => {
       const object = this.objects.get(name);
       if (object === undefined) throw new ObjectStoreError('NOT_FOUND', `there is no ${name}`);
+      const { offset, bytesMax } = options;
+      if (offset !== undefined) return Uint8Array.from(object.bytes.subarray(offset, offset + bytesMax));
       if (object.bytes.length > options.bytesMax) throw new ObjectStoreError('TOO_LARGE', `${name} is too large`);
       return Uint8Array.from(object.bytes);
     });

@@ -61,7 +61,7 @@ export function unary<Responses>(
 export type StreamCall = ReturnType<typeof unary<StreamResponses>>;
 
 /** Small, quick to start, and with a test's tempo. */
-const testFlags = [
+export const testFlags = [
   '--port=0',
   '--partitions=2',
   '--wal-segment-bytes=32MiB',

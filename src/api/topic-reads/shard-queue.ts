@@ -115,9 +115,11 @@ export class ShardQueue {
   take(recordsMax: number): BatchSliceMessage {
     const { head } = this;
     if (head === undefined) throw new Error(`shard ${this.shard} has nothing to take`);
-    const { epoch, seq, boundSeq } = this.position;
+    const { epoch, boundSeq } = this.position;
     const count = Math.min(head.windowCount, recordsMax);
-    this.#start = { type: 'position', position: { epoch, boundSeq, seq: seq + (this.#isBackward ? -count : count) } };
+    // Not from the position before: the archive of a filtered export has holes between its slices.
+    const seq = head.firstSeq + head.windowOffset + (this.#isBackward ? head.windowCount - count : count);
+    this.#start = { type: 'position', position: { epoch, boundSeq, seq } };
     this.#nextTimeMs = head.appendTimeUnixMs;
     if (count < head.windowCount) {
       this.drop();

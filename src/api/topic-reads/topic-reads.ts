@@ -116,7 +116,10 @@ export class TopicReads {
 }
 
 /** A seq, an epoch and an LSN count within one shard. */
-function refuseFieldsOfOneShard({ stream, start, expectedEpoch, minLsn }: TailRequest, shardCount: number): void {
+export function refuseFieldsOfOneShard(
+  { stream, start, expectedEpoch, minLsn }: TailRequest,
+  shardCount: number,
+): void {
   const given = { from_seq: start.type === 'seq', expected_epoch: expectedEpoch !== undefined, at_least_lsn: !!minLsn };
   const field = Object.entries(given).find(([, isGiven]) => isGiven)?.[0];
   if (field === undefined || shardCount === 1) return;

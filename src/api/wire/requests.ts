@@ -249,6 +249,22 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
   });
 }
 
+export function decodeReadArchiveRequest(bytes: Uint8Array): ReadRequest & { archive: string; oneShard: boolean } {
+  const own = decode('ReadArchiveRequest', bytes, (reader) => {
+    const fields = { archive: '', oneShard: false };
+    while (reader.next()) {
+      if (reader.field === 11) fields.archive = reader.string();
+      else if (reader.field === 12) fields.oneShard = reader.bool();
+      else reader.skip();
+    }
+    return fields;
+  });
+  if (own.archive === '') {
+    throw new LogboomError('INVALID_ARGUMENT', 'archive is empty; name an export', { facts: { field: 'archive' } });
+  }
+  return { ...decodeReadRequest(bytes), minLsn: undefined, ...own };
+}
+
 export function decodeTailRequest(bytes: Uint8Array): TailRequest {
   return decode('TailRequest', bytes, (reader) => {
     let stream = '';

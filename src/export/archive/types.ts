@@ -2,12 +2,15 @@
 import type { CallContext } from '../../api/common/context.js';
 import type { ObjectStore } from '../../object-store/index.js';
 import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
+import type { StreamFork } from '../../streams/index.js';
 import type { FileSpec } from '../files/types.js';
 
 /** How far one shard is exported: every object below `nextSeq` is stored. */
 export interface ExportedShard {
   readonly epoch: number;
   readonly nextSeq: number;
+  /** Of the stream, where they are known. Otherwise they are taken from the index. */
+  readonly forks?: readonly StreamFork[] | undefined;
 }
 
 /** An export, as of one moment. */
@@ -28,6 +31,11 @@ export interface ExportCatalog {
   ofTopic(topic: string, context: CallContext): Promise<readonly ExportedTopic[]>;
 }
 
+export interface FeedOptions {
+  /** Hears of records that the index lacks, mostly because retention was faster than the export. Without it they fail the feed. */
+  readonly onGap?: (gap: SeqRange) => void;
+}
+
 /** One shard of an archive, with the end that it had when the archive was opened. */
 export interface ArchivedShard extends SeqRange {
   readonly shard: number;
@@ -38,7 +46,7 @@ export interface ArchivedShard extends SeqRange {
    * @param time only narrows the feed: what cannot have an event time in it may be left out
    * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_UNAVAILABLE, ARCHIVE_REFUSED
    */
-  batches(time?: TimeRange): AsyncIterable<readonly Batch[]>;
+  batches(time?: TimeRange, options?: FeedOptions): AsyncIterable<readonly Batch[]>;
 }
 
 export interface Archive {

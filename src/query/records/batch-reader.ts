@@ -42,6 +42,9 @@ export class BatchReader implements RecordView {
   end = 0;
   /** Where the record ends in `bytes`, with all its fields; 0 before the first. */
   recordEnd = 0;
+  /** From the record's first attribute to the end of its last; equal when it has none. */
+  attributesStart = 0;
+  attributesEnd = 0;
   readonly #topic: string;
   readonly #roomFor: (bytes: number) => Buffer;
   #firstSeq = 0;
@@ -57,9 +60,6 @@ export class BatchReader implements RecordView {
   #timestampAt = -1;
   #time: bigint | undefined;
   #attributes: Labels | undefined;
-  /** From the record's first attribute to the end of its last. */
-  #attributesStart = 0;
-  #attributesEnd = 0;
   readonly #knownAttributes = new KnownAttributes();
   /** Behind the varint that was read last. */
   #at = 0;
@@ -152,17 +152,25 @@ export class BatchReader implements RecordView {
     return (this.#sets[set] ??= readLabels(this.#topic, this.bytes, bounds[2 * set] ?? 0, bounds[2 * set + 1] ?? 0));
   }
 
+  /** The record's label set, as stored, is `bytes[labelsStart, labelsEnd)`. */
+  get labelsStart(): number {
+    return this.#setBounds[2 * this.#set] ?? 0;
+  }
+
+  get labelsEnd(): number {
+    return this.#setBounds[2 * this.#set + 1] ?? 0;
+  }
+
+  get hasTimestamp(): boolean {
+    return this.#timestampAt >= 0;
+  }
+
   timeNanos(): bigint {
     return (this.#time ??= this.#timestampAt < 0 ? BigInt(this.#appendTimeMs) * 1_000_000n : this.#timestamp());
   }
 
   attributes(): Labels {
-    this.#attributes ??= this.#knownAttributes.read(
-      this.labels,
-      this.bytes,
-      this.#attributesStart,
-      this.#attributesEnd,
-    );
+    this.#attributes ??= this.#knownAttributes.read(this.labels, this.bytes, this.attributesStart, this.attributesEnd);
     return this.#attributes;
   }
 
@@ -180,7 +188,7 @@ export class BatchReader implements RecordView {
     const bytes = this.bytes;
     this.#recordStart = this.start = this.end = start;
     this.recordEnd = end;
-    this.#set = 0;
+    this.#set = this.attributesStart = this.attributesEnd = 0;
     this.#timestampAt = -1;
     this.#time = undefined;
     this.#attributes = noFields;
@@ -198,9 +206,9 @@ export class BatchReader implements RecordView {
         this.#set = this.#varint(at);
         at = this.#at;
       } else if (tag === attributeTag) {
-        if (this.#attributes !== undefined) this.#attributesStart = fieldStart;
+        if (this.#attributes !== undefined) this.attributesStart = fieldStart;
         this.#attributes = undefined;
-        at = this.#attributesEnd = this.#varint(at) + this.#at;
+        at = this.attributesEnd = this.#varint(at) + this.#at;
       } else at = skipValue(bytes, at, end, tag & 7);
     }
   }

@@ -56,6 +56,9 @@ export interface StreamView extends StreamWithResets {
   readonly sharding?: Sharding | undefined;
 }
 
+/** What positions in a stream are judged by. */
+export type StreamBounds = Pick<StreamView, 'name' | 'epoch' | 'forks' | 'firstSeq' | 'nextSeq'>;
+
 /** Where a producer stands in a stream. */
 export interface ProducerView {
   readonly epoch: number;

@@ -19,7 +19,7 @@ import { decodeBase64url, encodeBase64url } from './base64url.js';
 import { encodeUtf8, readUint32, readUint64, writeUint32, writeUint64 } from '../../base/bytes.js';
 import { forkSeqOf } from '../common/fork.js';
 import { otherEpoch } from '../state/stream-table.js';
-import type { Direction, ReadPosition, StreamView } from '../common/types.js';
+import type { Direction, ReadPosition, StreamBounds, StreamView } from '../common/types.js';
 
 const version = 1;
 const tokenBytes = 36;
@@ -48,12 +48,7 @@ export function encodePageToken(stream: TokenStream, position: ReadPosition, crc
  * @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM, STREAM_EPOCH_MISMATCH, PAGE_TOKEN_WRONG_DIRECTION;
  * checked in this order
  */
-export function decodePageToken(
-  token: string,
-  stream: Pick<StreamView, 'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'forks'>,
-  direction: Direction,
-  crc32: Crc32,
-): ReadPosition {
+export function decodePageToken(token: string, stream: StreamBounds, direction: Direction, crc32: Crc32): ReadPosition {
   const { epoch, seq, boundSeq, direction: made } = parsePageToken(token, stream.name, crc32);
   const seqMax = epoch === stream.epoch ? Number.MAX_SAFE_INTEGER : forkSeqOf(stream, epoch);
   if (seqMax === undefined || seq > seqMax) {
@@ -107,7 +102,7 @@ export function requireDirection(made: Direction | undefined, wanted: Direction)
  * @throws LogboomError RECORD_TRIMMED when the records that would come next are not retained, SEQ_BEYOND_END when the
  * stream does not reach so far
  */
-export function requireReadable(position: ReadPosition, stream: StreamView, mayLag = false): void {
+export function requireReadable(position: ReadPosition, stream: StreamBounds, mayLag = false): void {
   const isAhead = position.seq > stream.nextSeq;
   if (isAhead && mayLag && position.direction === 'forward') return;
   if (isAhead) throw beyondEnd(position.seq, stream);
@@ -116,7 +111,7 @@ export function requireReadable(position: ReadPosition, stream: StreamView, mayL
   if (position.seq < stream.firstSeq) throw trimmed(position.seq, stream);
 }
 
-export function trimmed(seq: number, stream: StreamView): LogboomError {
+export function trimmed(seq: number, stream: StreamBounds): LogboomError {
   return new LogboomError(
     'RECORD_TRIMMED',
     `Retention has deleted stream ${JSON.stringify(stream.name)} up to seq ${stream.firstSeq}; seq ${seq} is gone.`,
@@ -124,7 +119,7 @@ export function trimmed(seq: number, stream: StreamView): LogboomError {
   );
 }
 
-export function beyondEnd(seq: number, stream: StreamView): LogboomError {
+export function beyondEnd(seq: number, stream: StreamBounds): LogboomError {
   return new LogboomError(
     'SEQ_BEYOND_END',
     `Stream ${JSON.stringify(stream.name)} ends before seq ${stream.nextSeq}; seq ${seq} is beyond it.`,

@@ -14,6 +14,7 @@ import { beyondEnd, encodePageToken, requireReadable, trimmed } from './page-tok
 import { acceptedCodecs, pageBytes, pageLimit } from './read-options.js';
 import { resolveReadStart } from './read-start.js';
 import { sliceBytes, SliceCutter } from './slice-cutter.js';
+import { seqAtTime } from '../state/batch-index.js';
 import { requireEpoch, requireStream, requireStreamById } from '../state/stream-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
 import type {
@@ -75,7 +76,8 @@ export class PageReader {
     for (let restarts = 0; ; restarts++) {
       const stream = requireStream(this.#machine, name);
       requireEpoch(stream, expectedEpoch);
-      const position = await resolveReadStart(reader, stream, start, direction, this.#crc32);
+      const seqAt = (timeMs: number): Promise<number> => seqAtTime(reader, stream, timeMs);
+      const position = await resolveReadStart(seqAt, stream, start, direction, this.#crc32);
       try {
         return await this.readPageAt(reader, stream.id, position, request);
       } catch (error) {

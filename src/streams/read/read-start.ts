@@ -1,15 +1,14 @@
 /** From what a client asked for to a position. */
 import { asSeq } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
-import type { StateReader } from '../../base/state-machine.js';
-import { seqAtTime } from '../state/batch-index.js';
 import { beyondEnd, decodePageToken, trimmed } from './page-token.js';
 import { inRange } from './read-options.js';
-import type { Direction, ReadPosition, ReadStart, StreamView } from '../common/types.js';
+import type { Direction, ReadPosition, ReadStart, StreamBounds } from '../common/types.js';
 
+/** @param seqAtTime of the oldest record that was appended at or after a time; the end when there is none */
 export async function resolveReadStart(
-  reader: StateReader,
-  stream: StreamView,
+  seqAtTime: (timeMs: number) => Promise<number>,
+  stream: StreamBounds,
   start: ReadStart,
   direction: Direction,
   crc32: Crc32,
@@ -22,7 +21,7 @@ export async function resolveReadStart(
     case 'seq':
       return atSeq(stream, direction, start.seq);
     case 'since':
-      return newestOr(stream, direction, await seqAtTime(reader, stream, start.timeMs), true);
+      return newestOr(stream, direction, await seqAtTime(start.timeMs), true);
     case 'last':
       inRange('last', start.count, 0, Number.MAX_SAFE_INTEGER);
       return newestOr(stream, direction, Math.max(stream.firstSeq, stream.nextSeq - start.count), true);
@@ -33,12 +32,12 @@ export async function resolveReadStart(
 }
 
 /** Forward from `oldest`; backward from the newest record, down to `oldest` when the read is bound to it. */
-function newestOr(stream: StreamView, direction: Direction, oldest: number, isBound = false): ReadPosition {
+function newestOr(stream: StreamBounds, direction: Direction, oldest: number, isBound = false): ReadPosition {
   if (direction === 'forward') return { direction, seq: asSeq(oldest), boundSeq: asSeq(0) };
   return { direction, seq: stream.nextSeq, boundSeq: asSeq(isBound ? oldest : 0) };
 }
 
-function atSeq(stream: StreamView, direction: Direction, seq: number): ReadPosition {
+function atSeq(stream: StreamBounds, direction: Direction, seq: number): ReadPosition {
   inRange('from_seq', seq, 0, Number.MAX_SAFE_INTEGER);
   if (seq > stream.nextSeq) throw beyondEnd(seq, stream);
   if (seq < stream.firstSeq) throw trimmed(seq, stream);

@@ -9,7 +9,7 @@ import { forkSeqOf } from '../common/fork.js';
 import { encodeStreamValue } from '../format/index-values.js';
 import type { StreamValue } from '../format/index-values.js';
 import { streamKey } from '../format/keys.js';
-import type { StreamView } from '../common/types.js';
+import type { StreamBounds, StreamView } from '../common/types.js';
 
 /** A stream as apply sees and changes it. */
 export type StreamState = { -readonly [Field in keyof StreamValue]: StreamValue[Field] } & {
@@ -179,17 +179,13 @@ export function requireStream(streams: StreamLookup, name: string): StreamView {
 }
 
 /** @throws LogboomError STREAM_EPOCH_MISMATCH */
-export function requireEpoch(stream: StreamView, expectedEpoch: number | undefined): void {
+export function requireEpoch(stream: StreamBounds, expectedEpoch: number | undefined): void {
   if (expectedEpoch === undefined || expectedEpoch === stream.epoch) return;
   throw otherEpoch(stream, `expected was ${expectedEpoch}`, expectedEpoch);
 }
 
 /** The caller has seen another stream of this name, or this one before it was restored. */
-export function otherEpoch(
-  stream: Pick<StreamView, 'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'forks'>,
-  problem: string,
-  epoch: number,
-): LogboomError {
+export function otherEpoch(stream: StreamBounds, problem: string, epoch: number): LogboomError {
   const forkSeq = forkSeqOf(stream, epoch);
   const restored =
     forkSeq === undefined

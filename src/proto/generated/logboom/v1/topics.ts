@@ -134,10 +134,7 @@ export interface ReadArchiveRequest {
   /** The export's topic; with `one_shard` the stream of one of its shards: "web", "web#1". */
   readonly topic: string;
   readonly fromSeq?: number | undefined;
-  readonly sinceUnixMs?:
-    | number
-    | undefined;
-  /** Counts the records that the export's filter left out too. */
+  readonly sinceUnixMs?: number | undefined;
   readonly last?: number | undefined;
   readonly pageToken?: string | undefined;
   readonly direction: Direction;

@@ -1,0 +1,62 @@
+/** A record as a row of a file: what all formats have in common. */
+import type { FileSpec } from './types.js';
+
+/** The columns that every file has, in this order. The export's fields follow them. */
+export const fixedColumns = [
+  'shard',
+  'seq',
+  'time',
+  'time_unix_nanos',
+  'append_time',
+  'line',
+  'line_bytes',
+  'labels',
+  'attributes',
+  'exact_pairs',
+] as const;
+
+export interface Row {
+  readonly seq: number;
+  readonly appendTimeMs: number;
+  /** The record's own timestamp. */
+  readonly nanos: bigint | null;
+  readonly line: Buffer;
+  /** JSON objects. */
+  readonly labels: string;
+  readonly attributes: string;
+  /** `[labels, attributes]` as JSON lists of `[key, value]`, where the objects cannot say what the record has. */
+  readonly exactPairs: string | null;
+}
+
+export interface RowToWrite extends Row {
+  readonly fields: readonly (string | null)[];
+}
+
+/** Where a format's bytes for some rows are, as far as its reader needs to know. */
+export interface PieceLayout {
+  readonly rows: number;
+  /** Parquet: the bytes of each fixed column's chunk. CSV and JSON: one number, the bytes of the text. */
+  readonly sizes: readonly number[];
+}
+
+export interface EncodedRows {
+  readonly bytes: Uint8Array;
+  readonly sizes: readonly number[];
+  /** What `frame` needs to know of the piece. */
+  readonly summary?: unknown;
+}
+
+/**
+ * A file is a head, pieces, and a foot. A piece is encoded without regard to the others, so any thread can do it, and is decoded
+ * without them.
+ */
+export interface RowFormat {
+  encode(rows: readonly RowToWrite[], shard: number, spec: FileSpec): EncodedRows;
+  frame(summaries: readonly unknown[], spec: FileSpec): { readonly head: Uint8Array; readonly foot: Uint8Array };
+  decode(bytes: Buffer, layout: PieceLayout, spec: FileSpec): Row[] | Promise<Row[]>;
+}
+
+export const eventNanos = (row: Row): bigint => row.nanos ?? BigInt(row.appendTimeMs) * 1_000_000n;
+
+/** Rounded down, also before 1970. */
+export const microsOf = (nanos: bigint): bigint => (nanos < 0n ? nanos - 999n : nanos) / 1000n;
