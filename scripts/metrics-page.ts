@@ -22,6 +22,7 @@ const components: readonly (readonly [prefix: string, title: string])[] = [
   ['logboom_tail', 'Tails'],
   ['logboom_group', 'Consumer groups'],
   ['logboom_query_', 'Queries'],
+  ['logboom_sql_', 'SQL'],
   ['logboom_index_', 'Search index'],
   ['logboom_grpc_', 'gRPC'],
   ['logboom_partition_', 'Partitions'],

@@ -68,7 +68,7 @@ test('a statement only reads, and only what its token may', async () => {
     'SELECT 1; CREATE MACRO m() AS 1',
     'WITH gone AS (DELETE FROM web RETURNING *) FROM gone',
     "FROM query_table('secret')",
-    'FROM logboom_scan(0)',
+    'FROM scan_table(0)',
     'FROM duckdb_settings()',
     "SELECT 'threads'.current_setting()",
     'SHOW threads',

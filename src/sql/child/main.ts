@@ -27,7 +27,7 @@ const isInstalled = await import('@duckdb/node-api').then(
         .split('\n')[0]
         ?.replace(/ imported from .*/, '') ?? '';
     const advice =
-      'Install Logboom with its optional dependencies, on a platform that @duckdb/node-api has a binary for.';
+      'Install Logboom with its optional dependencies, on a platform that DuckDB has a binary for.';
     nextJob();
     const message = `This node answers no SQL, because DuckDB cannot be loaded (${cause}). ${advice}`;
     send({ type: 'failed', reason: 'SQL_UNAVAILABLE', message, facts: {}, isReusable: false });

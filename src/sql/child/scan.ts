@@ -10,7 +10,7 @@ import type { Filter } from '../common/messages.js';
 import { ask } from './channel.js';
 import { AttributesColumn, chunkRows, putNumbers, TextColumn } from './columns.js';
 
-export const scanFunctionName = 'logboom_scan';
+export const scanFunctionName = 'scan_table';
 
 /** DuckDB asks for the first column when it needs none, so that is the cheapest. */
 const columnTypes = {
