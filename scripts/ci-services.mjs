@@ -8,10 +8,10 @@
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
 //                   nginx, ripgrep, victoria-logs, kcat, confluent, kafkajava, franzgo, franztests, flink, pyspark, sparkkafka,
-//                   pyarrow, sparks3, containers or faults
+//                   pyarrow, sparks3, psql, psycopg, jdbc, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
-import { kcat, nginx, rsyslog, syslogNg } from './services/debian-daemons.mjs';
+import { kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
@@ -21,6 +21,7 @@ import * as kafka from './services/kafka-programs.mjs';
 import * as logrotate from './services/logrotate.mjs';
 import * as npmSenders from './services/npm-senders.mjs';
 import * as otelCollector from './services/otel-collector.mjs';
+import * as postgres from './services/postgres-clients.mjs';
 import * as pythonSenders from './services/python-senders.mjs';
 import * as pythonClient from './services/python-client.mjs';
 import * as ripgrep from './services/ripgrep.mjs';
@@ -52,6 +53,9 @@ const services = new Map([
   ['sparkkafka', kafka.sparkConnector],
   ['pyarrow', exportReaders.pyarrow],
   ['sparks3', exportReaders.sparkS3],
+  ['psql', psql],
+  ['psycopg', postgres.psycopg],
+  ['jdbc', postgres.jdbc],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

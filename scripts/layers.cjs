@@ -147,8 +147,8 @@ const rooms = {
   api: ['wire', 'common', 'diagnosis', 'forwarding', 'streams', 'topics', 'topic-reads', 'agents', 'admin'],
   groups: ['table', 'shards', 'members'],
   query: ['common', 'logql', 'records', 'pipeline', 'metrics', 'index', 'scan', 'shard', 'fan-out', 'follow'],
-  sql: ['common', 'catalog', 'postgres', 'syntax', 'encoding', 'child', 'feed'],
-  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka'],
+  sql: ['common', 'postgres', 'catalog', 'syntax', 'encoding', 'child', 'feed'],
+  protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka', 'postgres'],
   agent: [
     'common',
     'config',

@@ -1,5 +1,5 @@
-// rsyslog, syslog-ng, nginx and kcat from Debian's packages. They are unpacked into the cache, not installed: each daemon would
-// become a service of the system, and the first two exclude each other.
+// rsyslog, syslog-ng, nginx, kcat and psql from Debian's packages. They are unpacked into the cache, not installed: each daemon
+// would become a service of the system, and the first two exclude each other.
 import { spawnSync } from 'node:child_process';
 import { readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -51,3 +51,11 @@ export const syslogNg = unpackedDaemon(
 export const nginx = unpackedDaemon('nginx', 'the agent', ['nginx'], '"$root/usr/sbin/nginx"');
 
 export const kcat = unpackedDaemon('kcat', 'the Kafka listener', ['kcat'], '"$root/usr/bin/kcat"');
+
+/** The package depends on the one with the program, which is not unpacked if the system has it. */
+export const psql = unpackedDaemon(
+  'psql',
+  'the PostgreSQL listener',
+  ['postgresql-client'],
+  '"$(ls "$root"/usr/lib/postgresql/*/bin/psql /usr/lib/postgresql/*/bin/psql 2>/dev/null | head -n 1)"',
+);

@@ -11,7 +11,7 @@ const minuteMs = 60 * secondMs;
 const dayMs = 24 * 60 * minuteMs;
 
 /** Where each listens unless told otherwise: so far above the port of gRPC. */
-export const listenerPortOffsets = { api: 3, kafka: 4, syslog: 6, lumberjack: 7 } as const;
+export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7 } as const;
 export type ListenerName = keyof typeof listenerPortOffsets;
 
 type AddressSettings = Readonly<{
@@ -67,6 +67,21 @@ export const listenerSettings = {
       defaultText: 'the host of advertisedAddresses, or the listen address',
       description:
         'HOST:PORT at which Kafka clients reach this node. After their first request they connect to the advertised address of every node.',
+    }),
+  },
+  postgres: {
+    ...addressSettings('postgres', 'PostgreSQL clients'),
+    connections: integer({
+      default: 100,
+      min: 1,
+      max: 10_000,
+      description: 'Maximum number of PostgreSQL sessions. An idle session holds no query process.',
+    }),
+    messageBytes: bytes({
+      default: 256 * kib,
+      min: kib,
+      max: 4 * mib,
+      description: 'Maximum size of a message from a PostgreSQL client: a query, or the values of its parameters.',
     }),
   },
   syslog: {

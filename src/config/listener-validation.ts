@@ -72,9 +72,11 @@ function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Viola
 export function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
   return [
     ...certificateViolations(configuration, name),
-    ...(name === 'api' || name === 'kafka' ? [] : tokenlessViolations(configuration, name)),
+    ...(isTokenless(name) ? tokenlessViolations(configuration, name) : []),
   ];
 }
+
+const isTokenless = (name: ListenerName): name is 'syslog' | 'lumberjack' => name === 'syslog' || name === 'lumberjack';
 
 /** Of the listeners whose senders show no token. */
 function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lumberjack'): Violation[] {
@@ -107,16 +109,17 @@ function certificateViolations(configuration: Configuration, name: ListenerName)
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);
   if (isLoopback(host) || security.allowInsecureListen.includes(name)) return [];
-  const takesTokens = name === 'api' || name === 'kafka';
+  const takesTokens = !isTokenless(name);
   const knowsSenders = tls.clientCaFile !== '' || (takesTokens && security.tokensFile !== '');
   const missing = [
     ...(tls.certificateFile === '' ? ['tls.certificateFile'] : []),
     ...(knowsSenders ? [] : [takesTokens ? 'security.tokensFile' : 'tls.clientCaFile']),
   ].join(' and ');
   if (missing === '') return [];
+  const access = name === 'postgres' ? 'read every record' : 'read, write and delete everything';
   const consequence = knowsSenders
     ? 'whoever listens on the way reads the tokens and the data'
-    : `whoever reaches the port can ${takesTokens ? 'read, write and delete everything' : 'write records'}`;
+    : `whoever reaches the port can ${takesTokens ? access : 'write records'}`;
   return [
     {
       keys: [`${name}.host`, 'security.allowInsecureListen'],

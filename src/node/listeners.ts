@@ -23,6 +23,10 @@ const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise
     const { KafkaListener } = await import('../protocols/kafka/server/kafka-listener.js');
     return new KafkaListener(parts);
   },
+  postgres: async (parts) => {
+    const { PostgresListener } = await import('../protocols/postgres/postgres-listener.js');
+    return new PostgresListener(parts);
+  },
   syslog: async (parts) => {
     const { SyslogListener } = await import('../protocols/syslog/syslog-listener.js');
     return nodeReceiver(parts, 'syslog', (receiver) => new SyslogListener(receiver, parts.configuration.syslog));

@@ -19,7 +19,7 @@ const examples = `
 Runs a trial cluster of local processes on loopback, until Ctrl-C. The nodes
 have gRPC on PORT, PORT + 10, PORT + 20 and so on. Relative to its gRPC port,
 each node has metrics and health checks on +1, peer connections on +2, the HTTP
-API on +3, Kafka on +4, syslog on +6 and Lumberjack on +7.
+API on +3, Kafka on +4, PostgreSQL on +5, syslog on +6 and Lumberjack on +7.
 
 DIR/nodes.json lists each node's name, pid, addresses and state, and
 DIR/NAME/log is the node's log. Started again with the same DIR, the cluster
@@ -90,7 +90,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
     if (!signal.aborted) throw error;
   });
   if (nodes === undefined) return context.note('stopped while starting');
-  const hasUsualListeners = !settings.some((flag) => /^--(api|kafka|syslog|lumberjack|tls|security)-/.test(flag));
+  const hasUsualListeners = !settings.some((flag) => /^--(api|kafka|postgres|syslog|lumberjack|tls|security)-/.test(flag));
   await context.output.write(
     readyText(context, nodes, file.directory, performance.now() - startedMs, hasUsualListeners),
   );
@@ -137,7 +137,7 @@ function readyText(
   const above = (offset: number): string =>
     nodes[0]?.grpc.replace(/\d+$/, (port) => String(Number(port) + offset)) ?? '';
   const senders = hasUsualListeners
-    ? `  senders, on n1: API http://${above(3)}, Kafka ${above(4)}, syslog ${above(6)}, Beats ${above(7)}\n`
+    ? `  senders, on n1: API http://${above(3)}, Kafka ${above(4)}, syslog ${above(6)}, Beats ${above(7)}\n  SQL, on n1: postgresql://${above(5)}/logboom\n`
     : '';
   const appends = hasUsualListeners ? [append, curlToTry(`http://${above(3)}`)] : [append];
   return `${palette.bold(`a cluster of ${plural(nodes.length, 'node')}`)}, ready in ${formatDuration(startMs)}

@@ -12,9 +12,10 @@ import { curlToTry, trialListenerFlags } from '../common/trial-listeners.js';
 const devExamples = `
 Runs a single node until Ctrl-C, with gRPC and OTLP on PORT, metrics and health
 checks on PORT + 1, peer connections on PORT + 2, the HTTP API (including OTLP
-and Loki) on PORT + 3, Kafka on PORT + 4, syslog on PORT + 6 and Lumberjack on
-PORT + 7. It accepts every setting that \`logboom server --help\` lists, as a flag
-or as a LOGBOOM_... environment variable.
+and Loki) on PORT + 3, Kafka on PORT + 4, PostgreSQL on PORT + 5, syslog on
+PORT + 6 and Lumberjack on PORT + 7. It accepts every setting that
+\`logboom server --help\` lists, as a flag or as a LOGBOOM_... environment
+variable.
 
 Examples:
   logboom dev
@@ -148,11 +149,12 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
   const append = existsSync('README.md')
     ? `${command} append hello README.md${address}`
     : `echo 'hello, log' | ${command} append hello${address}`;
-  const { grpc, http, links, api, kafka, syslog, lumberjack } = node.addresses;
+  const { grpc, http, links, api, kafka, postgres, syslog, lumberjack } = node.addresses;
   const rows = {
     gRPC: configuration.otlp.grpc ? `${grpc}, also for OTLP` : grpc,
     API: api && `${api}, also for OTLP and Loki push`,
     Kafka: kafka,
+    SQL: postgres,
     syslog,
     Beats: lumberjack,
     HTTP: `${http}/metrics, ${http}/readyz`,

@@ -3,6 +3,7 @@
 const settings = {
   'api-enabled': 'auto',
   'kafka-enabled': 'auto',
+  'postgres-enabled': 'auto',
   'syslog-enabled': 'auto',
   'lumberjack-enabled': 'auto',
   'otlp-grpc': 'true',

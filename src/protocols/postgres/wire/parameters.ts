@@ -1,0 +1,168 @@
+/** Turns the values of a Bind message into parameters of the SQL engine, which takes text and the name of a type. */
+import { dateText, epochDays, epochMicros, timestampText, timeText } from '../../../sql/postgres/scalars.js';
+import { duckdbNameOf, typeOfOid } from '../../../sql/postgres/types.js';
+import { decodeText, Fields } from './frontend.js';
+import { notSupported, PostgresError, protocolViolation, SqlState } from './sql-state.js';
+import type { Parameter } from '../../../sql/common/sql.js';
+import type { ScalarName } from '../../../sql/postgres/types.js';
+
+/** The most that DuckDB's DECIMAL has. */
+const decimalDigitsMax = 38;
+/** Beyond a DOUBLE. A few bytes could otherwise stand for 130,000 digits. */
+const numericDigitsMax = 400;
+const int32Max = 2 ** 31 - 1;
+const int64Max = 2n ** 63n - 1n;
+
+const invalidText = (what: string): PostgresError => new PostgresError(SqlState.invalidText, `it is not a valid ${what}`);
+
+const timestamp =
+  (zone: string) =>
+  (fields: Fields): string => {
+    const micros = fields.int64();
+    if (micros === int64Max) return 'infinity';
+    return micros < -int64Max ? '-infinity' : timestampText(micros + epochMicros, zone);
+  };
+
+function numeric(fields: Fields): string {
+  const [count, weight, sign, scale] = [fields.uint16(), fields.int16(), fields.uint16(), fields.uint16()];
+  if (sign >= 0xc000) return { 0xd000: 'Infinity', 0xf000: '-Infinity' }[sign] ?? 'NaN';
+  if (Math.max(4 * count, 4 * Math.abs(weight), scale) > numericDigitsMax) {
+    throw new PostgresError(SqlState.dataException, `it has more than ${numericDigitsMax} digits`);
+  }
+  const digits = Array.from({ length: count }, () => fields.uint16());
+  if (digits.some((digit) => digit > 9999)) throw protocolViolation('a digit is above 9999');
+  const groups = (from: number, length: number): string =>
+    Array.from({ length }, (_, index) => String(digits[from + index] ?? 0).padStart(4, '0')).join('');
+  const whole = groups(0, weight + 1).replace(/^0+/, '') || '0';
+  const fraction = groups(weight + 1, Math.ceil(scale / 4)).slice(0, scale);
+  return `${sign === 0 ? '' : '-'}${whole}${scale === 0 ? '' : '.'}${fraction}`;
+}
+
+/** Each gives the text form. That of other types is the same as the binary one. */
+const binaryReaders: Partial<Record<ScalarName, (fields: Fields) => string>> = {
+  bool: (fields) => String(fields.bytes(1)[0] !== 0),
+  bytea: (fields) => `\\x${fields.rest().toString('hex')}`,
+  int2: (fields) => String(fields.int16()),
+  int4: (fields) => String(fields.int32()),
+  int8: (fields) => String(fields.int64()),
+  oid: (fields) => String(fields.int32() >>> 0),
+  float4: (fields) => String(fields.bytes(4).readFloatBE()),
+  float8: (fields) => String(fields.bytes(8).readDoubleBE()),
+  numeric,
+  uuid: (fields) => fields.bytes(16).toString('hex'),
+  // After the number of its version.
+  jsonb: (fields) => decodeText(fields.rest().subarray(1)),
+  date(fields) {
+    const days = fields.int32();
+    if (days === int32Max) return 'infinity';
+    return days < -int32Max ? '-infinity' : dateText(days + epochDays);
+  },
+  time: (fields) => timeText(fields.int64()),
+  timestamp: timestamp(''),
+  timestamptz: timestamp('+00'),
+  interval: (fields) => `${fields.int64()} microseconds ${fields.int32()} days ${fields.int32()} months`,
+};
+
+function binaryScalar(scalar: ScalarName, bytes: Buffer): string {
+  const read = binaryReaders[scalar];
+  return read === undefined ? decodeText(bytes) : Fields.whole(bytes, read);
+}
+
+const tooManyDimensions = (): PostgresError => notSupported('an array may have only one dimension');
+
+function binaryArray(scalar: ScalarName, bytes: Buffer): (string | null)[] {
+  return Fields.whole(bytes, (fields) => {
+    const dimensions = fields.int32();
+    // Whether it has nulls, and the type of its elements.
+    fields.bytes(8);
+    if (dimensions === 0) return [];
+    if (dimensions !== 1) throw tooManyDimensions();
+    const items = [];
+    // The lower bound follows the count.
+    for (let left = fields.bytes(8).readInt32BE(); left > 0; left--) {
+      const item = fields.value();
+      items.push(item && binaryScalar(scalar, item));
+    }
+    return items;
+  });
+}
+
+function textArray(text: string): (string | null)[] {
+  const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1]?.trim();
+  if (inner === undefined) throw invalidText('array');
+  if (inner.startsWith('{')) throw tooManyDimensions();
+  const element = /\s*(?:"((?:[^"\\]|\\.)*)"\s*|([^\s,"{}][^,"{}]*))(?:,(?!$)|$)/sy;
+  const items = [];
+  while (element.lastIndex < inner.length) {
+    const [match, quoted, bare = ''] = element.exec(inner) ?? [];
+    if (match === undefined) throw invalidText('array');
+    items.push(quoted?.replace(/\\(.)/gs, '$1') ?? (/^null\s*$/i.test(bare) ? null : bare.trim()));
+  }
+  return items;
+}
+
+/** The same value in the text that DuckDB reads. */
+function duckdbText(scalar: ScalarName, text: string): string {
+  switch (scalar) {
+    case 'bytea':
+      if (!text.startsWith('\\x') || text.length % 2 !== 0 || /[^\da-f]/i.test(text.slice(2))) throw invalidText('bytea in hex');
+      return text.slice(2).replace(/../g, '\\x$&');
+    case 'date':
+    case 'time':
+    case 'timestamp':
+    case 'timestamptz': {
+      // JDBC adds its zone to every date and time, and PostgreSQL ignores it where the type has none.
+      const [, date = '', rest = '', era] = /^(\d+-\d+-\d+)?(.*?)( BC)?$/s.exec(text) ?? [];
+      const time = scalar === 'timestamptz' ? rest : rest.replace(/ ?[+-]\d\d(:\d\d){0,2}$/, '');
+      return date + (era === undefined ? '' : ' (BC)') + time;
+    }
+    case 'interval':
+      return text.replace(/(^|\s)\+/g, '$1');
+    default:
+      return text;
+  }
+}
+
+/** A DECIMAL without a scale would round to three digits. */
+function numericTypeOf(texts: readonly (string | null)[]): string {
+  let [wholeMax, scale] = [1, 0];
+  for (const text of texts) {
+    const [, whole, fraction = ''] = /^[+-]?(\d*)(?:\.(\d*))?$/.exec(text ?? '') ?? [];
+    if (whole === undefined) return 'DOUBLE';
+    [wholeMax, scale] = [Math.max(wholeMax, whole.length), Math.max(scale, fraction.length)];
+  }
+  return wholeMax + scale > decimalDigitsMax ? 'DOUBLE' : `DECIMAL(${decimalDigitsMax},${scale})`;
+}
+
+function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter {
+  const known = typeOfOid(oid);
+  if (known === undefined) {
+    if (isBinary && bytes !== null && oid !== 0) throw notSupported(`the type ${oid} has no binary form here: send it as text`);
+    return { value: bytes && decodeText(bytes) };
+  }
+  const { scalar, isArray } = known;
+  const [readArray, readScalar] = isBinary
+    ? [(array: Buffer) => binaryArray(scalar, array), (value: Buffer) => binaryScalar(scalar, value)]
+    : [(array: Buffer) => textArray(decodeText(array)), decodeText];
+  const texts = bytes === null ? [] : isArray ? readArray(bytes) : [readScalar(bytes)];
+  const items = texts.map((text) => (text === null ? null : duckdbText(scalar, text)));
+  const type = scalar === 'numeric' ? numericTypeOf(items) : duckdbNameOf(scalar);
+  if (!isArray) return { value: items[0] ?? null, type };
+  const elements = items.map((item) => (item === null ? 'NULL' : `"${item.replace(/["\\]/g, '\\$&')}"`));
+  return { value: bytes && `[${elements.join(',')}]`, type: `${type}[]` };
+}
+
+/**
+ * @param oid of its type; 0 if the client leaves it to the statement
+ * @param position from 1
+ * @throws PostgresError
+ */
+export function decodeParameter(oid: number, bytes: Buffer | null, isBinary: boolean, position: number): Parameter {
+  try {
+    return decode(oid, bytes, isBinary);
+  } catch (error) {
+    if (!(error instanceof PostgresError)) throw error;
+    const state = error.state === SqlState.protocolViolation ? SqlState.invalidBinary : error.state;
+    throw new PostgresError(state, `cannot read parameter $${position}: ${error.message}`);
+  }
+}

@@ -1,0 +1,176 @@
+/** Encodes rows as PostgreSQL's DataRow messages. It runs in the child process. */
+import { pieceBytes } from '../common/row-encoder.js';
+import { dateText, epochDays, epochMicros, floorDivide, intervalText, numericBinary, timestampText, timeText } from './scalars.js';
+import { postgresType, typeOfDuckdb } from './types.js';
+import type { DuckDBBlobValue, DuckDBDataChunk, DuckDBDateValue, DuckDBIntervalValue, DuckDBListValue, DuckDBTimeValue, DuckDBValue } from '@duckdb/node-api';
+import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
+import type { ScalarName } from './types.js';
+
+type Value = NonNullable<DuckDBValue>;
+/** A string stands for its UTF-8. */
+type Encode = (value: Value) => string | Uint8Array;
+
+interface Codec {
+  readonly text: (value: Value) => string;
+  /** The same as the text unless given. */
+  readonly binary?: Encode;
+}
+
+const int32Max = 2 ** 31 - 1;
+const int64Max = 2n ** 63n - 1n;
+
+function fixed(length: number, write: (bytes: Buffer) => unknown): Buffer {
+  const bytes = Buffer.allocUnsafe(length);
+  write(bytes);
+  return bytes;
+}
+
+const int32 = (value: number): Buffer => fixed(4, (bytes) => bytes.writeInt32BE(value));
+const int64 = (value: bigint): Buffer => fixed(8, (bytes) => bytes.writeBigInt64BE(value));
+const blob = (value: Value): Uint8Array => (value as DuckDBBlobValue).bytes;
+const daysOf = (value: Value): number => (value as DuckDBDateValue).days;
+
+/** Undefined for a finite date or time. */
+function infinityOf(value: Value): 'infinity' | '-infinity' | undefined {
+  if ((value as { isFinite?: boolean }).isFinite !== false) return undefined;
+  return (Object.values(value)[0] as number | bigint) > 0 ? 'infinity' : '-infinity';
+}
+
+function microsOf(value: Value): bigint {
+  const { micros, nanos, millis, seconds = 0n } = value as Partial<Record<'micros' | 'nanos' | 'millis' | 'seconds', bigint>>;
+  if (nanos !== undefined) return floorDivide(nanos, 1000n);
+  return micros ?? (millis ?? seconds * 1000n) * 1000n;
+}
+
+const timestamp = (zone: string): Codec => ({
+  text: (value) => infinityOf(value) ?? timestampText(microsOf(value), zone),
+  binary(value) {
+    const infinity = infinityOf(value);
+    if (infinity !== undefined) return int64(infinity === 'infinity' ? int64Max : -int64Max - 1n);
+    const micros = microsOf(value) - epochMicros;
+    return int64(micros < -int64Max ? -int64Max : micros);
+  },
+});
+
+/** The shortest text that reads back as the same 32 bits. */
+function float4Text(value: number): string {
+  for (let digits = 1; digits < 10; digits++) {
+    const short = Number(value.toPrecision(digits));
+    if (Math.fround(short) === value) return String(short);
+  }
+  return String(value);
+}
+
+const codecs: Partial<Record<ScalarName, Codec>> = {
+  bool: { text: (value) => (value === true ? 't' : 'f'), binary: (value) => Uint8Array.of(Number(value)) },
+  bytea: { text: (value) => `\\x${Buffer.from(blob(value)).toString('hex')}`, binary: blob },
+  int2: { text: String, binary: (value) => int32(value as number).subarray(2) },
+  int4: { text: String, binary: (value) => int32(value as number) },
+  int8: { text: String, binary: (value) => int64(BigInt(value as number | bigint)) },
+  float4: {
+    text: (value) => float4Text(value as number),
+    binary: (value) => fixed(4, (bytes) => bytes.writeFloatBE(value as number)),
+  },
+  float8: { text: String, binary: (value) => fixed(8, (bytes) => bytes.writeDoubleBE(value as number)) },
+  numeric: { text: String, binary: (value) => numericBinary(String(value)) },
+  uuid: { text: String, binary: (value) => Buffer.from(String(value).replaceAll('-', ''), 'hex') },
+  date: {
+    text: (value) => infinityOf(value) ?? dateText(daysOf(value)),
+    binary(value) {
+      const infinity = infinityOf(value);
+      if (infinity !== undefined) return int32(infinity === 'infinity' ? int32Max : -int32Max - 1);
+      return int32(Math.max(-int32Max, daysOf(value) - epochDays));
+    },
+  },
+  time: {
+    text: (value) => timeText((value as DuckDBTimeValue).micros),
+    binary: (value) => int64((value as DuckDBTimeValue).micros),
+  },
+  timestamp: timestamp(''),
+  timestamptz: timestamp('+00'),
+  interval: {
+    text(value) {
+      const { months, days, micros } = value as DuckDBIntervalValue;
+      return intervalText(months, days, micros);
+    },
+    binary(value) {
+      const { months, days, micros } = value as DuckDBIntervalValue;
+      return Buffer.concat([int64(micros), int32(days), int32(months)]);
+    },
+  },
+};
+
+const itemsOf = (value: Value): readonly DuckDBValue[] => (value as DuckDBListValue).items;
+
+function arrayText(item: Codec): Encode {
+  const quoted = (text: string): string => (/^(null)?$|[\s{}",\\]/i.test(text) ? `"${text.replace(/["\\]/g, '\\$&')}"` : text);
+  return (value) => `{${itemsOf(value).map((each) => (each === null ? 'NULL' : quoted(item.text(each)))).join(',')}}`;
+}
+
+function arrayBinary(item: Codec, oid: number): Encode {
+  return (value) => {
+    const items = itemsOf(value);
+    const head = items.length === 0 ? [0, 0, oid] : [1, Number(items.includes(null)), oid, items.length, 1];
+    const values = items.flatMap((each) => {
+      const bytes = each === null ? undefined : Buffer.from((item.binary ?? item.text)(each));
+      return bytes === undefined ? [int32(-1)] : [int32(bytes.length), bytes];
+    });
+    return Buffer.concat([...head.map(int32), ...values]);
+  };
+}
+
+function encoderOf({ type }: ResultColumn, isBinary: boolean): Encode {
+  const { scalar, isArray } = typeOfDuckdb(type.toString());
+  const codec = scalar === 'json' ? { text: jsonOf(type) } : (codecs[scalar] ?? { text: String });
+  if (isArray) return isBinary ? arrayBinary(codec, postgresType(scalar).oid) : arrayText(codec);
+  return (isBinary ? codec.binary : undefined) ?? codec.text;
+}
+
+class Piece {
+  bytes = Buffer.allocUnsafeSlow(16 * 1024);
+  length = 0;
+
+  /** Makes room for so many bytes, and returns where they begin. */
+  extend(count: number): number {
+    const at = this.length;
+    this.length += count;
+    if (this.length > this.bytes.length) {
+      const larger = Buffer.allocUnsafeSlow(Math.max(this.length, 2 * this.bytes.length));
+      this.bytes.copy(larger, 0, 0, at);
+      this.bytes = larger;
+    }
+    return at;
+  }
+
+  field(value: string | Uint8Array | null): void {
+    const length = value === null ? -1 : Buffer.byteLength(value);
+    const at = this.extend(4 + Math.max(0, length));
+    this.bytes.writeInt32BE(length, at);
+    if (typeof value === 'string') this.bytes.write(value, at + 4);
+    else if (value !== null) this.bytes.set(value, at + 4);
+  }
+}
+
+/** @param binary no entry (all are text), one for all columns, or one for each */
+export function postgresEncoder(columns: readonly ResultColumn[], binary: readonly boolean[]): RowEncoder {
+  const encoders = columns.map((column, index) => encoderOf(column, binary[binary.length === 1 ? 0 : index] ?? false));
+  return {
+    *encode(chunk: DuckDBDataChunk) {
+      const fields = encoders.map((encode, index) => ({ encode, vector: chunk.getColumnVector(index) }));
+      let piece = new Piece();
+      for (let row = 0, { rowCount } = chunk; row < rowCount; row++) {
+        const at = piece.extend(7);
+        for (const { encode, vector } of fields) {
+          const value = vector.getItem(row);
+          piece.field(value === null ? null : encode(value));
+        }
+        piece.bytes.write('D', at);
+        piece.bytes.writeInt32BE(piece.length - at - 1, at + 1);
+        piece.bytes.writeUInt16BE(fields.length, at + 5);
+        if (piece.length < pieceBytes && row + 1 < rowCount) continue;
+        yield piece.bytes.subarray(0, piece.length);
+        piece = new Piece();
+      }
+    },
+  };
+}

@@ -1,0 +1,63 @@
+/** Text and binary forms of numbers and times, which results and parameters share. */
+
+/** PostgreSQL counts from 2000-01-01, and DuckDB from 1970-01-01. */
+export const epochDays = 10_957;
+const dayMicros = 86_400_000_000n;
+export const epochMicros = BigInt(epochDays) * dayMicros;
+
+/** The calendar repeats every 400 years, which takes `Date` to the ends of DuckDB's range. */
+const cycleDays = 146_097;
+
+const twoDigits = (value: number): string => String(value).padStart(2, '0');
+
+/** @param days since 1970 @param time goes between the date and its era */
+export function dateText(days: number, time = ''): string {
+  const cycles = Math.floor(days / cycleDays);
+  const date = new Date((days - cycles * cycleDays) * 86_400_000);
+  const year = date.getUTCFullYear() + 400 * cycles;
+  const rest = `-${twoDigits(date.getUTCMonth() + 1)}-${twoDigits(date.getUTCDate())}${time}`;
+  return year > 0 ? String(year).padStart(4, '0') + rest : String(1 - year).padStart(4, '0') + rest + ' BC';
+}
+
+/** Of a time of day, or of a duration that is not negative. */
+export function timeText(micros: bigint): string {
+  const seconds = Number(micros / 1_000_000n);
+  const fraction = `.${String(micros % 1_000_000n).padStart(6, '0')}`.replace(/\.?0*$/, '');
+  const clock = [Math.floor(seconds / 3600), Math.floor(seconds / 60) % 60, seconds % 60];
+  return clock.map(twoDigits).join(':') + fraction;
+}
+
+export function floorDivide(value: bigint, by: bigint): bigint {
+  return value / by - (value % by < 0n ? 1n : 0n);
+}
+
+export function timestampText(micros: bigint, zone: string): string {
+  const days = floorDivide(micros, dayMicros);
+  return dateText(Number(days), ` ${timeText(micros - days * dayMicros)}${zone}`);
+}
+
+/** In the style `postgres`. */
+export function intervalText(months: number, days: number, micros: bigint): string {
+  const units = [
+    [Math.trunc(months / 12), 'year'],
+    [months % 12, 'mon'],
+    [days, 'day'],
+  ] as const;
+  const parts = units.flatMap(([count, unit]) => (count === 0 ? [] : [`${count} ${unit}${count === 1 ? '' : 's'}`]));
+  if (micros !== 0n || parts.length === 0) parts.push(micros < 0n ? `-${timeText(-micros)}` : timeText(micros));
+  return parts.map((part, index) => (parts[index - 1]?.startsWith('-') && !part.startsWith('-') ? `+${part}` : part)).join(' ');
+}
+
+/** From digits with an optional sign and point: their count, the weight of the first, sign, scale, and digits of base 10,000. */
+export function numericBinary(text: string): Buffer {
+  const [whole = '', fraction = ''] = text.replace('-', '').split('.');
+  const wholeGroups = Math.ceil(whole.length / 4);
+  const padded = whole.padStart(4 * wholeGroups, '0') + fraction.padEnd(4 * Math.ceil(fraction.length / 4), '0');
+  const all = (padded.match(/.{4}/g) ?? []).map(Number);
+  const first = all.findIndex((digit) => digit !== 0);
+  const digits = first < 0 ? [] : all.slice(first, all.findLastIndex((digit) => digit !== 0) + 1);
+  const head = [digits.length, first < 0 ? 0 : wholeGroups - 1 - first, text.startsWith('-') ? 0x4000 : 0, fraction.length];
+  const bytes = Buffer.allocUnsafe(2 * (head.length + digits.length));
+  for (const [index, value] of [...head, ...digits].entries()) bytes.writeInt16BE(value, 2 * index);
+  return bytes;
+}
