@@ -1,0 +1,100 @@
+/** The prepared statements and the portals of a session, within their limits. A cursor is a portal. */
+import { checkedName } from './commands.js';
+import { PostgresError, shown, SqlState } from './wire/sql-state.js';
+import type { Parameter } from '../../sql/common/sql.js';
+import type { Command } from './commands.js';
+import type { Rows } from './rows.js';
+import type { Field } from './wire/backend.js';
+import type { Formats } from './wire/frontend.js';
+
+export interface Prepared {
+  readonly command: Command;
+  /** Of the message that made it. */
+  readonly bytes: number;
+  /** For each parameter; 0 while its type is open. */
+  oids: readonly number[];
+  /** What Describe has answered. */
+  fields?: readonly Field[] | undefined;
+}
+
+export interface Portal {
+  readonly command: Command;
+  readonly bytes: number;
+  readonly parameters: readonly Parameter[];
+  readonly formats: Formats;
+  /** Of a query. */
+  readonly rows: Rows | undefined;
+  /** The columns that the client was last told of. */
+  fields?: readonly Field[] | undefined;
+}
+
+interface Kind {
+  readonly what: string;
+  readonly countMax: number;
+  readonly bytesMax: number;
+  readonly unknown: SqlState;
+  readonly duplicate: SqlState;
+}
+
+/** The one with the empty name is replaced without notice. */
+export class Named<Entry extends { readonly bytes: number; readonly rows?: Rows | undefined }> {
+  readonly #kind: Kind;
+  readonly #entries = new Map<string, Entry>();
+  #bytes = 0;
+
+  constructor(kind: Kind) {
+    this.#kind = kind;
+  }
+
+  get running(): number {
+    return [...this.#entries.values()].filter(({ rows }) => rows?.isRunning).length;
+  }
+
+  get(name: string): Entry {
+    const entry = this.#entries.get(name);
+    if (entry === undefined) throw new PostgresError(this.#kind.unknown, `there is no ${this.#kind.what} ${shown(name)}`);
+    return entry;
+  }
+
+  add(name: string, entry: Entry): void {
+    const { what, countMax, bytesMax, duplicate } = this.#kind;
+    if (name === '') this.delete(name);
+    if (this.#entries.has(checkedName(name))) throw new PostgresError(duplicate, `the ${what} ${shown(name)} exists already`);
+    // The client needs the unnamed one to make room.
+    if (name !== '' && (this.#entries.size >= countMax || this.#bytes + entry.bytes > bytesMax)) {
+      throw new PostgresError(SqlState.limitExceeded, `a session may have ${countMax} ${what}s, of ${bytesMax} bytes in all: close some`);
+    }
+    this.#entries.set(name, entry);
+    this.#bytes += entry.bytes;
+  }
+
+  delete(name: string): void {
+    const entry = this.#entries.get(name);
+    entry?.rows?.close();
+    this.#bytes -= entry?.bytes ?? 0;
+    this.#entries.delete(name);
+  }
+
+  clear(): void {
+    for (const name of this.#entries.keys()) this.delete(name);
+  }
+}
+
+/** More than the caches of drivers hold: JDBC's has 256 statements, of 5 MiB. */
+export const preparedStatements = (): Named<Prepared> =>
+  new Named({
+    what: 'prepared statement',
+    countMax: 1000,
+    bytesMax: 8 * 2 ** 20,
+    unknown: SqlState.unknownStatement,
+    duplicate: SqlState.duplicateStatement,
+  });
+
+export const portals = (): Named<Portal> =>
+  new Named({
+    what: 'portal',
+    countMax: 100,
+    bytesMax: 4 * 2 ** 20,
+    unknown: SqlState.unknownCursor,
+    duplicate: SqlState.duplicateCursor,
+  });

@@ -1,0 +1,106 @@
+/** The settings of a session that SET and SHOW know. None of them reaches DuckDB. */
+import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.js';
+
+interface Definition {
+  readonly initial: string;
+  /** Clients are told its value at the start, and whenever it changes. */
+  readonly isReported?: boolean;
+  /** Returns the value that it gets for the one that is asked for. Without this it cannot be set. */
+  readonly accept?: (value: string, name: string) => string;
+}
+
+/** Clients choose their queries on the catalog by it. */
+const serverVersion = 14;
+const valueLengthMax = 1000;
+const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 };
+
+const invalid = (name: string, value: string, advice: string): PostgresError =>
+  new PostgresError(SqlState.invalidParameterValue, `${name} cannot be ${shown(value)}: ${advice}`);
+
+/** It has one value, which these spellings stand for. */
+const only = (initial: string, spellings: RegExp): Definition => ({
+  initial,
+  accept(value, name) {
+    if (spellings.test(value)) return initial;
+    throw notSupported(`${name} cannot be ${shown(value)}: only ${initial} is supported`);
+  },
+});
+
+/** It is kept and shown, and changes nothing. */
+const kept = (initial: string): Definition => ({ initial, accept: (value) => value });
+const reported = (definition: Definition): Definition => ({ ...definition, isReported: true });
+/** Each statement sees what was stored when it began, and no more can be promised. */
+const isolation = only('read committed', /^read (un)?committed$/i);
+
+export function durationMsOf(value: string): number {
+  const [, count, unit = 'ms'] = /^(\d+) *(ms|s|min|h|d)?$/.exec(value) ?? [];
+  return Number(count) * (unitMs[unit] ?? 1);
+}
+
+const definitions: Readonly<Record<string, Definition>> = {
+  application_name: reported(kept('')),
+  client_encoding: reported(only('UTF8', /^(utf-?8|unicode|sql_ascii)$/i)),
+  DateStyle: reported(only('ISO, MDY', /^(iso|[mdy]{3})(, *(iso|[mdy]{3}))?$/i)),
+  integer_datetimes: reported({ initial: 'on' }),
+  IntervalStyle: reported(only('postgres', /^postgres$/i)),
+  is_superuser: reported({ initial: 'off' }),
+  server_encoding: reported({ initial: 'UTF8' }),
+  server_version: reported({ initial: `${serverVersion}.0` }),
+  standard_conforming_strings: reported(only('on', /^(on|true|yes|1)$/i)),
+  // Drivers set their machine's zone unasked, so it cannot be refused. Every time is sent with its offset.
+  TimeZone: reported({ initial: 'UTC', accept: () => 'UTC' }),
+  bytea_output: only('hex', /^hex$/i),
+  client_min_messages: kept('notice'),
+  default_transaction_isolation: isolation,
+  default_transaction_read_only: { initial: 'on', accept: () => 'on' },
+  extra_float_digits: kept('1'),
+  idle_in_transaction_session_timeout: kept('0'),
+  lock_timeout: kept('0'),
+  max_identifier_length: { initial: '255' },
+  max_index_keys: { initial: '32' },
+  search_path: only('public', /^("?(\$user|pg_catalog)"?, *)*"?public"?(, *"?(\$user|pg_catalog)"?)*$/),
+  server_version_num: { initial: `${serverVersion}0000` },
+  statement_timeout: {
+    initial: '0',
+    accept(value, name) {
+      if (durationMsOf(value) < 2 ** 31) return value;
+      throw invalid(name, value, 'write milliseconds, or a time such as 30s, below 24 days');
+    },
+  },
+  transaction_isolation: isolation,
+  transaction_read_only: { initial: 'on', accept: () => 'on' },
+};
+
+const byKey = new Map(Object.entries(definitions).map(([name, definition]) => [name.toLowerCase(), { name, ...definition }]));
+
+/** Values, by the names of the settings in lower case. */
+export type Settings = ReadonlyMap<string, string>;
+
+export const initialSettings: Settings = new Map([...byKey].map(([key, { initial }]) => [key, initial]));
+
+export const versionText = (logboomVersion: string): string => `PostgreSQL ${serverVersion}.0 (Logboom ${logboomVersion})`;
+
+function definitionOf(name: string): Definition & { readonly name: string } {
+  const found = byKey.get(name.toLowerCase());
+  if (found !== undefined) return found;
+  throw new PostgresError(SqlState.undefinedObject, `there is no setting ${shown(name)}: SHOW ALL lists them`);
+}
+
+/** The name as PostgreSQL spells it, and the value. */
+export function settingOf(settings: Settings, name: string): [string, string] {
+  return [definitionOf(name).name, settings.get(name.toLowerCase()) ?? ''];
+}
+
+export function withSetting(settings: Settings, name: string, value: string): Settings {
+  const { accept } = definitionOf(name);
+  if (accept === undefined) throw new PostgresError(SqlState.fixedSetting, `${name} cannot be changed`);
+  if (value.length > valueLengthMax) throw invalid(name, value, `it is longer than ${valueLengthMax} characters`);
+  return new Map(settings).set(name.toLowerCase(), accept(value, name));
+}
+
+/** What a client that knows `known` is to be told. */
+export function reportedChanges(known: Settings, settings: Settings): [string, string][] {
+  return [...settings]
+    .filter(([key, value]) => byKey.get(key)?.isReported === true && known.get(key) !== value)
+    .map(([key]) => settingOf(settings, key));
+}
