@@ -39,6 +39,7 @@ const collector = ['test/integration/third-party/otel-collector.test.ts'];
 /** Only in the soak, too: JVMs and three nodes for each client. */
 const kafka = ['test/integration/third-party/kafka-{failover,franz-go}.test.ts'];
 const engines = ['test/integration/third-party/kafka-engines.test.ts'];
+const jdbc = ['test/integration/third-party/postgres-jdbc.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
 /** The slowest tests of real clusters, for which the 30 minutes of CI have no room. */
@@ -95,10 +96,11 @@ export default defineConfig({
       project('long', long, [...steps, ...agent, ...(isSoak ? sameAsInCi : onlyInSoak)], bundled),
       project('steps', steps, [], bundled),
       project('agent', agent, [], bundled),
-      project('third-party', thirdParty, [...collector, ...kafka, ...engines, ...sameAsInCi], bundled),
+      project('third-party', thirdParty, [...collector, ...kafka, ...engines, ...jdbc, ...sameAsInCi], bundled),
       project('collector', collector, [], bundled),
       project('kafka', kafka, [], bundled),
       project('engines', engines, [], bundled),
+      project('jdbc', jdbc, [], bundled),
       project('upgrade', upgrade, [], { globalSetup: ['test/released/support/build-releases.ts'] }),
     ],
   },

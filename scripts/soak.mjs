@@ -108,6 +108,12 @@ const parts = {
     services: ['flink', 'pyspark', 'sparkkafka'],
     commands: [`${fullRounds} --project engines`],
   },
+  jdbc: {
+    about: "PostgreSQL's JDBC driver: queries, cursors and metadata",
+    lane: 'rest',
+    services: ['jdbc'],
+    commands: [`${fullRounds} --project jdbc`],
+  },
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',
     lane: 'rest',
@@ -151,7 +157,7 @@ const environment = {
   LOGBOOM_CI_MOUNT: 'required',
   LOGBOOM_CI_OTELCOL: 'required',
   ...Object.fromEntries(
-    [...parts.kafka.services, ...parts.engines.services].map((name) => [
+    [...parts.kafka.services, ...parts.engines.services, ...parts.jdbc.services].map((name) => [
       `LOGBOOM_CI_${name.toUpperCase()}`,
       'required',
     ]),

@@ -1,5 +1,5 @@
 /** Errors as PostgreSQL clients know them: by SQLSTATE (appendix A of PostgreSQL's manual). */
-import { errorRegistry, GrpcStatus, isLogboomError } from '../../../base/errors.js';
+import { GrpcStatus, isLogboomError } from '../../../base/errors.js';
 import type { LogboomError } from '../../../base/errors.js';
 
 export const SqlState = {
@@ -7,6 +7,7 @@ export const SqlState = {
   protocolViolation: '08P01',
   featureNotSupported: '0A000',
   dataException: '22000',
+  outOfRange: '22003',
   invalidEncoding: '22021',
   invalidParameterValue: '22023',
   invalidText: '22P02',
@@ -23,20 +24,18 @@ export const SqlState = {
   invalidQuery: '42000',
   insufficientPrivilege: '42501',
   syntaxError: '42601',
-  undefinedColumn: '42703',
   undefinedObject: '42704',
-  undefinedFunction: '42883',
   undefinedTable: '42P01',
   duplicateCursor: '42P03',
   duplicateStatement: '42P05',
   insufficientResources: '53000',
+  outOfMemory: '53200',
   tooManyConnections: '53300',
   limitExceeded: '54000',
   wrongState: '55000',
   fixedSetting: '55P02',
   queryCancelled: '57014',
   shuttingDown: '57P01',
-  cannotConnectNow: '57P03',
   systemError: '58000',
   internalError: 'XX000',
   dataCorrupted: 'XX001',
@@ -65,11 +64,23 @@ export const notSupported = (message: string): PostgresError =>
 export const shown = (text: string): string => JSON.stringify(text.slice(0, 100));
 
 const byReason: Partial<Record<LogboomError['reason'], SqlState>> = {
-  QUERY_NOT_SUPPORTED: SqlState.featureNotSupported,
+  SQL_NOT_ALLOWED: SqlState.readOnlyTransaction,
+  SQL_FAILED: SqlState.dataException,
+  SQL_UNAVAILABLE: SqlState.featureNotSupported,
   QUERY_LIMIT_EXCEEDED: SqlState.limitExceeded,
   REQUEST_TOO_LARGE: SqlState.limitExceeded,
   SHUTTING_DOWN: SqlState.shuttingDown,
 };
+
+/** DuckDB's class of the error, or the limit that was reached. */
+const byFact = new Map<unknown, SqlState>([
+  ['Parser', SqlState.syntaxError],
+  ['Catalog', SqlState.undefinedObject],
+  ['Conversion', SqlState.invalidText],
+  ['Out of Range', SqlState.outOfRange],
+  ['sql.timeoutMs', SqlState.queryCancelled],
+  ['sql.memoryBytes', SqlState.outOfMemory],
+]);
 
 const byStatus: Record<GrpcStatus, SqlState> = {
   [GrpcStatus.cancelled]: SqlState.queryCancelled,
@@ -93,6 +104,7 @@ const byStatus: Record<GrpcStatus, SqlState> = {
 export function asPostgresError(error: unknown): PostgresError | undefined {
   if (error instanceof PostgresError) return error;
   if (!isLogboomError(error)) return undefined;
-  const { reason, message } = error;
-  return new PostgresError(byReason[reason] ?? byStatus[errorRegistry[reason].status], message, reason);
+  const { reason, message, facts, status } = error;
+  const state = byFact.get(facts['class'] ?? facts['limit']) ?? byReason[reason] ?? byStatus[status];
+  return new PostgresError(state, message, reason);
 }

@@ -1,10 +1,11 @@
 /** Encodes rows as PostgreSQL's DataRow messages. It runs in the child process. */
 import { pieceBytes } from '../common/row-encoder.js';
-import { dateText, epochDays, epochMicros, floorDivide, intervalText, numericBinary, timestampText, timeText } from './scalars.js';
-import { postgresType, typeOfDuckdb } from './types.js';
+import { dateText, epochDays, epochMicros, floorDivide, intervalText, numericBinary, timestampText, timeText } from '../postgres/scalars.js';
+import { postgresType, typeOfDuckdb } from '../postgres/types.js';
+import { jsonOf } from './cells.js';
 import type { DuckDBBlobValue, DuckDBDataChunk, DuckDBDateValue, DuckDBIntervalValue, DuckDBListValue, DuckDBTimeValue, DuckDBValue } from '@duckdb/node-api';
 import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
-import type { ScalarName } from './types.js';
+import type { ScalarName } from '../postgres/types.js';
 
 type Value = NonNullable<DuckDBValue>;
 /** A string stands for its UTF-8. */
@@ -120,8 +121,8 @@ function arrayBinary(item: Codec, oid: number): Encode {
 }
 
 function encoderOf({ type }: ResultColumn, isBinary: boolean): Encode {
-  const { scalar, isArray } = typeOfDuckdb(type.toString());
-  const codec = scalar === 'json' ? { text: jsonOf(type) } : (codecs[scalar] ?? { text: String });
+  const { scalar, isArray } = typeOfDuckdb(type.alias ?? type.toString());
+  const codec: Codec = scalar === 'json' ? { text: (value) => jsonOf(value, type) } : (codecs[scalar] ?? { text: String });
   if (isArray) return isBinary ? arrayBinary(codec, postgresType(scalar).oid) : arrayText(codec);
   return (isBinary ? codec.binary : undefined) ?? codec.text;
 }

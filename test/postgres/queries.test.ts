@@ -1,0 +1,85 @@
+/** Queries through the PostgreSQL listener, message by message. */
+import { expect, test } from 'vitest';
+import { bind, describe, execute, int32, logIn, message, parse, PostgresClient, sync } from './support/client.js';
+import { startPostgresNode, tokens, webLines } from './support/postgres-node.js';
+
+const endless = 'SELECT count(*) FROM range(1000000000000000) WHERE range % 7 = 3';
+
+test('simple and extended queries give the same rows, and errors have their SQLSTATE', async () => {
+  const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
+  const rows = webLines.map((line, seq) => `row ${seq}|${line}`);
+  expect(await client.query('SELECT seq, line FROM web ORDER BY seq; SELECT current_user')).toEqual(
+    ['columns seq:20 line:25', ...rows, 'SELECT 3', 'columns current_user:25', 'row reader', 'SELECT 1', 'ready I'],
+  );
+  const sql = 'SELECT seq, line FROM web WHERE shard = $1 AND line <> $2 ORDER BY seq';
+  expect(await client.ask(parse('s', sql), describe('S', 's'), sync)).toEqual(['parsed', 'parameters 23 25', 'columns seq:20 line:25', 'ready I']);
+  expect(await client.ask(bind('', 's', [int32(0), 'GET /a 200'], [1, 0]), describe('P', ''), execute('', 1), sync)).toEqual(
+    ['bound', 'columns seq:20:binary line:25', 'row 0x0000000000000001|GET /b 404', 'suspended', 'ready I'],
+  );
+  expect(await client.ask(bind('', 's', [Buffer.of(1), null]), sync)).toEqual(['ERROR 22P03', 'ready I']);
+  for (const [statement, state] of [
+    ['SELEC 1', '42601'],
+    ['SELECT * FROM web2', '42P01'],
+    ['SELECT * FROM audit', '42501'],
+    ['SELECT nothing FROM web', '42000'],
+    ['SELECT line::int FROM web', '22P02'],
+    ['DELETE FROM web', '25006'],
+  ] as const) {
+    expect((await client.query(statement)).slice(-2), statement).toEqual([`ERROR ${state}`, 'ready I']);
+  }
+});
+
+test('portals and cursors give their rows in parts, and free their turn when they end', async () => {
+  const client = await logIn((await startPostgresNode(['--sql-concurrent=1'])).url, tokens.reader.token);
+  await client.rows('BEGIN');
+  await client.ask(parse('', 'SELECT range FROM range(5000)'), bind('p', ''), sync);
+  const first = await client.ask(execute('p', 3000), sync);
+  const rest = await client.ask(execute('p', 3000), execute('p'), sync);
+  expect([...first.splice(3000), ...rest.splice(2000)]).toEqual(['suspended', 'ready T', 'SELECT 2000', 'SELECT 0', 'ready T']);
+  expect([...first, ...rest]).toEqual(Array.from({ length: 5000 }, (_, index) => `row ${index}`));
+
+  const cursor = 'DECLARE c NO SCROLL CURSOR FOR SELECT range FROM range(1000000000000)';
+  expect(await client.rows(`${cursor}; FETCH c; MOVE 5000 IN c; FETCH FORWARD 2 FROM c`)).toEqual(['0', '5001', '5002']);
+  expect(await client.query('SELECT 1')).toEqual(['ERROR 54000', 'ready E']);
+  expect(await client.rows('ROLLBACK; SELECT 1')).toEqual(['1']);
+  expect(await client.ask(execute('c'), sync)).toEqual(['ERROR 34000', 'ready I']);
+});
+
+test('a statement ends by its key, by statement_timeout, and when its client leaves', async () => {
+  const { url, metrics } = await startPostgresNode(['--sql-concurrent=1']);
+  const [client, other] = [await logIn(url, tokens.reader.token), await logIn(url, tokens.reader.token)];
+  const cancel = (key: Buffer) => new PostgresClient(url).ask(message('', int32(80_877_102), key));
+  const running = () => expect.poll(metrics).toMatch(/^logboom_sql_running 1$/m);
+  let hasEnded = false;
+  const answers = client.query(endless).finally(() => (hasEnded = true));
+  await running();
+  expect(await cancel(Buffer.concat([client.key.subarray(0, 4), other.key.subarray(4)]))).toEqual(['end']);
+  await other.rows('SHOW ALL');
+  expect(hasEnded).toBe(false);
+  await cancel(client.key);
+  expect((await answers).slice(-2)).toEqual(['ERROR 57014', 'ready I']);
+
+  expect((await client.query(`SET statement_timeout = 20; ${endless}`)).slice(-2)).toEqual(['ERROR 57014', 'ready I']);
+  expect(client.text).toContain('statement_timeout');
+
+  await expect.poll(metrics).toMatch(/^logboom_sql_running 0$/m);
+  client.socket.write(message('Q', `RESET ALL; ${endless}`));
+  await running();
+  client.socket.destroy();
+  expect(await other.rows('SELECT 1')).toEqual(['1']);
+});
+
+test('the catalog has the topics that the caller may read now', async () => {
+  const { url, createTopic } = await startPostgresNode();
+  const [reader, ops] = [await logIn(url, tokens.reader.token), await logIn(url, tokens.ops.token)];
+  const tables = 'SELECT table_name FROM information_schema.tables ORDER BY 1';
+  expect(await ops.rows(tables)).toEqual(['audit', 'web', 'web-api', 'web_api']);
+  const oid = await ops.rows("SELECT oid FROM pg_class WHERE relname = 'web'");
+  await createTopic('web2');
+  expect(await reader.rows(tables)).toEqual(['web', 'web-api', 'web2', 'web_api']);
+  expect(await reader.rows("SELECT 'public.web'::regclass, to_regclass('audit')")).toEqual([`${oid.join()}|NULL`]);
+  const described = await reader.rows(`
+    WITH own AS (SELECT * FROM pg_catalog.pg_attribute WHERE attrelid = 'web'::regclass)
+    SELECT attname || ':' || atttypid FROM own ORDER BY attnum`);
+  expect((await reader.query('SELECT * FROM web LIMIT 0'))[0]).toBe(`columns ${described.join(' ')}`);
+});
