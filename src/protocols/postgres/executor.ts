@@ -93,7 +93,7 @@ export class Executor {
   }
 
   async #start(rows: Rows, signal: AbortSignal): Promise<readonly Field[]> {
-    if (!rows.isRunning) this.requireTurn();
+    if (rows.state === 'new') this.requireTurn();
     const fields = await rows.fields(signal);
     const { length } = rows.formats;
     if (length <= 1 || length === fields.length) return fields;

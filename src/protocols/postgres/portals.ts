@@ -47,7 +47,7 @@ export class Named<Entry extends { readonly bytes: number; readonly rows?: Rows 
   }
 
   get running(): number {
-    return [...this.#entries.values()].filter(({ rows }) => rows?.isRunning).length;
+    return [...this.#entries.values()].filter(({ rows }) => rows?.state === 'running').length;
   }
 
   get(name: string): Entry {

@@ -11,6 +11,8 @@ import type { Formats } from './wire/frontend.js';
 export const fieldsOf = ({ columns }: Pick<Description, 'columns'>): Field[] =>
   columns.map(({ name, type }) => ({ name, type: typeOfDuckdb(type) }));
 
+type State = 'new' | 'running' | 'over';
+
 export class Rows {
   readonly formats: Formats;
   readonly #ended = new AbortController();
@@ -18,16 +20,16 @@ export class Rows {
   #fields: readonly Field[] | undefined;
   /** Whole DataRow messages. */
   #unsent: Buffer = Buffer.alloc(0);
-  #state: 'new' | 'running' | 'over' = 'new';
+  #state: State = 'new';
 
   constructor(formats: Formats, start: (signal: AbortSignal) => AsyncGenerator<SqlEvent, void, void>) {
     this.formats = formats;
     this.#events = start(this.#ended.signal);
   }
 
-  /** Whether it has one of the turns of `sql.concurrent`, or waits for one. */
-  get isRunning(): boolean {
-    return this.#state === 'running';
+  /** While it is running it has one of the turns of `sql.concurrent`, or waits for one. */
+  get state(): State {
+    return this.#state;
   }
 
   /** Starts the query, if it has not started. */

@@ -35,8 +35,11 @@ const typeLabel = (oid = 'NULL'): string => `(${typeLabels})[(${oid})::INTEGER]`
 const typeOid = (name = 'NULL'): string => `(${typeOids})[(${name})::VARCHAR]`;
 const fromTables = (column: string, condition: string): string =>
   `(SELECT any_value(${column}) FROM (SELECT oid AS _oid, schema AS _schema, name AS _name FROM ${tablesRelation}) WHERE ${condition})`;
+/** Of a table that is given by its name or its OID. */
 const tableOid = (name = 'NULL'): string =>
-  fromTables('_oid', `list_contains([_schema || '.' || _name, if(_schema = 'public', _name, NULL)], replace(${name}, '"', ''))`);
+  fromTables('_oid', `list_contains([_oid::VARCHAR, _schema || '.' || _name, if(_schema = 'public', _name, NULL)], replace((${name})::VARCHAR, '"', ''))`);
+
+const isReading = (privilege = 'NULL'): string => `regexp_matches(${privilege}, 'select|usage|connect', 'i')`;
 
 const each = (names: string, expansion: Expansion): [string, Expansion][] =>
   names.split(' ').map((name) => [name, expansion]);
@@ -58,10 +61,8 @@ export const functions: ReadonlyMap<string, Expansion> = new Map<string, Expansi
   ...each('pg_type_is_visible pg_function_is_visible', () => 'true'),
   ...each('pg_is_in_recovery pg_relation_is_publishable', () => 'false'),
   // The catalog has only what the caller may read, and nobody may do more.
-  ...each(
-    'has_table_privilege has_column_privilege has_any_column_privilege has_schema_privilege has_database_privilege',
-    (args) => `regexp_matches(${args.at(-1) ?? 'NULL'}, 'select|usage|connect', 'i')`,
-  ),
+  ...each('has_table_privilege has_any_column_privilege', (args) => `${tableOid(args.at(-2))} IS NOT NULL AND ${isReading(args.at(-1))}`),
+  ...each('has_schema_privilege has_database_privilege', (args) => isReading(args.at(-1))),
   ...each('pg_table_size pg_relation_size pg_total_relation_size pg_database_size', () => 'NULL::BIGINT'),
   ['pg_size_pretty', ([bytes]) => `format_bytes(${bytes ?? 'NULL'})`],
   // There are no comments, defaults, indexes, constraints, views or functions to describe.

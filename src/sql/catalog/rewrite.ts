@@ -142,7 +142,10 @@ class Expander {
     const [before, after] = [this.#tokens[first - 1], this.#tokens[last + 1]];
     const isOutermost = this.#isInSelectList && this.#outer.length === 0 && this.#scope.depth === 0;
     const isColumn = isOutermost && isKey(before, 'select', ',') && (after === undefined || isKey(after, ',', 'from'));
-    this.#emit(first, functions.get(name)?.(args, this.#session) ?? '');
+    const expression = functions.get(name)?.(args, this.#session) ?? '';
+    // The statement must keep every parameter that the client sends.
+    const unused = args.filter((arg) => /\$\d/.test(arg) && !expression.includes(arg));
+    this.#emit(first, unused.reduce((inner, arg) => `if((${arg}) IS NULL, NULL, ${inner})`, expression));
     if (isColumn) this.#scope.pieces.push(` AS "${name}"`);
   }
 

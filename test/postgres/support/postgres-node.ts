@@ -1,7 +1,7 @@
 /** Nodes in this process, with the PostgreSQL listener and some records. */
 import { writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { RecordSet } from '../../../src/proto/generated/logboom/v1/records.js';
+import { RecordSet } from '../../../src/proto/generated/logboom/v1/streams.js';
 import { TestAuthority } from '../../support/certificates.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 import type { SecuredNode } from '../../support/secured-node.js';
