@@ -123,7 +123,12 @@ test.each([
   ['trim', 'delayMs', '10MIN', 10 * minuteMs],
   ['snapshots', 'automatic', 'No', false],
   ['snapshots', 'automatic', '0', false],
-  ['security', 'allowInsecureListen', 'yes', ['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack']],
+  [
+    'security',
+    'allowInsecureListen',
+    'yes',
+    ['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack'],
+  ],
   ['log', 'level', 'DEBUG', 'debug'],
   ['log', 'level', 'Warning', 'warn'],
 ])('%s.%s takes %s as a flag, as a variable and in a file', (section, name, text, expected) => {

@@ -37,17 +37,26 @@ const damaged = (whole: fc.Arbitrary<Buffer>) =>
 
 test('Bind is decoded as it was sent, and every shorter form of it is refused', () => {
   fc.assert(
-    fc.property(text, text, fc.array(fc.option(bytes), { maxLength: 5 }), fc.nat(), (portal, statement, values, cut) => {
-      const body = bind(portal, statement, values, [1, 0]).subarray(5);
-      expect(decodeRequest('B', body)).toMatchObject({ portal, statement, values, resultFormats: [true, false] });
-      expect(outcomeOf(() => decodeRequest('B', body.subarray(0, cut % body.length)))).toBe('08P01');
-    }),
+    fc.property(
+      text,
+      text,
+      fc.array(fc.option(bytes), { maxLength: 5 }),
+      fc.nat(),
+      (portal, statement, values, cut) => {
+        const body = bind(portal, statement, values, [1, 0]).subarray(5);
+        expect(decodeRequest('B', body)).toMatchObject({ portal, statement, values, resultFormats: [true, false] });
+        expect(outcomeOf(() => decodeRequest('B', body.subarray(0, cut % body.length)))).toBe('08P01');
+      },
+    ),
   );
 });
 
 test('damaged and random messages are decoded or refused, and never crash the decoder', () => {
   const samples = [bind('p', 's', ['1', null, int32(1)], [1]), parse('s', 'SELECT $1', [23]), execute('p', 5)];
-  const bodies = fc.constantFrom(...samples.map((sample) => sample.subarray(5)), startup({ options: '-c a=b' }).subarray(4));
+  const bodies = fc.constantFrom(
+    ...samples.map((sample) => sample.subarray(5)),
+    startup({ options: '-c a=b' }).subarray(4),
+  );
   fc.assert(
     fc.property(fc.constantFrom(...'QPBDCEpSHXd'), fc.oneof(bytes, damaged(bodies)), (type, body) => {
       expect(outcomeOf(() => decodeRequest(type, body))).toMatch(/^(ok|08P01|22021)$/);
@@ -59,7 +68,12 @@ test('damaged and random messages are decoded or refused, and never crash the de
 
 test('damaged and random parameters of every type are decoded or refused', () => {
   const array = Buffer.concat([...[1, 1, 23, 2, 1].map(int32), sized(int32(5)), sized(null)]);
-  const samples = fc.constantFrom(array, numericBinary('-12345.678'), Buffer.from('{1,"a\\"b",NULL}'), Buffer.alloc(8, 0x7f));
+  const samples = fc.constantFrom(
+    array,
+    numericBinary('-12345.678'),
+    Buffer.from('{1,"a\\"b",NULL}'),
+    Buffer.alloc(8, 0x7f),
+  );
   const oids = fc.constantFrom(0, 705, ...postgresTypes.map(({ oid }) => oid));
   fc.assert(
     fc.property(oids, fc.oneof(bytes, samples, damaged(samples)), fc.boolean(), (oid, value, isBinary) => {
@@ -85,16 +99,34 @@ test.each([
 test('numerics come back from their binary form, and times are those of Date', () => {
   const decimal = fc.stringMatching(/^-?[1-9]\d{0,18}(\.\d{1,18})?$|^0(\.\d{1,30})?$/);
   fc.assert(
-    fc.property(decimal, fc.date({ min: new Date('0001-01-01'), max: new Date('9999-12-31'), noInvalidDate: true }), (number, date) => {
-      expect(decodeParameter(1700, numericBinary(number), true, 1).value).toBe(number);
-      expect(timestampText(BigInt(date.getTime()) * 1000n, '')).toBe(date.toISOString().replace('T', ' ').replace(/\.?0{0,3}Z/, ''));
-    }),
+    fc.property(
+      decimal,
+      fc.date({ min: new Date('0001-01-01'), max: new Date('9999-12-31'), noInvalidDate: true }),
+      (number, date) => {
+        expect(decodeParameter(1700, numericBinary(number), true, 1).value).toBe(number);
+        expect(timestampText(BigInt(date.getTime()) * 1000n, '')).toBe(
+          date
+            .toISOString()
+            .replace('T', ' ')
+            .replace(/\.?0{0,3}Z/, ''),
+        );
+      },
+    ),
   );
 });
 
 test('a semicolon ends a statement only outside strings, names and comments', () => {
-  const statements = ["SELECT 'a'';' \"b;\" E'\\';' $x$;$$;$x$ a$1", 'SELECT /* ; /* ; */ ; */ 1 -- ;\n+ 2', "SELECT 'open; end"];
+  const statements = [
+    "SELECT 'a'';' \"b;\" E'\\';' $x$;$$;$x$ a$1",
+    'SELECT /* ; /* ; */ ; */ 1 -- ;\n+ 2',
+    "SELECT 'open; end",
+  ];
   expect(splitStatements(tokenize(statements.join(' ;; '))).map(textOf)).toEqual(statements);
+});
+
+test('a query of too many tokens is refused', () => {
+  expect(tokenize('1,'.repeat(10_000))).toHaveLength(20_000);
+  expect(() => tokenize('1,'.repeat(10_001))).toThrow('more than 20000 words and symbols');
 });
 
 test('a query that does not use the catalog stays as it is', () => {
@@ -103,8 +135,12 @@ test('a query that does not use the catalog stays as it is', () => {
 });
 
 test('any text is cut into tokens without loss, and is rewritten and parsed or refused', () => {
-  const words = 'select with set fetch declare to pg_catalog . pg_class format_type operator collate like ~ :: regclass ( ) , ; $1 $$ \' " /* */ E\' \\ 1';
-  const sql = fc.array(fc.oneof({ weight: 9, arbitrary: fc.constantFrom(' ', ' ', ...words.split(' ')) }, text), { maxLength: 40, size: 'max' });
+  const words =
+    "select with set fetch declare to pg_catalog . pg_class format_type operator collate like ~ :: regclass ( ) , ; $1 $$ ' \" /* */ E' \\ 1";
+  const sql = fc.array(fc.oneof({ weight: 9, arbitrary: fc.constantFrom(' ', ' ', ...words.split(' ')) }, text), {
+    maxLength: 40,
+    size: 'max',
+  });
   fc.assert(
     fc.property(sql, fc.constantFrom('', ' '), (parts, separator) => {
       const whole = `${parts.join(separator)}\nx`;

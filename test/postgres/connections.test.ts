@@ -5,7 +5,19 @@ import { loadConfiguration } from '../../src/config/index.js';
 import { TestAuthority } from '../support/certificates.js';
 import { rounds } from '../support/rounds.js';
 import { startTestNode } from '../support/test-node.js';
-import { bind, describe, execute, int32, logIn, message, parse, PostgresClient, sslRequest, startup, sync } from './support/client.js';
+import {
+  bind,
+  describe,
+  execute,
+  int32,
+  logIn,
+  message,
+  parse,
+  PostgresClient,
+  sslRequest,
+  startup,
+  sync,
+} from './support/client.js';
 import { startPostgresNode, tokens, withCertificate } from './support/postgres-node.js';
 
 async function startOpenNode(...flags: string[]) {
@@ -50,7 +62,10 @@ test('with a certificate a session needs TLS, and a client certificate if the no
   const { flags, authority, caFile } = await withCertificate();
   const { url, stop } = await startOpenNode(...flags, `--tls-client-ca-file=${caFile}`);
   const secured = (identity?: { certificate: string; key: string }) =>
-    new PostgresClient(url).startTls({ ca: authority.certificate, ...(identity && { cert: identity.certificate, key: identity.key }) });
+    new PostgresClient(url).startTls({
+      ca: authority.certificate,
+      ...(identity && { cert: identity.certificate, key: identity.key }),
+    });
   expect(await new PostgresClient(url).ask(startup())).toEqual(['FATAL 28000', 'end']);
   expect(await new PostgresClient(url).ask(sslRequest, startup())).toEqual(['FATAL 08P01', 'end']);
   expect(await (await secured()).ask(startup())).toEqual(['end']);
@@ -77,7 +92,9 @@ test('start-up settles the version and the settings, and refuses what it cannot 
   const answers = await client.ask(startup({ '_pq_.later': 'x', TimeZone: 'Asia/Tokyo', options }, 0x3_0002));
   expect(answers.slice(0, 2)).toEqual(['version 3.0 without _pq_.later', 'admitted']);
   expect(answers).toEqual(expect.arrayContaining(['TimeZone=UTC', 'application_name=my tool', 'server_version=14.0']));
-  expect(await client.rows('SET statement_timeout = 0; RESET statement_timeout; SHOW statement_timeout')).toEqual(['5s']);
+  expect(await client.rows('SET statement_timeout = 0; RESET statement_timeout; SHOW statement_timeout')).toEqual([
+    '5s',
+  ]);
   expect(await refusalOf(startup())).toEqual(['FATAL 53300', 'end']);
   expect(await client.ask(message('X'))).toEqual(['end']);
   expect(await new PostgresClient(url).ask(startup())).toContain('ready I');
@@ -86,7 +103,11 @@ test('start-up settles the version and the settings, and refuses what it cannot 
 test('settings follow transactions and savepoints, and a failed transaction takes only its end', async () => {
   const client = await logIn((await startOpenNode()).url);
   const name = async () => (await client.rows('SHOW application_name')).join();
-  expect(await client.query("SET application_name TO 'a;b' /* ; */;;")).toEqual(['SET', 'application_name=a;b', 'ready I']);
+  expect(await client.query("SET application_name TO 'a;b' /* ; */;;")).toEqual([
+    'SET',
+    'application_name=a;b',
+    'ready I',
+  ]);
   await client.rows("BEGIN READ ONLY; SET application_name = b; SAVEPOINT s; SET application_name = 'c'");
   expect(await client.query('SET nothing = 1; SHOW ALL')).toEqual(['ERROR 42704', 'ready E']);
   expect(await client.query('SELECT 1')).toEqual(['ERROR 25P02', 'ready E']);
@@ -121,7 +142,11 @@ test('settings follow transactions and savepoints, and a failed transaction take
 test('after an error the messages up to Sync are skipped; statements and messages have limits', async () => {
   const client = await logIn((await startOpenNode('--postgres-message-bytes=1KiB')).url);
   const show = [bind('', 's'), describe('P', ''), execute('')];
-  expect(await client.ask(parse('s', 'SHOW timezone'), parse('s', 'BEGIN'), ...show, sync)).toEqual(['parsed', 'ERROR 42P05', 'ready I']);
+  expect(await client.ask(parse('s', 'SHOW timezone'), parse('s', 'BEGIN'), ...show, sync)).toEqual([
+    'parsed',
+    'ERROR 42P05',
+    'ready I',
+  ]);
   expect(await client.ask(...show, sync)).toEqual(['bound', 'columns TimeZone:25', 'row UTC', 'SHOW', 'ready I']);
   expect(await client.ask(bind('', 's', ['1']), sync)).toEqual(['ERROR 08P01', 'ready I']);
   expect(await client.ask(parse('', 'BEGIN; COMMIT'), sync)).toEqual(['ERROR 42601', 'ready I']);
@@ -139,7 +164,17 @@ test('after an error the messages up to Sync are skipped; statements and message
 test('random and damaged messages meet no internal error, and leave no session behind', async () => {
   const { url, metrics } = await startOpenNode();
   const name = fc.constantFrom('', 'a', 'b');
-  const sql = fc.constantFrom('BEGIN', 'COMMIT', 'SAVEPOINT a', 'ROLLBACK TO a', 'SHOW ALL', 'FETCH a', 'CLOSE ALL', 'DISCARD ALL', '');
+  const sql = fc.constantFrom(
+    'BEGIN',
+    'COMMIT',
+    'SAVEPOINT a',
+    'ROLLBACK TO a',
+    'SHOW ALL',
+    'FETCH a',
+    'CLOSE ALL',
+    'DISCARD ALL',
+    '',
+  );
   const bytes = fc.uint8Array({ maxLength: 20 }).map((array) => Buffer.from(array));
   const whole = fc.oneof(
     fc.tuple(name, sql, fc.array(fc.constantFrom(23, 1007, 1700), { maxLength: 1 })).map((args) => parse(...args)),
@@ -152,11 +187,15 @@ test('random and damaged messages meet no internal error, and leave no session b
   // Not in the text of a statement, which would then be a query and start a process.
   const damaged = fc.tuple(fc.constantFrom(...'BDECSHF'), bytes).map((args) => message(...args));
   await fc.assert(
-    fc.asyncProperty(fc.array(fc.oneof({ weight: 8, arbitrary: whole }, damaged), { minLength: 20, maxLength: 40 }), async (messages) => {
-      const client = await logIn(url);
-      client.socket.write(Buffer.concat([...messages, message('X')]));
-      for (let answer = ''; answer !== 'end'; answer = await client.next()) expect(answer).not.toMatch(/XX000|^unknown/);
-    }),
+    fc.asyncProperty(
+      fc.array(fc.oneof({ weight: 8, arbitrary: whole }, damaged), { minLength: 20, maxLength: 40 }),
+      async (messages) => {
+        const client = await logIn(url);
+        client.socket.write(Buffer.concat([...messages, message('X')]));
+        for (let answer = ''; answer !== 'end'; answer = await client.next())
+          expect(answer).not.toMatch(/XX000|^unknown/);
+      },
+    ),
     { numRuns: rounds(40, 2000) },
   );
   expect(await metrics()).toMatch(/^logboom_postgres_sessions 0$/m);

@@ -8,14 +8,25 @@ const endless = 'SELECT count(*) FROM range(1000000000000000) WHERE range % 7 = 
 test('simple and extended queries give the same rows, and errors have their SQLSTATE', async () => {
   const client = await logIn((await startPostgresNode()).url, tokens.reader.token);
   const rows = webLines.map((line, seq) => `row ${seq}|${line}`);
-  expect(await client.query('SELECT seq, line FROM web ORDER BY seq; SELECT current_user')).toEqual(
-    ['columns seq:20 line:25', ...rows, 'SELECT 3', 'columns current_user:25', 'row reader', 'SELECT 1', 'ready I'],
-  );
+  expect(await client.query('SELECT seq, line FROM web ORDER BY seq; SELECT current_user')).toEqual([
+    'columns seq:20 line:25',
+    ...rows,
+    'SELECT 3',
+    'columns current_user:25',
+    'row reader',
+    'SELECT 1',
+    'ready I',
+  ]);
   const sql = 'SELECT seq, line FROM web WHERE shard = $1 AND line <> $2 ORDER BY seq';
-  expect(await client.ask(parse('s', sql), describe('S', 's'), sync)).toEqual(['parsed', 'parameters 23 25', 'columns seq:20 line:25', 'ready I']);
-  expect(await client.ask(bind('', 's', [int32(0), 'GET /a 200'], [1, 0]), describe('P', ''), execute('', 1), sync)).toEqual(
-    ['bound', 'columns seq:20:binary line:25', 'row 0x0000000000000001|GET /b 404', 'suspended', 'ready I'],
-  );
+  expect(await client.ask(parse('s', sql), describe('S', 's'), sync)).toEqual([
+    'parsed',
+    'parameters 23 25',
+    'columns seq:20 line:25',
+    'ready I',
+  ]);
+  expect(
+    await client.ask(bind('', 's', [int32(0), 'GET /a 200'], [1, 0]), describe('P', ''), execute('', 1), sync),
+  ).toEqual(['bound', 'columns seq:20:binary line:25', 'row 0x0000000000000001|GET /b 404', 'suspended', 'ready I']);
   expect(await client.ask(bind('', 's', [Buffer.of(1), null]), sync)).toEqual(['ERROR 22P03', 'ready I']);
   for (const [statement, state] of [
     ['SELEC 1', '42601'],
@@ -35,11 +46,21 @@ test('portals and cursors give their rows in parts, and free their turn when the
   await client.ask(parse('', 'SELECT range FROM range(5000)'), bind('p', ''), sync);
   const first = await client.ask(execute('p', 3000), sync);
   const rest = await client.ask(execute('p', 3000), execute('p'), sync);
-  expect([...first.splice(3000), ...rest.splice(2000)]).toEqual(['suspended', 'ready T', 'SELECT 2000', 'SELECT 0', 'ready T']);
+  expect([...first.splice(3000), ...rest.splice(2000)]).toEqual([
+    'suspended',
+    'ready T',
+    'SELECT 2000',
+    'SELECT 0',
+    'ready T',
+  ]);
   expect([...first, ...rest]).toEqual(Array.from({ length: 5000 }, (_, index) => `row ${index}`));
 
   const cursor = 'DECLARE c NO SCROLL CURSOR FOR SELECT range FROM range(1000000000000)';
-  expect(await client.rows(`${cursor}; FETCH c; MOVE 5000 IN c; FETCH FORWARD 2 FROM c`)).toEqual(['0', '5001', '5002']);
+  expect(await client.rows(`${cursor}; FETCH c; MOVE 5000 IN c; FETCH FORWARD 2 FROM c`)).toEqual([
+    '0',
+    '5001',
+    '5002',
+  ]);
   expect(await client.query('SELECT 1')).toEqual(['ERROR 54000', 'ready E']);
   expect(await client.rows('ROLLBACK; SELECT 1')).toEqual(['1']);
   expect(await client.ask(execute('c'), sync)).toEqual(['ERROR 34000', 'ready I']);
@@ -78,8 +99,11 @@ test('the catalog has the topics that the caller may read now', async () => {
   await createTopic('web2');
   expect(await reader.rows(tables)).toEqual(['web', 'web-api', 'web2', 'web_api']);
   expect(await reader.rows("SELECT 'public.web'::regclass, to_regclass('audit')")).toEqual([`${oid.join()}|NULL`]);
-  const privileges = "SELECT has_table_privilege($1, 'select'), has_table_privilege('audit', 'select'), pg_get_userbyid($2)";
-  expect(await reader.ask(parse('', privileges), bind('', '', ['web', '10']), execute(''), sync)).toContain('row t|f|logboom');
+  const privileges =
+    "SELECT has_table_privilege($1, 'select'), has_table_privilege('audit', 'select'), pg_get_userbyid($2)";
+  expect(await reader.ask(parse('', privileges), bind('', '', ['web', '10']), execute(''), sync)).toContain(
+    'row t|f|logboom',
+  );
   const described = await reader.rows(`
     WITH own AS (SELECT * FROM pg_catalog.pg_attribute WHERE attrelid = 'web'::regclass)
     SELECT attname || ':' || atttypid FROM own ORDER BY attnum`);

@@ -90,7 +90,9 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
     if (!signal.aborted) throw error;
   });
   if (nodes === undefined) return context.note('stopped while starting');
-  const hasUsualListeners = !settings.some((flag) => /^--(api|kafka|postgres|syslog|lumberjack|tls|security)-/.test(flag));
+  const hasUsualListeners = !settings.some((flag) =>
+    /^--(api|kafka|postgres|syslog|lumberjack|tls|security)-/.test(flag),
+  );
   await context.output.write(
     readyText(context, nodes, file.directory, performance.now() - startedMs, hasUsualListeners),
   );

@@ -38,7 +38,9 @@ class Parser {
 
   /** Takes the first of these phrases that comes next. */
   take<Phrase extends string>(...phrases: readonly Phrase[]): Phrase | undefined {
-    const found = phrases.find((phrase) => phrase.split(' ').every((key, index) => isKey(this.#tokens[this.#at + index], key)));
+    const found = phrases.find((phrase) =>
+      phrase.split(' ').every((key, index) => isKey(this.#tokens[this.#at + index], key)),
+    );
     this.#at += found?.split(' ').length ?? 0;
     return found;
   }
@@ -91,7 +93,9 @@ function set(parser: Parser): Command {
   }
   const isLocal = parser.take('local', 'session') === 'local';
   const phrase = parser.take('time zone', 'names', 'schema');
-  const name = phrase ? { 'time zone': 'timezone', names: 'client_encoding', schema: 'search_path' }[phrase] : settingName(parser);
+  const name = phrase
+    ? { 'time zone': 'timezone', names: 'client_encoding', schema: 'search_path' }[phrase]
+    : settingName(parser);
   if (phrase === undefined && !parser.take('to', '=')) parser.fail();
   if (parser.take('default')) return { type: 'set', name, value: undefined, isLocal };
   const tokens = [parser.token(), ...parser.rest()];
@@ -108,7 +112,8 @@ function declare(parser: Parser): Command {
   const name = parser.name();
   const isBinary = parser.take('binary') !== undefined;
   parser.take('asensitive', 'insensitive');
-  if (parser.take('scroll', 'no scroll') === 'scroll') throw notSupported('a cursor can only move forward: leave out SCROLL');
+  if (parser.take('scroll', 'no scroll') === 'scroll')
+    throw notSupported('a cursor can only move forward: leave out SCROLL');
   if (parser.take('cursor with hold')) throw notSupported('a cursor ends with its transaction: leave out WITH HOLD');
   if (!parser.take('cursor for', 'cursor without hold for')) parser.fail();
   return { type: 'declare', name, sql: textOf(parser.rest()), isBinary };
@@ -118,7 +123,8 @@ function fetch(parser: Parser, type: 'fetch' | 'move'): Command {
   const backward = parser.take('prior', 'first', 'last', 'absolute', 'relative', 'backward', '-', 'forward -');
   parser.take('next', 'forward');
   const count = parser.next?.kind === 'number' ? Math.floor(Number(parser.token().text)) : 1;
-  if (backward !== undefined || count === 0) throw notSupported('a cursor can only move forward: use NEXT, FORWARD, ALL or a count');
+  if (backward !== undefined || count === 0)
+    throw notSupported('a cursor can only move forward: use NEXT, FORWARD, ALL or a count');
   const rows = parser.take('all') ? Infinity : count;
   parser.take('from', 'in');
   return { type, name: parser.name(), rows };

@@ -25,7 +25,8 @@ export interface ExecutorParts {
 
 type SessionCommand = Command & { readonly type: Exclude<Command['type'], 'empty' | 'query' | 'fetch' | 'move'> };
 
-const textFields = (...names: readonly string[]): Field[] => names.map((name) => ({ name, type: postgresType('text') }));
+const textFields = (...names: readonly string[]): Field[] =>
+  names.map((name) => ({ name, type: postgresType('text') }));
 const oidsOf = (fields: readonly Field[]): string => fields.map(({ type }) => type.oid).join();
 
 export class Executor {
@@ -60,7 +61,10 @@ export class Executor {
   }
 
   /** Undefined without a result. It starts a query, so that its columns cost no second run. */
-  async describe({ command, rows }: Pick<Portal, 'command' | 'rows'>, signal: AbortSignal): Promise<readonly Field[] | undefined> {
+  async describe(
+    { command, rows }: Pick<Portal, 'command' | 'rows'>,
+    signal: AbortSignal,
+  ): Promise<readonly Field[] | undefined> {
     this.admit(command);
     if (rows !== undefined) return this.#start(rows, signal);
     if (command.type === 'fetch') return this.#start(this.#cursor(command.name), signal);
@@ -146,7 +150,8 @@ export class Executor {
         return 'ROLLBACK';
       case 'deallocate':
       case 'close': {
-        const [named, tag] = command.type === 'close' ? [this.portals, 'CLOSE CURSOR'] : [this.statements, 'DEALLOCATE'];
+        const [named, tag] =
+          command.type === 'close' ? [this.portals, 'CLOSE CURSOR'] : [this.statements, 'DEALLOCATE'];
         if (command.name === undefined) {
           named.clear();
           return `${tag} ALL`;
@@ -156,13 +161,20 @@ export class Executor {
         return tag;
       }
       case 'discard':
-        if (transaction.status !== 'I') throw new PostgresError(SqlState.activeTransaction, 'DISCARD ALL cannot be in a transaction');
+        if (transaction.status !== 'I')
+          throw new PostgresError(SqlState.activeTransaction, 'DISCARD ALL cannot be in a transaction');
         transaction.resetAll();
         this.statements.clear();
         return 'DISCARD ALL';
       case 'declare': {
         transaction.require('DECLARE');
-        const cursor = this.bind(command.name, { type: 'query', sql: command.sql }, parameters, [command.isBinary], bytes);
+        const cursor = this.bind(
+          command.name,
+          { type: 'query', sql: command.sql },
+          parameters,
+          [command.isBinary],
+          bytes,
+        );
         await this.describe(cursor, signal);
         return 'DECLARE CURSOR';
       }
@@ -176,6 +188,8 @@ export class Executor {
     const { transaction, channel } = this.#parts;
     transaction.set(name, value ?? settingOf(transaction.defaults, name)[1], isLocal);
     if (name.toLowerCase() !== 'timezone' || /^((etc\/)?(utc|gmt)|local)$/i.test(value ?? 'UTC')) return;
-    channel.send(report('WARNING', new PostgresError(SqlState.warning, 'the time zone stays UTC: convert with AT TIME ZONE')));
+    channel.send(
+      report('WARNING', new PostgresError(SqlState.warning, 'the time zone stays UTC: convert with AT TIME ZONE')),
+    );
   }
 }

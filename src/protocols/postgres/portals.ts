@@ -52,17 +52,22 @@ export class Named<Entry extends { readonly bytes: number; readonly rows?: Rows 
 
   get(name: string): Entry {
     const entry = this.#entries.get(name);
-    if (entry === undefined) throw new PostgresError(this.#kind.unknown, `there is no ${this.#kind.what} ${shown(name)}`);
+    if (entry === undefined)
+      throw new PostgresError(this.#kind.unknown, `there is no ${this.#kind.what} ${shown(name)}`);
     return entry;
   }
 
   add(name: string, entry: Entry): void {
     const { what, countMax, bytesMax, duplicate } = this.#kind;
     if (name === '') this.delete(name);
-    if (this.#entries.has(checkedName(name))) throw new PostgresError(duplicate, `the ${what} ${shown(name)} exists already`);
+    if (this.#entries.has(checkedName(name)))
+      throw new PostgresError(duplicate, `the ${what} ${shown(name)} exists already`);
     // The client needs the unnamed one to make room.
     if (name !== '' && (this.#entries.size >= countMax || this.#bytes + entry.bytes > bytesMax)) {
-      throw new PostgresError(SqlState.limitExceeded, `a session may have ${countMax} ${what}s, of ${bytesMax} bytes in all: close some`);
+      throw new PostgresError(
+        SqlState.limitExceeded,
+        `a session may have ${countMax} ${what}s, of ${bytesMax} bytes in all: close some`,
+      );
     }
     this.#entries.set(name, entry);
     this.#bytes += entry.bytes;

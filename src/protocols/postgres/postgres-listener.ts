@@ -92,7 +92,7 @@ export class PostgresListener implements Listener {
 
   /** Undefined if nothing is left to do on this channel. */
   async #greet(channel: Channel, isSecure: boolean): Promise<Startup | undefined> {
-    for (const offers = new Set(isSecure ? [] : ['ssl', 'gss']); ; ) {
+    for (const offers = new Set(isSecure ? [] : ['ssl', 'gss']); ;) {
       const body = await channel.greeting();
       if (body === undefined) return undefined;
       const greeting = decodeGreeting(body);
@@ -104,10 +104,14 @@ export class PostgresListener implements Listener {
       }
       if (greeting.type === 'startup') {
         if (isSecure || this.#tls === undefined) return greeting;
-        throw new PostgresError(SqlState.invalidAuthorization, 'this node requires TLS: connect with sslmode=verify-full');
+        throw new PostgresError(
+          SqlState.invalidAuthorization,
+          'this node requires TLS: connect with sslmode=verify-full',
+        );
       }
       if (!offers.delete(greeting.type)) throw protocolViolation('the client has asked for encryption twice');
-      if (channel.hasUnread) throw protocolViolation('the client has sent more before its request for encryption was answered');
+      if (channel.hasUnread)
+        throw protocolViolation('the client has sent more before its request for encryption was answered');
       if (greeting.type === 'ssl' && this.#tls !== undefined) {
         await this.#serveSecurely(channel.connection, this.#tls);
         return undefined;
@@ -125,7 +129,9 @@ export class PostgresListener implements Listener {
     if (socket === undefined) return;
     const closed = new Promise((resolve) => socket.once('close', resolve));
     const connection = new Connection(socket, environment.clock, configuration.ingest.receiveTimeoutMs);
-    await this.#serve(connection, true).catch((error: unknown) => sink.refused('postgres', withPeer(error, plain.peer)));
+    await this.#serve(connection, true).catch((error: unknown) =>
+      sink.refused('postgres', withPeer(error, plain.peer)),
+    );
     if (socket.destroyed) return;
     connection.close();
     await closed;
@@ -164,7 +170,10 @@ export class PostgresListener implements Listener {
   #freeId(): number {
     const { connections } = this.#parts.configuration.postgres;
     if (this.#sessions.size >= connections) {
-      throw new PostgresError(SqlState.tooManyConnections, `the node has as many sessions as postgres.connections (${connections}) allows`);
+      throw new PostgresError(
+        SqlState.tooManyConnections,
+        `the node has as many sessions as postgres.connections (${connections}) allows`,
+      );
     }
     for (;;) {
       const id = randomInt(1, keyMax);

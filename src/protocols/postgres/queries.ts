@@ -33,7 +33,12 @@ export class Queries {
     return new Rows(formats, (signal) => this.#execute(text, parameters, formats, signal));
   }
 
-  async *#execute(text: string, parameters: readonly Parameter[], binary: Formats, signal: AbortSignal): AsyncGenerator<SqlEvent, void, void> {
+  async *#execute(
+    text: string,
+    parameters: readonly Parameter[],
+    binary: Formats,
+    signal: AbortSignal,
+  ): AsyncGenerator<SqlEvent, void, void> {
     const context = { authorization: this.#authorization, signal };
     const statement = await this.#statement(text, parameters, context);
     yield* this.#sql.execute({ ...statement, encoding: { kind: 'postgres', binary } }, context);

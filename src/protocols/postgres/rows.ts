@@ -72,7 +72,9 @@ export class Rows {
     if (event?.type === 'rows') this.#unsent = event.bytes;
     if (event?.type !== 'done') return;
     for (const { message, reason } of event.gaps) {
-      channel.send(report('WARNING', new PostgresError(SqlState.warning, `the result is incomplete: ${message}`, reason)));
+      channel.send(
+        report('WARNING', new PostgresError(SqlState.warning, `the result is incomplete: ${message}`, reason)),
+      );
     }
   }
 

@@ -49,7 +49,12 @@ export class Session {
     const { channel, id, user, configuration } = parts;
     const transaction = new Transaction(parts.settings);
     const version = versionText(parts.version);
-    const queries = new Queries(parts.sql, parts.authorization, () => ({ id, user, version, settings: transaction.settings }));
+    const queries = new Queries(parts.sql, parts.authorization, () => ({
+      id,
+      user,
+      version,
+      settings: transaction.settings,
+    }));
     this.#parts = parts;
     this.#transaction = transaction;
     this.#queries = queries;
@@ -62,11 +67,12 @@ export class Session {
     try {
       await this.#ready();
       // After an error in an extended query, the client's messages up to its Sync no longer apply.
-      for (let isSkipping = false; ; ) {
+      for (let isSkipping = false; ;) {
         const frame = await channel.frame(configuration.postgres.messageBytes);
         ended.throwIfAborted();
         if (frame === undefined || frame.type === 'X') return;
-        if (!'QPBDECSH'.includes(frame.type)) throw protocolViolation(`messages of type ${JSON.stringify(frame.type)} are not supported`);
+        if (!'QPBDECSH'.includes(frame.type))
+          throw protocolViolation(`messages of type ${JSON.stringify(frame.type)} are not supported`);
         if (frame.type === 'S') isSkipping = false;
         if (!isSkipping) {
           const isLast = frame.type === 'Q' || frame.type === 'S';
@@ -97,8 +103,10 @@ export class Session {
     } catch (error) {
       ended.throwIfAborted();
       const known = asPostgresError(error);
-      if (known === undefined) environment.logger.error('a PostgreSQL request failed', { cause: (error as Error).stack });
-      const failure = known ?? new PostgresError(SqlState.internalError, "internal error: the node's log has the details");
+      if (known === undefined)
+        environment.logger.error('a PostgreSQL request failed', { cause: (error as Error).stack });
+      const failure =
+        known ?? new PostgresError(SqlState.internalError, "internal error: the node's log has the details");
       this.#transaction.fail();
       metrics.failed(failure.state);
       channel.send(backend.report('ERROR', failure));
@@ -129,7 +137,9 @@ export class Session {
           channel.send(backend.parameterDescription(oids), backend.rowDescription(statement.fields, []));
         });
       case 'execute':
-        return this.#cancellable((signal) => this.#execute(portals.get(request.portal), request.rowsMax || Infinity, signal));
+        return this.#cancellable((signal) =>
+          this.#execute(portals.get(request.portal), request.rowsMax || Infinity, signal),
+        );
       case 'close':
         (request.isPortal ? portals : statements).delete(request.name);
         return channel.send(backend.closeComplete);
@@ -165,7 +175,8 @@ export class Session {
     const command = parseCommand(tokens);
     this.#executor.admit(command);
     const length = Math.max(declared.length, parameterCountOf(tokens));
-    if (length > parametersMax) throw new PostgresError(SqlState.limitExceeded, `a statement may have ${parametersMax} parameters`);
+    if (length > parametersMax)
+      throw new PostgresError(SqlState.limitExceeded, `a statement may have ${parametersMax} parameters`);
     return { command, bytes: bytes + 8 * length, oids: Array.from({ length }, (_, index) => declared[index] ?? 0) };
   }
 
@@ -183,13 +194,19 @@ export class Session {
     if (command.type === 'query') statement.fields = fieldsOf(description);
   }
 
-  async #bind({ portal, statement: name, parameterFormats, values, resultFormats }: Bind, bytes: number): Promise<void> {
+  async #bind(
+    { portal, statement: name, parameterFormats, values, resultFormats }: Bind,
+    bytes: number,
+  ): Promise<void> {
     const statement = this.#executor.statements.get(name);
     const count = statement.oids.length;
     if (values.length !== count || (parameterFormats.length > 1 && parameterFormats.length !== count)) {
-      throw protocolViolation(`the statement has ${count} parameters, and ${values.length} values in ${parameterFormats.length} formats were given`);
+      throw protocolViolation(
+        `the statement has ${count} parameters, and ${values.length} values in ${parameterFormats.length} formats were given`,
+      );
     }
-    const isUnreadable = (oid: number, index: number): boolean => oid === 0 && values[index] !== null && isBinaryAt(parameterFormats, index);
+    const isUnreadable = (oid: number, index: number): boolean =>
+      oid === 0 && values[index] !== null && isBinaryAt(parameterFormats, index);
     if (statement.fields === undefined && statement.oids.some(isUnreadable)) {
       await this.#cancellable((signal) => this.#settleTypes(statement, signal));
     }
@@ -215,7 +232,12 @@ export class Session {
     const unlink = linkAbort(running, this.#parts.ended);
     const timeoutMs = durationMsOf(this.#transaction.settings.get('statement_timeout') ?? '0');
     const onTimeout = (): void =>
-      running.abort(new PostgresError(SqlState.queryCancelled, `the statement took longer than statement_timeout (${timeoutMs} ms)`));
+      running.abort(
+        new PostgresError(
+          SqlState.queryCancelled,
+          `the statement took longer than statement_timeout (${timeoutMs} ms)`,
+        ),
+      );
     const timer = timeoutMs > 0 ? this.#parts.environment.clock.setTimer(timeoutMs, onTimeout) : undefined;
     this.#running = running;
     try {
@@ -236,14 +258,18 @@ export class Session {
     const { channel } = this.#parts;
     const { status, settings } = this.#transaction;
     if (status === 'I') this.#executor.portals.clear();
-    for (const [name, value] of reportedChanges(this.#reported, settings)) channel.send(backend.parameterStatus(name, value));
+    for (const [name, value] of reportedChanges(this.#reported, settings))
+      channel.send(backend.parameterStatus(name, value));
     this.#reported = settings;
     channel.send(backend.readyForQuery(status));
     await channel.flush();
   }
 
   async #pause(): Promise<void> {
-    const { channel, environment: { clock } } = this.#parts;
+    const {
+      channel,
+      environment: { clock },
+    } = this.#parts;
     await channel.flushIfFull();
     if (clock.monotonicMs() < this.#turnEndMs) return;
     await nextTurn();

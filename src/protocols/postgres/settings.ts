@@ -71,14 +71,17 @@ const definitions: Readonly<Record<string, Definition>> = {
   transaction_read_only: { initial: 'on', accept: () => 'on' },
 };
 
-const byKey = new Map(Object.entries(definitions).map(([name, definition]) => [name.toLowerCase(), { name, ...definition }]));
+const byKey = new Map(
+  Object.entries(definitions).map(([name, definition]) => [name.toLowerCase(), { name, ...definition }]),
+);
 
 /** Values, by the names of the settings in lower case. */
 export type Settings = ReadonlyMap<string, string>;
 
 export const initialSettings: Settings = new Map([...byKey].map(([key, { initial }]) => [key, initial]));
 
-export const versionText = (logboomVersion: string): string => `PostgreSQL ${serverVersion}.0 (Logboom ${logboomVersion})`;
+export const versionText = (logboomVersion: string): string =>
+  `PostgreSQL ${serverVersion}.0 (Logboom ${logboomVersion})`;
 
 function definitionOf(name: string): Definition & { readonly name: string } {
   const found = byKey.get(name.toLowerCase());

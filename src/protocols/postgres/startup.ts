@@ -43,7 +43,9 @@ function settingsInOptions(options: string): [string, string][] {
 }
 
 export function settingsOf({ parameters }: Startup): Settings {
-  const own = [...parameters].filter(([name]) => !['user', 'database', 'options'].includes(name) && !isProtocolOption(name));
+  const own = [...parameters].filter(
+    ([name]) => !['user', 'database', 'options'].includes(name) && !isProtocolOption(name),
+  );
   return [...settingsInOptions(parameters.get('options') ?? ''), ...own].reduce(
     (settings, [name, value]) => withSetting(settings, name, value),
     initialSettings,

@@ -69,7 +69,10 @@ export class Transaction {
   savepoint(name: string): void {
     this.require('SAVEPOINT');
     if (this.#savepoints.length >= savepointsMax) {
-      throw new PostgresError(SqlState.limitExceeded, `a transaction may have ${savepointsMax} savepoints: release some`);
+      throw new PostgresError(
+        SqlState.limitExceeded,
+        `a transaction may have ${savepointsMax} savepoints: release some`,
+      );
     }
     this.#savepoints.push({ name, values: this.#values });
   }

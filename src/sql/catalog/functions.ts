@@ -37,7 +37,10 @@ const fromTables = (column: string, condition: string): string =>
   `(SELECT any_value(${column}) FROM (SELECT oid AS _oid, schema AS _schema, name AS _name FROM ${tablesRelation}) WHERE ${condition})`;
 /** Of a table that is given by its name or its OID. */
 const tableOid = (name = 'NULL'): string =>
-  fromTables('_oid', `list_contains([_oid::VARCHAR, _schema || '.' || _name, if(_schema = 'public', _name, NULL)], replace((${name})::VARCHAR, '"', ''))`);
+  fromTables(
+    '_oid',
+    `list_contains([_oid::VARCHAR, _schema || '.' || _name, if(_schema = 'public', _name, NULL)], replace((${name})::VARCHAR, '"', ''))`,
+  );
 
 const isReading = (privilege = 'NULL'): string => `regexp_matches(${privilege}, 'select|usage|connect', 'i')`;
 
@@ -57,11 +60,17 @@ export const functions: ReadonlyMap<string, Expansion> = new Map<string, Expansi
   ['format_type', ([oid]) => typeLabel(oid)],
   ['to_regtype', ([name]) => typeOid(name)],
   ['to_regclass', ([name]) => tableOid(name)],
-  ['pg_table_is_visible', ([oid]) => `((${oid ?? 'NULL'}) IN (SELECT oid FROM ${tablesRelation} WHERE schema = 'public'))`],
+  [
+    'pg_table_is_visible',
+    ([oid]) => `((${oid ?? 'NULL'}) IN (SELECT oid FROM ${tablesRelation} WHERE schema = 'public'))`,
+  ],
   ...each('pg_type_is_visible pg_function_is_visible', () => 'true'),
   ...each('pg_is_in_recovery pg_relation_is_publishable', () => 'false'),
   // The catalog has only what the caller may read, and nobody may do more.
-  ...each('has_table_privilege has_any_column_privilege', (args) => `${tableOid(args.at(-2))} IS NOT NULL AND ${isReading(args.at(-1))}`),
+  ...each(
+    'has_table_privilege has_any_column_privilege',
+    (args) => `${tableOid(args.at(-2))} IS NOT NULL AND ${isReading(args.at(-1))}`,
+  ),
   ...each('has_schema_privilege has_database_privilege', (args) => isReading(args.at(-1))),
   ...each('pg_table_size pg_relation_size pg_total_relation_size pg_database_size', () => 'NULL::BIGINT'),
   ['pg_size_pretty', ([bytes]) => `format_bytes(${bytes ?? 'NULL'})`],
@@ -72,7 +81,10 @@ export const functions: ReadonlyMap<string, Expansion> = new Map<string, Expansi
     () => 'NULL::VARCHAR',
   ),
   ['array_upper', ([array]) => `nullif(len(${array ?? 'NULL'}), 0)`],
-  ['quote_ident', ([name]) => `regexp_replace(replace(${name ?? 'NULL'}, '"', '""'), '(?s)^([0-9].*|.*[^a-z0-9_].*)$', '"\\1"')`],
+  [
+    'quote_ident',
+    ([name]) => `regexp_replace(replace(${name ?? 'NULL'}, '"', '""'), '(?s)^([0-9].*|.*[^a-z0-9_].*)$', '"\\1"')`,
+  ],
   ['_pg_expandarray', ([array]) => `unnest(list_transform(${array ?? 'NULL'}, lambda x, n: {x: x, n: n}))`],
 ]);
 

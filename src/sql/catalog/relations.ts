@@ -148,7 +148,12 @@ export const relations: ReadonlyMap<string, string> = new Map(
     }),
     pg_inherits: empty({ i: 'inhrelid inhparent inhseqno', b: 'inhdetachpending' }),
     pg_matviews: empty({ t: 'schemaname matviewname matviewowner definition' }),
-    pg_policy: empty({ i: 'oid polrelid', t: 'polname polcmd polqual polwithcheck', b: 'polpermissive', 'i[]': 'polroles' }),
+    pg_policy: empty({
+      i: 'oid polrelid',
+      t: 'polname polcmd polqual polwithcheck',
+      b: 'polpermissive',
+      'i[]': 'polroles',
+    }),
     pg_proc: empty({
       i: 'oid pronamespace proowner prorettype',
       t: 'proname prokind',

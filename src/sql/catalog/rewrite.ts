@@ -37,7 +37,10 @@ export function rewrite(statement: readonly Token[], parameterCount: number, ses
   if (definitions.length === 0) return { text, needsTables };
   const list = definitions.map(([name, query]) => `"${name}" AS (${query})`).join(',\n');
   const own = /^with\b(\s+recursive\b)?/i.exec(text)?.[0];
-  return { text: own === undefined ? `WITH ${list}\n${text}` : `${own} ${list},\n${text.slice(own.length)}`, needsTables };
+  return {
+    text: own === undefined ? `WITH ${list}\n${text}` : `${own} ${list},\n${text.slice(own.length)}`,
+    needsTables,
+  };
 }
 
 const isRelationAt = (tokens: readonly Token[], at: number): boolean =>
@@ -51,7 +54,8 @@ function withoutQualifiers(tokens: readonly Token[]): Token[] {
     const value = `${qualifier}.${token.value}`;
     if (schema === undefined || (qualifier !== 'pg_catalog' && qualifier !== 'information_schema')) kept.push(token);
     else if (relations.has(value)) kept.splice(-2, 2, { kind: 'quoted', text: `"${value}"`, lead: schema.lead, value });
-    else if (qualifier === 'pg_catalog' || functions.has(token.value)) kept.splice(-2, 2, { ...token, lead: schema.lead });
+    else if (qualifier === 'pg_catalog' || functions.has(token.value))
+      kept.splice(-2, 2, { ...token, lead: schema.lead });
     else kept.push(token);
   }
   return kept;
@@ -65,7 +69,13 @@ function inDuckdbDialect(tokens: readonly Token[]): Token[] {
     const isLiteral = token.kind === 'string' || token.kind === 'parameter';
     const operator = isKey(token, ')') ? kept.slice(-6).findLastIndex((each) => isKey(each, 'operator')) : -1;
     if (isKey(before, 'collate')) kept.pop();
-    else if (operator >= 0 && kept.slice(-6).slice(operator + 1).every(({ kind }) => kind === 'symbol')) {
+    else if (
+      operator >= 0 &&
+      kept
+        .slice(-6)
+        .slice(operator + 1)
+        .every(({ kind }) => kind === 'symbol')
+    ) {
       const symbols = kept.splice(Math.max(0, kept.length - 6) + operator).slice(2);
       kept.push({ ...token, lead: ' ', text: `${symbols.map(({ text }) => text).join('')} `, value: '' });
     } else if (isLiteral && isKey(before, 'like', 'ilike') && !isKey(tokens[at + 1], 'escape', '|', '::')) {
@@ -91,7 +101,7 @@ class Expander {
   }
 
   expand(): string {
-    for (let at = 0; at < this.#tokens.length; ) at += this.#step(at);
+    for (let at = 0; at < this.#tokens.length;) at += this.#step(at);
     // A parenthesis is not closed, which DuckDB is to report.
     const pieces = this.#outer.length > 0 ? this.#tokens.map(({ lead, text }) => lead + text) : this.#scope.pieces;
     return pieces.join('').slice(this.#tokens[0]?.lead.length);
@@ -145,7 +155,10 @@ class Expander {
     const expression = functions.get(name)?.(args, this.#session) ?? '';
     // The statement must keep every parameter that the client sends.
     const unused = args.filter((arg) => /\$\d/.test(arg) && !expression.includes(arg));
-    this.#emit(first, unused.reduce((inner, arg) => `if((${arg}) IS NULL, NULL, ${inner})`, expression));
+    this.#emit(
+      first,
+      unused.reduce((inner, arg) => `if((${arg}) IS NULL, NULL, ${inner})`, expression),
+    );
     if (isColumn) this.#scope.pieces.push(` AS "${name}"`);
   }
 

@@ -1,4 +1,5 @@
 /** Cuts SQL into tokens, by PostgreSQL's lexical rules. It accepts any text: DuckDB reports what is wrong with it. */
+import { LogboomError } from '../../base/errors.js';
 
 export interface Token {
   readonly kind: 'word' | 'quoted' | 'string' | 'number' | 'parameter' | 'symbol';
@@ -10,6 +11,9 @@ export interface Token {
   readonly value: string;
 }
 
+/** This runs on the thread of consensus, which so many tokens hold up for some tens of milliseconds. */
+const tokensMax = 20_000;
+
 const space = /\s+|--[^\n\r]*/y;
 const commentEdge = /\/\*|\*\//g;
 const dollarQuote = /\$(?:[A-Za-z_\u0080-\uFFFF][\w\u0080-\uFFFF]*)?\$/y;
@@ -20,11 +24,16 @@ const patterns = [
   ['symbol', /::|[^]/y],
 ] as const;
 
+/** @throws LogboomError QUERY_LIMIT_EXCEEDED */
 export function tokenize(sql: string): Token[] {
   const tokens: Token[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const start = skipSpace(sql, at);
     if (start >= sql.length) return tokens;
+    if (tokens.length >= tokensMax) {
+      const message = `the query has more than ${tokensMax} words and symbols: pass long lists as array parameters`;
+      throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'tokens', max: tokensMax } });
+    }
     const token = tokenAt(sql, start, sql.slice(at, start));
     tokens.push(token);
     at = start + token.text.length;
@@ -59,7 +68,7 @@ function matchAt(pattern: RegExp, sql: string, at: number): string | undefined {
 }
 
 function skipSpace(sql: string, from: number): number {
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const end = sql.startsWith('/*', at) ? commentEnd(sql, at) : at + (matchAt(space, sql, at)?.length ?? 0);
     if (end === at || end === undefined) return at;
     at = end;
@@ -69,7 +78,7 @@ function skipSpace(sql: string, from: number): number {
 /** Comments nest. Undefined if this one does not end. */
 function commentEnd(sql: string, at: number): number | undefined {
   commentEdge.lastIndex = at;
-  for (let depth = 0; ; ) {
+  for (let depth = 0; ;) {
     const edge = commentEdge.exec(sql);
     if (edge === null) return undefined;
     depth += edge[0] === '/*' ? 1 : -1;

@@ -1,9 +1,26 @@
 /** Encodes rows as PostgreSQL's DataRow messages. It runs in the child process. */
 import { pieceBytes } from '../common/row-encoder.js';
-import { dateText, epochDays, epochMicros, floorDivide, intervalText, numericBinary, timestampText, timeText } from '../postgres/scalars.js';
+import {
+  dateText,
+  epochDays,
+  epochMicros,
+  floorDivide,
+  intervalText,
+  numericBinary,
+  timestampText,
+  timeText,
+} from '../postgres/scalars.js';
 import { postgresType, typeOfDuckdb } from '../postgres/types.js';
 import { jsonOf } from './cells.js';
-import type { DuckDBBlobValue, DuckDBDataChunk, DuckDBDateValue, DuckDBIntervalValue, DuckDBListValue, DuckDBTimeValue, DuckDBValue } from '@duckdb/node-api';
+import type {
+  DuckDBBlobValue,
+  DuckDBDataChunk,
+  DuckDBDateValue,
+  DuckDBIntervalValue,
+  DuckDBListValue,
+  DuckDBTimeValue,
+  DuckDBValue,
+} from '@duckdb/node-api';
 import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
 import type { ScalarName } from '../postgres/types.js';
 
@@ -38,7 +55,12 @@ function infinityOf(value: Value): 'infinity' | '-infinity' | undefined {
 }
 
 function microsOf(value: Value): bigint {
-  const { micros, nanos, millis, seconds = 0n } = value as Partial<Record<'micros' | 'nanos' | 'millis' | 'seconds', bigint>>;
+  const {
+    micros,
+    nanos,
+    millis,
+    seconds = 0n,
+  } = value as Partial<Record<'micros' | 'nanos' | 'millis' | 'seconds', bigint>>;
   if (nanos !== undefined) return floorDivide(nanos, 1000n);
   return micros ?? (millis ?? seconds * 1000n) * 1000n;
 }
@@ -104,8 +126,12 @@ const codecs: Partial<Record<ScalarName, Codec>> = {
 const itemsOf = (value: Value): readonly DuckDBValue[] => (value as DuckDBListValue).items;
 
 function arrayText(item: Codec): Encode {
-  const quoted = (text: string): string => (/^(null)?$|[\s{}",\\]/i.test(text) ? `"${text.replace(/["\\]/g, '\\$&')}"` : text);
-  return (value) => `{${itemsOf(value).map((each) => (each === null ? 'NULL' : quoted(item.text(each)))).join(',')}}`;
+  const quoted = (text: string): string =>
+    /^(null)?$|[\s{}",\\]/i.test(text) ? `"${text.replace(/["\\]/g, '\\$&')}"` : text;
+  return (value) =>
+    `{${itemsOf(value)
+      .map((each) => (each === null ? 'NULL' : quoted(item.text(each))))
+      .join(',')}}`;
 }
 
 function arrayBinary(item: Codec, oid: number): Encode {
@@ -122,7 +148,8 @@ function arrayBinary(item: Codec, oid: number): Encode {
 
 function encoderOf({ type }: ResultColumn, isBinary: boolean): Encode {
   const { scalar, isArray } = typeOfDuckdb(type.alias ?? type.toString());
-  const codec: Codec = scalar === 'json' ? { text: (value) => jsonOf(value, type) } : (codecs[scalar] ?? { text: String });
+  const codec: Codec =
+    scalar === 'json' ? { text: (value) => jsonOf(value, type) } : (codecs[scalar] ?? { text: String });
   if (isArray) return isBinary ? arrayBinary(codec, postgresType(scalar).oid) : arrayText(codec);
   return (isBinary ? codec.binary : undefined) ?? codec.text;
 }

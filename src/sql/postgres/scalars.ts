@@ -45,7 +45,9 @@ export function intervalText(months: number, days: number, micros: bigint): stri
   ] as const;
   const parts = units.flatMap(([count, unit]) => (count === 0 ? [] : [`${count} ${unit}${count === 1 ? '' : 's'}`]));
   if (micros !== 0n || parts.length === 0) parts.push(micros < 0n ? `-${timeText(-micros)}` : timeText(micros));
-  return parts.map((part, index) => (parts[index - 1]?.startsWith('-') && !part.startsWith('-') ? `+${part}` : part)).join(' ');
+  return parts
+    .map((part, index) => (parts[index - 1]?.startsWith('-') && !part.startsWith('-') ? `+${part}` : part))
+    .join(' ');
 }
 
 /** From digits with an optional sign and point: their count, the weight of the first, sign, scale, and digits of base 10,000. */
@@ -56,7 +58,12 @@ export function numericBinary(text: string): Buffer {
   const all = (padded.match(/.{4}/g) ?? []).map(Number);
   const first = all.findIndex((digit) => digit !== 0);
   const digits = first < 0 ? [] : all.slice(first, all.findLastIndex((digit) => digit !== 0) + 1);
-  const head = [digits.length, first < 0 ? 0 : wholeGroups - 1 - first, text.startsWith('-') ? 0x4000 : 0, fraction.length];
+  const head = [
+    digits.length,
+    first < 0 ? 0 : wholeGroups - 1 - first,
+    text.startsWith('-') ? 0x4000 : 0,
+    fraction.length,
+  ];
   const bytes = Buffer.allocUnsafe(2 * (head.length + digits.length));
   for (const [index, value] of [...head, ...digits].entries()) bytes.writeInt16BE(value, 2 * index);
   return bytes;

@@ -60,7 +60,9 @@ const scalarNames = Object.keys(scalars) as ScalarName[];
 
 export function postgresType(scalar: ScalarName, isArray = false): PostgresType {
   const { oid, arrayOid, bytes, label } = scalars[scalar];
-  return isArray ? { oid: arrayOid, bytes: -1, label: `${label}[]`, scalar, isArray } : { oid, bytes, label, scalar, isArray };
+  return isArray
+    ? { oid: arrayOid, bytes: -1, label: `${label}[]`, scalar, isArray }
+    : { oid, bytes, label, scalar, isArray };
 }
 
 export const postgresTypes = scalarNames.flatMap((name) => [postgresType(name), postgresType(name, true)]);

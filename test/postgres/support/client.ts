@@ -10,7 +10,8 @@ type Part = string | Buffer;
 
 export const int16 = (value: number): Buffer => int32(value).subarray(2);
 export const int32 = (value: number): Buffer => Buffer.from(Int32Array.of(value).buffer).reverse();
-export const sized = (bytes: Buffer | null): Buffer => (bytes === null ? int32(-1) : Buffer.concat([int32(bytes.length), bytes]));
+export const sized = (bytes: Buffer | null): Buffer =>
+  bytes === null ? int32(-1) : Buffer.concat([int32(bytes.length), bytes]);
 
 /** A string gets its closing zero. */
 export function message(type: string, ...parts: readonly Part[]): Buffer {
@@ -24,22 +25,29 @@ export const startup = (parameters: Readonly<Record<string, string>> = {}, versi
   message('', int32(version), ...Object.entries({ user: 'test', ...parameters }).flat(), '');
 export const sslRequest = message('', int32(80_877_103));
 export const sync = message('S');
-export const parse = (name: string, sql: string, oids: readonly number[] = []): Buffer => message('P', name, sql, list(oids.map(int32)));
+export const parse = (name: string, sql: string, oids: readonly number[] = []): Buffer =>
+  message('P', name, sql, list(oids.map(int32)));
 export const describe = (kind: 'S' | 'P', name: string): Buffer => message('D', kind + name);
 export const execute = (portal: string, rowsMax = 0): Buffer => message('E', portal, int32(rowsMax));
 
 /** Strings go as text, and buffers as binary. */
-export function bind(portal: string, statement: string, values: readonly (Part | null)[] = [], results: readonly number[] = []): Buffer {
+export function bind(
+  portal: string,
+  statement: string,
+  values: readonly (Part | null)[] = [],
+  results: readonly number[] = [],
+): Buffer {
   const formats = values.map((value) => int16(Number(Buffer.isBuffer(value))));
   const encoded = values.map((value) => sized(value === null ? null : Buffer.from(value)));
   return message('B', portal, statement, list(formats), list(encoded), list(results.map(int16)));
 }
 
-const oidsIn = (body: Buffer): number[] => Array.from({ length: body.readInt16BE() }, (_, index) => body.readInt32BE(2 + 4 * index));
+const oidsIn = (body: Buffer): number[] =>
+  Array.from({ length: body.readInt16BE() }, (_, index) => body.readInt32BE(2 + 4 * index));
 
 function valuesIn(body: Buffer): string[] {
   const values = [];
-  for (let at = 2; at < body.length; ) {
+  for (let at = 2; at < body.length;) {
     const length = body.readInt32BE(at);
     const bytes = body.subarray(at + 4, (at += 4 + Math.max(0, length)));
     values.push(length < 0 ? 'NULL' : bytes.some((byte) => byte < 9) ? `0x${bytes.toString('hex')}` : bytes.toString());
@@ -49,15 +57,24 @@ function valuesIn(body: Buffer): string[] {
 
 function columnsIn(body: Buffer): string[] {
   const columns = [];
-  for (let at = 2; at < body.length; ) {
+  for (let at = 2; at < body.length;) {
     const end = body.indexOf(0, at);
-    columns.push(`${body.toString('utf8', at, end)}:${body.readInt32BE(end + 7)}${body.readInt16BE(end + 17) === 1 ? ':binary' : ''}`);
+    columns.push(
+      `${body.toString('utf8', at, end)}:${body.readInt32BE(end + 7)}${body.readInt16BE(end + 17) === 1 ? ':binary' : ''}`,
+    );
     at = end + 19;
   }
   return columns;
 }
 
-const plain: Readonly<Record<string, string>> = { 1: 'parsed', 2: 'bound', 3: 'closed', n: 'no data', s: 'suspended', I: 'empty' };
+const plain: Readonly<Record<string, string>> = {
+  1: 'parsed',
+  2: 'bound',
+  3: 'closed',
+  n: 'no data',
+  s: 'suspended',
+  I: 'empty',
+};
 
 export class PostgresClient {
   /** The text of the last error or warning. */
@@ -110,10 +127,16 @@ export class PostgresClient {
       if (chunk === undefined || chunk.done) return 'end';
       this.#unread = Buffer.concat([this.#unread, chunk.value]);
     }
-    const [type, body] = [this.#unread.toString('latin1', 0, 1), this.#unread.subarray(5, 1 + this.#unread.readInt32BE(1))];
+    const [type, body] = [
+      this.#unread.toString('latin1', 0, 1),
+      this.#unread.subarray(5, 1 + this.#unread.readInt32BE(1)),
+    ];
     this.#unread = this.#unread.subarray(5 + body.length);
     const strings = (): string[] => body.toString().split('\0');
-    const field = (code: string): string => strings().find((each) => each.startsWith(code))?.slice(1) ?? '';
+    const field = (code: string): string =>
+      strings()
+        .find((each) => each.startsWith(code))
+        ?.slice(1) ?? '';
     if (type === 'K') this.key = body;
     if (type === 'E' || type === 'N') this.text = field('M');
     const describers: Readonly<Record<string, () => string>> = {
@@ -127,7 +150,8 @@ export class PostgresClient {
       T: () => `columns ${columnsIn(body).join(' ')}`,
       D: () => `row ${valuesIn(body).join('|')}`,
       t: () => `parameters ${oidsIn(body).join(' ')}`,
-      v: () => `version ${body.readInt16BE()}.${body.readInt16BE(2)} without ${body.toString('utf8', 8, body.length - 1)}`,
+      v: () =>
+        `version ${body.readInt16BE()}.${body.readInt16BE(2)} without ${body.toString('utf8', 8, body.length - 1)}`,
     };
     return describers[type]?.() ?? plain[type] ?? `unknown ${type}`;
   }

@@ -68,7 +68,10 @@ export function textRow(values: readonly string[]): Buffer {
   return message('D', [int16(values.length), ...fields]);
 }
 
-export function report(severity: 'WARNING' | 'ERROR' | 'FATAL', { state, message: text, reason }: PostgresError): Buffer {
+export function report(
+  severity: 'WARNING' | 'ERROR' | 'FATAL',
+  { state, message: text, reason }: PostgresError,
+): Buffer {
   const fields = [`S${severity}`, `V${severity}`, `C${state}`, `M${text}`, ...(reason ? [`D${reason}`] : []), ''];
   return message(severity === 'WARNING' ? 'N' : 'E', fields.map(string));
 }

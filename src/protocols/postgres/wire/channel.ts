@@ -94,7 +94,9 @@ export class Channel {
 
   async #smallBody(bytes: number): Promise<Buffer | undefined> {
     if (bytes >= 0 && bytes <= greetingBytesMax) return this.#take(bytes);
-    throw protocolViolation(`this port is for PostgreSQL clients, whose first messages have at most ${greetingBytesMax} bytes`);
+    throw protocolViolation(
+      `this port is for PostgreSQL clients, whose first messages have at most ${greetingBytesMax} bytes`,
+    );
   }
 
   async #take(bytes: number): Promise<Buffer | undefined> {
@@ -104,7 +106,7 @@ export class Channel {
 
   /** Returns false if the bytes end early. */
   async #consume(bytes: number, target: Buffer | undefined): Promise<boolean> {
-    for (let done = 0; done < bytes; ) {
+    for (let done = 0; done < bytes;) {
       if (!this.hasUnread && !(await this.#fill(true))) return false;
       const piece = this.#unread.subarray(0, bytes - done);
       target?.set(piece, done);

@@ -88,7 +88,10 @@ export function decodeRequest(type: string, body: Buffer): Request {
 
 export function decodeText(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
-  throw new PostgresError(SqlState.invalidEncoding, 'the text is not valid UTF-8: set the encoding of the client to UTF8');
+  throw new PostgresError(
+    SqlState.invalidEncoding,
+    'the text is not valid UTF-8: set the encoding of the client to UTF8',
+  );
 }
 
 /** Reads the fields of a message, or of a binary value, within its bounds. */

@@ -8,12 +8,13 @@ import type { ScalarName } from '../../../sql/postgres/types.js';
 
 /** The most that DuckDB's DECIMAL has. */
 const decimalDigitsMax = 38;
-/** Beyond a DOUBLE. A few bytes could otherwise stand for 130,000 digits. */
-const numericDigitsMax = 400;
+/** A few bytes could otherwise stand for 130,000 digits. */
+const numericDigitsMax = 80;
 const int32Max = 2 ** 31 - 1;
 const int64Max = 2n ** 63n - 1n;
 
-const invalidText = (what: string): PostgresError => new PostgresError(SqlState.invalidText, `it is not a valid ${what}`);
+const invalidText = (what: string): PostgresError =>
+  new PostgresError(SqlState.invalidText, `it is not a valid ${what}`);
 
 const timestamp =
   (zone: string) =>
@@ -105,7 +106,8 @@ function textArray(text: string): (string | null)[] {
 function duckdbText(scalar: ScalarName, text: string): string {
   switch (scalar) {
     case 'bytea':
-      if (!text.startsWith('\\x') || text.length % 2 !== 0 || /[^\da-f]/i.test(text.slice(2))) throw invalidText('bytea in hex');
+      if (!text.startsWith('\\x') || text.length % 2 !== 0 || /[^\da-f]/i.test(text.slice(2)))
+        throw invalidText('bytea in hex');
       return text.slice(2).replace(/../g, '\\x$&');
     case 'date':
     case 'time':
@@ -137,7 +139,8 @@ function numericTypeOf(texts: readonly (string | null)[]): string {
 function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter {
   const known = typeOfOid(oid);
   if (known === undefined) {
-    if (isBinary && bytes !== null && oid !== 0) throw notSupported(`the type ${oid} has no binary form here: send it as text`);
+    if (isBinary && bytes !== null && oid !== 0)
+      throw notSupported(`the type ${oid} has no binary form here: send it as text`);
     return { value: bytes && decodeText(bytes) };
   }
   const { scalar, isArray } = known;
