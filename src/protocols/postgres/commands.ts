@@ -155,7 +155,7 @@ function sessionCommand(parser: Parser): Command | undefined {
 export function parseCommand(tokens: readonly Token[]): Command {
   if (tokens.length === 0) return { type: 'empty' };
   const parser = new Parser(tokens);
-  const command = sessionCommand(parser);
+  const command = parser.take('show tables') ? undefined : sessionCommand(parser);
   if (command === undefined) return { type: 'query', sql: textOf(tokens) };
   return parser.next === undefined ? command : parser.fail();
 }

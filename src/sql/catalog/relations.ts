@@ -65,8 +65,11 @@ const typeRows = rows(
 const namespaceRows = rows(Object.entries(namespaceOids).map(([nspname, oid]) => ({ oid, nspname })));
 const tableNames = `${literal(databaseName)} AS table_catalog, schema AS table_schema, name AS table_name`;
 
-export const relations: ReadonlyMap<string, string> = new Map(
-  Object.entries({
+type Query = string | ((settings: ReadonlyMap<string, string>) => string);
+
+export const relations: ReadonlyMap<string, Query> = new Map(
+  Object.entries<Query>({
+    pg_settings: (settings) => `SELECT * FROM ${rows([...settings].map(([name, setting]) => ({ name, setting })))}`,
     pg_class: `SELECT oid, name AS relname, namespace AS relnamespace, ${constants({
       relkind: 'r',
       relpersistence: 'p',

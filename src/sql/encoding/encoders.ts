@@ -4,6 +4,7 @@ import { ExecuteSqlResponse } from '../../proto/generated/logboom/v1/sql.js';
 import { pieceBytes, type ResultColumn, type RowEncoder } from '../common/row-encoder.js';
 import type { Encoding } from '../common/sql.js';
 import { cellOf, jsonOf } from './cells.js';
+import { postgresEncoder } from './postgres.js';
 
 export function encoderOf(encoding: Encoding, columns: readonly ResultColumn[]): RowEncoder {
   switch (encoding.kind) {
@@ -14,7 +15,7 @@ export function encoderOf(encoding: Encoding, columns: readonly ResultColumn[]):
     case 'csv':
       return csvEncoder(columns, encoding.isSpreadsheetSafe);
     case 'postgres':
-      throw new Error('there is no encoder for PostgreSQL');
+      return postgresEncoder(columns, encoding.binary);
   }
 }
 
