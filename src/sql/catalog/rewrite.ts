@@ -31,7 +31,9 @@ export function rewrite(statement: readonly Token[], parameterCount: number, ses
   const named = new Set(tokens.flatMap((token, at) => (isRelationAt(tokens, at) ? [token.value] : [])));
   const body = new Expander(named.size > 0 ? inDuckdbDialect(tokens) : tokens, session);
   const text = body.expand();
-  const definitions = [...relations].filter(([name]) => named.has(name)).map(([name, query]): [string, string] => [name, typeof query === 'string' ? query : query(session.settings)]);
+  const definitions = [...relations]
+    .filter(([name]) => named.has(name))
+    .map(([name, query]): [string, string] => [name, typeof query === 'string' ? query : query(session.settings)]);
   const needsTables = body.usesTables || definitions.some(([, query]) => query.includes(tablesRelation));
   if (needsTables) definitions.unshift([tablesRelation, tablesQuery(parameterCount + 1)]);
   if (definitions.length === 0) return { text, needsTables };
