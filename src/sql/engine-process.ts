@@ -16,7 +16,7 @@ const childModule = fileURLToPath(new URL('../../dist/sql/child/main.js', import
 
 const messageBytesMax = 64 * 2 ** 20;
 const keptErrorLength = 4096;
-const niceness = 10;
+const niceness = 5;
 
 export class EngineProcess {
   /** Resolves when the process is gone. */
