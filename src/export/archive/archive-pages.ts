@@ -9,8 +9,9 @@ import type { ReadRequest } from '../../api/wire/requests.js';
 import { Codec } from '../../base/ports/compressor.js';
 import type { Environment } from '../../base/ports/environment.js';
 import { shardIndexOf } from '../../base/shards.js';
-import { asBuffer, type Init, type ValueOf } from '../../proto/codec.js';
-import type { BatchSliceMessage, readArchiveResponse } from '../../proto/hot-messages.js';
+import { asBuffer } from '../../proto/codec.js';
+import type { BatchSliceMessage } from '../../proto/hot-messages.js';
+import type { ResponseOf } from '../../proto/methods.js';
 import {
   encodePageToken,
   pageBytes,
@@ -22,7 +23,7 @@ import {
 import type { ShardArchive } from './shard-archive.js';
 import { readShardPage } from './shard-page.js';
 
-type Response = Init<ValueOf<typeof readArchiveResponse>>;
+type Response = Partial<ResponseOf<'ReadArchive'>>;
 
 export interface PageSource {
   readonly environment: Pick<Environment, 'compressor' | 'crc32'>;

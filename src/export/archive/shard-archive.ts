@@ -40,8 +40,8 @@ interface Records extends SeqRange {
 interface PieceChoice {
   /** False when what the index says of a piece is enough to pass over it. */
   readonly isWanted?: (piece: Piece) => boolean;
-  /** A scan gets nothing below its seq, and caches nothing: it would only push the pieces of pages out. */
-  readonly isScan?: boolean;
+  /** Set by a scan. It gets nothing outside of its range, and caches nothing: that would only push the pieces of pages out. */
+  readonly scanToSeq?: number;
 }
 
 export class ShardArchive {
@@ -113,17 +113,19 @@ export class ShardArchive {
     return lackingSeq ?? this.stream.nextSeq;
   }
 
-  async *batches(time?: TimeRange, { onGap }: FeedOptions = {}): AsyncGenerator<readonly Batch[]> {
+  async *batches(time?: TimeRange, { seqs, onGap }: FeedOptions = {}): AsyncGenerator<readonly Batch[]> {
     const isWanted = ({ minNanos, maxNanos }: Piece): boolean =>
       time === undefined || (BigInt(maxNanos) >= time.startNanos && BigInt(minNanos) < time.endNanos);
-    for (let seq: number = this.stream.firstSeq; seq < this.stream.nextSeq;) {
+    const whole = { fromSeq: this.stream.firstSeq, toSeq: this.stream.nextSeq };
+    const scan = overlap(whole, seqs ?? whole);
+    for (let seq = scan.fromSeq; seq < scan.toSeq;) {
       if (onGap !== undefined && !(await this.has(seq))) {
         const gap = await this.#gapAt(seq);
-        onGap(gap);
+        onGap(overlap(gap, scan));
         seq = gap.toSeq;
         continue;
       }
-      const { batches, toSeq } = await this.recordsAt(seq, { isWanted, isScan: true });
+      const { batches, toSeq } = await this.recordsAt(seq, { isWanted, scanToSeq: scan.toSeq });
       if (batches.length > 0) yield batches;
       seq = toSeq;
     }
@@ -135,15 +137,19 @@ export class ShardArchive {
    *
    * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT; ObjectStoreError
    */
-  async recordsAt(seq: number, { isWanted = () => true, isScan = false }: PieceChoice = {}): Promise<Records> {
+  async recordsAt(seq: number, { isWanted = () => true, scanToSeq }: PieceChoice = {}): Promise<Records> {
     const history = this.#histories.find(({ fromSeq, toSeq }) => fromSeq <= seq && seq < toSeq);
     const ranges = (await history?.index.from(seq))?.filter(({ fromSeq }) => fromSeq <= seq) ?? [];
+    const isScan = scanToSeq !== undefined;
     let failure: unknown;
     for (const indexed of ranges) {
       try {
         const { object, pieces } = await (history as History).index.entry(indexed);
         const piece = pieces.find(({ toSeq }) => toSeq > seq) as Piece;
-        const range = overlap(overlap(piece, history as History), { fromSeq: isScan ? seq : 0, toSeq: Infinity });
+        const range = overlap(overlap(piece, history as History), {
+          fromSeq: isScan ? seq : 0,
+          toSeq: scanToSeq ?? Infinity,
+        });
         const batches =
           piece.rows > 0 && isWanted(piece) ? await this.#load(object, indexed, piece, range, !isScan) : [];
         return { ...range, batches, lastAppendMs: piece.lastAppendMs };

@@ -32,6 +32,8 @@ export interface ExportCatalog {
 }
 
 export interface FeedOptions {
+  /** Only these records. */
+  readonly seqs?: SeqRange;
   /** Hears of records that the index lacks, mostly because retention was faster than the export. Without it they fail the feed. */
   readonly onGap?: (gap: SeqRange) => void;
 }

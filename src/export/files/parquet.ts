@@ -61,26 +61,47 @@ function writerOf(spec: FileSpec, output: ByteWriter, schema: SchemaElement[]): 
 }
 
 function columnsOf(rows: readonly RowToWrite[], shard: number, fields: readonly string[]): ColumnSource[] {
-  const binary = rows.map(({ line }) => (isUtf8(line) ? null : line));
-  const lines = rows.map(({ line }, index) => (binary[index] === null ? line : Buffer.from(line.toString())));
+  const { length } = rows;
+  const [seqs, times, appendTimes] = [new BigInt64Array(length), new BigInt64Array(length), new BigInt64Array(length)];
+  const lines = new Array<Buffer>(length);
+  const binary = new Array<Buffer | null>(length).fill(null);
+  rows.forEach((row, index) => {
+    const { line } = row;
+    seqs[index] = BigInt(row.seq);
+    times[index] = microsOf(eventNanos(row));
+    appendTimes[index] = BigInt(row.appendTimeMs) * 1000n;
+    const isText = isUtf8(line);
+    lines[index] = isText ? line : Buffer.from(line.toString());
+    if (!isText) binary[index] = line;
+  });
   const fixed: Record<ColumnName, Omit<ColumnSource, 'name'>> = {
-    shard: { data: new Int32Array(rows.length).fill(shard), encoding: 'RLE_DICTIONARY' },
-    seq: { data: rows.map(({ seq }) => BigInt(seq)), encoding: 'DELTA_BINARY_PACKED' },
-    time: { data: rows.map((row) => microsOf(eventNanos(row))), encoding: 'PLAIN' },
-    time_unix_nanos: { data: rows.map(({ nanos }) => nanos), encoding: 'PLAIN', statistics: false },
-    append_time: { data: rows.map(({ appendTimeMs }) => BigInt(appendTimeMs) * 1000n), encoding: 'PLAIN' },
-    line: { data: lines, encoding: 'PLAIN', statistics: false },
-    line_bytes: { data: binary, encoding: 'PLAIN', statistics: false },
-    labels: { data: rows.map(({ labels }) => labels), statistics: false },
-    attributes: { data: rows.map(({ attributes }) => attributes), statistics: false },
-    exact_pairs: { data: rows.map(({ exactPairs }) => exactPairs), statistics: false },
+    shard: { data: new Int32Array(length).fill(shard), encoding: 'PLAIN' },
+    seq: { data: seqs, encoding: 'DELTA_BINARY_PACKED' },
+    time: { data: times, encoding: 'PLAIN' },
+    time_unix_nanos: { data: rows.map(({ nanos }) => nanos), encoding: 'PLAIN' },
+    append_time: { data: appendTimes, encoding: 'PLAIN' },
+    line: { data: lines, encoding: 'PLAIN' },
+    line_bytes: { data: binary, encoding: 'PLAIN' },
+    labels: { data: rows.map(({ labels }) => labels) },
+    attributes: { data: rows.map(({ attributes }) => attributes) },
+    exact_pairs: { data: rows.map(({ exactPairs }) => exactPairs) },
   };
   const columns = [
     ...fixedColumns.map((name) => ({ name, ...fixed[name] })),
-    ...fields.map((name, index) => ({ name, data: rows.map((row) => row.fields[index]), statistics: false })),
+    ...fields.map((name, index) => ({ name, data: rows.map((row) => row.fields[index]) })),
   ];
   // An offset index would have to be moved with the row group.
-  return columns.map((column) => ({ ...column, offsetIndex: false }));
+  return columns.map((column) => ({ ...column, offsetIndex: false, statistics: false }));
+}
+
+/** Readers skip row groups by them. The library finds them for values of any type, which takes far longer. */
+function addStatistics({ columns }: RowGroup, sources: readonly ColumnSource[]): void {
+  sources.forEach(({ data }, index) => {
+    const chunk = columns[index]?.meta_data;
+    if (chunk === undefined || !(data instanceof BigInt64Array || data instanceof Int32Array)) return;
+    const sorted = data.toSorted();
+    chunk.statistics = { min_value: sorted[0] ?? 0, max_value: sorted.at(-1) ?? 0, null_count: 0n };
+  });
 }
 
 /** The row group as it is when its bytes are so much further on in the file. */
@@ -137,9 +158,11 @@ export const parquet: RowFormat = {
   encode(rows, shard, spec) {
     const output = new ByteWriter();
     const writer = writerOf(spec, output, schemaOf(spec.fields, true));
+    const columnData = columnsOf(rows, shard, spec.fields);
     // It answers a promise only for a writer that flushes.
-    void writer.write({ columnData: columnsOf(rows, shard, spec.fields), rowGroupSize: rows.length });
+    void writer.write({ columnData, rowGroupSize: rows.length });
     const [group] = writer.row_groups as [RowGroup];
+    addStatistics(group, columnData);
     const sizes = group.columns.map(({ meta_data }) => Number(meta_data?.total_compressed_size));
     return {
       bytes: output.getBytes().subarray(magicBytes),

@@ -221,12 +221,13 @@ test('among many objects a seq or a time is found with few requests, and a piece
   expect(await seqsOf(bucket, { direction: 1 })).toEqual(range(0, 4000).reverse());
 });
 
-test('a scan for a time range fetches only the pieces that reach into it', async () => {
+test('a scan for a range of time or of seqs fetches only the pieces that reach into it', async () => {
   const bucket = await threeFiles();
   const nanosAt = (seconds: number): bigint => BigInt(timeMs + 1000 * seconds) * 1_000_000n;
   expect(await scanned(bucket, { startNanos: nanosAt(4), endNanos: nanosAt(5) })).toEqual(range(40, 50));
+  expect(await scanned(bucket, undefined, { seqs: { fromSeq: 72, toSeq: 75 } })).toEqual(range(72, 75));
   expect(bucket.objects.operations.filter(({ kind, name }) => kind === 'get' && name.startsWith('date='))).toHaveLength(
-    1,
+    2,
   );
 });
 
