@@ -4,7 +4,7 @@ import type { Sender } from '../../../src/protocols/kafka/groups/classic-group.j
 import { groupLimits, Usage } from '../../../src/protocols/kafka/groups/limits.js';
 import type { GroupLimits } from '../../../src/protocols/kafka/groups/limits.js';
 import type { Joined, Profile } from '../../../src/protocols/kafka/groups/member.js';
-import { Refusal } from '../../../src/protocols/kafka/groups/refusal.js';
+import { Refusal } from '../../../src/protocols/kafka/wire/error-codes.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 export const sessionTimeoutMs = 10_000;

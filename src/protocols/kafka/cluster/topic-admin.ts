@@ -1,11 +1,11 @@
 /** CreateTopics, CreatePartitions, DeleteTopics and DescribeConfigs. Each is answered when it is done, whatever its timeout. */
 import { isLogboomError } from '../../../base/errors.js';
 import { topicShardsMax } from '../../../base/shards.js';
-import { ErrorCode } from '../wire/error-codes.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics, describeConfigs } from './messages.js';
 import { configsOf, retentionOf } from './topic-configs.js';
-import { eachTopic, failureOf, findTopic, Refusal, requireKafkaName, shardCountOf } from './topics.js';
+import { eachTopic, failureOf, findTopic, requireKafkaName, shardCountOf } from './topics.js';
 import type { RequestContext } from '../../../api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { RequestOf } from '../wire/schema.js';

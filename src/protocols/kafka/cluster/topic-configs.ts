@@ -1,6 +1,5 @@
 /** Kafka's topic configs, and the retention that they stand for. */
-import { ErrorCode } from '../wire/error-codes.js';
-import { Refusal } from './topics.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import type { StreamConfig } from '../../../proto/generated/logboom/v1/streams.js';
 
 type Retention = Pick<StreamConfig, 'retentionAgeMs' | 'retentionBytes'>;

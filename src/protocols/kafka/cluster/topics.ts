@@ -71,17 +71,6 @@ export async function eachTopic<Item, Result>(
   return results;
 }
 
-/** A failure for which Kafka has a code and the internal API has no reason. */
-export class Refusal extends Error {
-  readonly code: ErrorCode;
-
-  constructor(code: ErrorCode, message: string) {
-    super(message);
-    this.code = code;
-  }
-}
-
 export function failureOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
-  if (error instanceof Refusal) return { errorCode: error.code, errorMessage: error.message };
   return { errorCode: errorCodeOf(error, 'topic'), errorMessage: errorMessageOf(error) };
 }

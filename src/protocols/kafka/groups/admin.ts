@@ -4,7 +4,7 @@ import type { RequestContext } from '../../../api/api.js';
 import { isLogboomError } from '../../../base/errors.js';
 import { GroupProtocol } from '../../../proto/generated/logboom/v1/groups.js';
 import type { GroupSummary } from '../../../proto/generated/logboom/v1/groups.js';
-import { ErrorCode } from '../wire/error-codes.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
@@ -14,7 +14,7 @@ import type { Coordinator } from './coordinator.js';
 import { findBroker } from './find-coordinator.js';
 import { metadataOf } from './member.js';
 import { deleteGroups, describeGroups, listGroups } from './messages.js';
-import { groupErrorCode, Refusal } from './refusal.js';
+import { groupErrorCode } from './refusal.js';
 
 type Description = NonNullable<ResponseInit<typeof describeGroups>['groups']>[number];
 
@@ -115,7 +115,7 @@ async function list(
   if (!coordinator.isActive) {
     // An empty list is true only if another broker gives the whole one.
     const [other, self] = await Promise.all([findBroker(parts, context.signal), parts.brokers.self()]);
-    if (other.id === self.id) throw new Refusal('coordinatorLoadInProgress');
+    if (other.id === self.id) throw new Refusal(ErrorCode.coordinatorLoadInProgress);
     return {};
   }
   const summaries: GroupSummary[] = [];

@@ -10,7 +10,7 @@
  */
 import { assert } from '../../../base/assert.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
-import { Refusal } from './refusal.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import type { GroupLimits, Usage } from './limits.js';
 import {
   haveSameProtocols,
@@ -131,7 +131,7 @@ export class ClassicGroup {
 
     this.#prepareRebalance();
     member.isAwaited = false;
-    member.joining?.reject(new Refusal('rebalanceInProgress'));
+    member.joining?.reject(new Refusal(ErrorCode.rebalanceInProgress));
     const joined = this.#wait<Joined>(member, closed, (waiter) => (member.joining = waiter));
     this.#storeGenerationIfAllJoined();
     return await joined;
@@ -140,24 +140,24 @@ export class ClassicGroup {
   /** Resolves with the member's assignment. */
   async sync(sync: Sync, closed: AbortSignal): Promise<Buffer> {
     const member = this.#identifyInGeneration(sync);
-    if (this.#state === 'PreparingRebalance') throw new Refusal('rebalanceInProgress');
+    if (this.#state === 'PreparingRebalance') throw new Refusal(ErrorCode.rebalanceInProgress);
     if (this.#state === 'CompletingRebalance' && member === this.#leader) this.#assign(sync.assignments);
     member.isAwaited = false;
     if (this.#state === 'Stable') return member.assignment;
-    member.syncing?.reject(new Refusal('rebalanceInProgress'));
+    member.syncing?.reject(new Refusal(ErrorCode.rebalanceInProgress));
     return await this.#wait<Buffer>(member, closed, (waiter) => (member.syncing = waiter));
   }
 
   heartbeat(sender: Sender): void {
     this.#identifyInGeneration(sender);
-    if (this.#state === 'PreparingRebalance') throw new Refusal('rebalanceInProgress');
+    if (this.#state === 'PreparingRebalance') throw new Refusal(ErrorCode.rebalanceInProgress);
   }
 
   /** Members commit while a rebalance is prepared, before they give up their shards. From then until Stable, no owner is known. */
   admitCommit(sender: Sender): void {
     this.#identifyInGeneration(sender);
     if (this.#state === 'CompletingRebalance' || this.#storing !== undefined) {
-      throw new Refusal('rebalanceInProgress');
+      throw new Refusal(ErrorCode.rebalanceInProgress);
     }
   }
 
@@ -165,7 +165,7 @@ export class ClassicGroup {
   leave(identity: Identity): void {
     if (this.#promisedIds.has(identity.memberId)) return this.#withdrawId(identity.memberId);
     const member = identity.memberId === '' ? this.#staticMember(identity.instanceId) : this.#identify(identity);
-    if (member === undefined) throw new Refusal('unknownMemberId');
+    if (member === undefined) throw new Refusal(ErrorCode.unknownMemberId);
     this.#expel([member]);
   }
 
@@ -183,13 +183,15 @@ export class ClassicGroup {
   #identify({ memberId, instanceId }: Identity): Member {
     const member = this.#members.get(memberId);
     if (member !== undefined && (instanceId === null || instanceId === member.instanceId)) return member;
-    throw new Refusal(this.#staticMember(instanceId) === undefined ? 'unknownMemberId' : 'fencedInstanceId');
+    throw new Refusal(
+      this.#staticMember(instanceId) === undefined ? ErrorCode.unknownMemberId : ErrorCode.fencedInstanceId,
+    );
   }
 
   /** Any request in the present generation renews the session. */
   #identifyInGeneration(sender: Sender): Member {
     const member = this.#identify(sender);
-    if (member.isNew || sender.generation !== this.#generation) throw new Refusal('illegalGeneration');
+    if (member.isNew || sender.generation !== this.#generation) throw new Refusal(ErrorCode.illegalGeneration);
     this.#renewSession(member);
     return member;
   }
@@ -200,9 +202,10 @@ export class ClassicGroup {
 
   #requireFit(profile: Profile, replaced: Member | undefined): void {
     const others = this.members.filter((member) => member !== replaced).map((member) => member.profile);
-    if (selectProtocol([profile, ...others]) === undefined) throw new Refusal('inconsistentGroupProtocol');
+    if (selectProtocol([profile, ...others]) === undefined) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
     const added = profile.topics.filter((topic) => !this.#topics.has(topic));
-    if (this.#topics.size + added.length > this.#parts.limits.topicsPerGroup) throw new Refusal('groupMaxSizeReached');
+    if (this.#topics.size + added.length > this.#parts.limits.topicsPerGroup)
+      throw new Refusal(ErrorCode.groupMaxSizeReached);
   }
 
   #countTopics({ topics }: Profile, change: 1 | -1): void {
@@ -215,7 +218,7 @@ export class ClassicGroup {
 
   #reserveMember(bytes: number): void {
     if (this.#members.size + this.#promisedIds.size >= this.#parts.limits.membersPerGroup) {
-      throw new Refusal('groupMaxSizeReached');
+      throw new Refusal(ErrorCode.groupMaxSizeReached);
     }
     this.#parts.usage.add(1, bytes);
   }
@@ -249,7 +252,7 @@ export class ClassicGroup {
 
   /** The new id fences the process that had the instance id before. */
   #replaceStaticMember(member: Member): void {
-    this.#refuseWaiting(member, new Refusal('fencedInstanceId'));
+    this.#refuseWaiting(member, new Refusal(ErrorCode.fencedInstanceId));
     this.#members.delete(member.memberId);
     member.memberId = this.#parts.newMemberId(member.instanceId ?? '');
     this.#members.set(member.memberId, member);
@@ -269,7 +272,7 @@ export class ClassicGroup {
   }
 
   #expel(members: readonly Member[]): void {
-    for (const member of members) this.#remove(member, new Refusal('unknownMemberId'));
+    for (const member of members) this.#remove(member, new Refusal(ErrorCode.unknownMemberId));
     if (this.#members.size === 0) return this.#becomeEmpty();
     this.#prepareRebalance();
     this.#storeGenerationIfAllJoined();
@@ -308,7 +311,7 @@ export class ClassicGroup {
         },
       };
       const onClosed = (): void => {
-        waiter.reject(new Refusal('coordinatorNotAvailable'));
+        waiter.reject(new Refusal(ErrorCode.coordinatorNotAvailable));
         if (member.isNew) this.#expel([member]);
       };
       set(waiter);
@@ -336,7 +339,7 @@ export class ClassicGroup {
       });
     }
     this.#state = 'PreparingRebalance';
-    for (const member of this.#members.values()) member.syncing?.reject(new Refusal('rebalanceInProgress'));
+    for (const member of this.#members.values()) member.syncing?.reject(new Refusal(ErrorCode.rebalanceInProgress));
     this.#awaitAll();
   }
 
@@ -432,7 +435,7 @@ export class ClassicGroup {
 
   #assign(assignments: Sync['assignments']): void {
     const sizes = this.members.map(({ memberId }) => assignments.get(memberId)?.length ?? 0);
-    if (Math.max(...sizes) > this.#parts.limits.memberBytes) throw new Refusal('invalidRequest');
+    if (Math.max(...sizes) > this.#parts.limits.memberBytes) throw new Refusal(ErrorCode.invalidRequest);
     const bytes = sizes.reduce((sum, size) => sum + size);
     this.#parts.usage.add(0, bytes);
     this.#state = 'Stable';

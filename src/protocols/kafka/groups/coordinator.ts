@@ -3,11 +3,11 @@ import type { RequestContext } from '../../../api/api.js';
 import { GrpcStatus, isLogboomError } from '../../../base/errors.js';
 import type { Clock } from '../../../base/ports/clock.js';
 import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../../groups/external-groups.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { ClassicGroup } from './classic-group.js';
 import { decodeAssignment } from './consumer-protocol.js';
 import { Usage } from './limits.js';
 import type { GroupLimits } from './limits.js';
-import { Refusal } from './refusal.js';
 
 export interface CoordinatorParts {
   readonly clock: Clock;
@@ -81,11 +81,11 @@ export class Coordinator implements ExternalMembership {
     try {
       return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }));
     } catch (error) {
-      if (isLogboomError(error, 'GROUP_IN_USE')) throw new Refusal('inconsistentGroupProtocol');
+      if (isLogboomError(error, 'GROUP_IN_USE')) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
       // The others are not to blame for that token. All join again, and its owner is refused then.
       const status = isLogboomError(error) ? error.status : undefined;
       const isDenied = status === GrpcStatus.unauthenticated || status === GrpcStatus.permissionDenied;
-      throw isDenied ? new Refusal('coordinatorNotAvailable') : error;
+      throw isDenied ? new Refusal(ErrorCode.coordinatorNotAvailable) : error;
     }
   }
 
@@ -103,7 +103,7 @@ export class Coordinator implements ExternalMembership {
   }
 
   forgetAll(): void {
-    for (const group of this.#groups.values()) group.dissolve(new Refusal('notCoordinator'));
+    for (const group of this.#groups.values()) group.dissolve(new Refusal(ErrorCode.notCoordinator));
   }
 
   /** Sends all members to the next coordinator, now and from now on. */
@@ -113,7 +113,7 @@ export class Coordinator implements ExternalMembership {
   }
 
   #requireActive(): void {
-    if (!this.isActive) throw new Refusal('notCoordinator');
+    if (!this.isActive) throw new Refusal(ErrorCode.notCoordinator);
   }
 
   #topicsOf(name: string): Iterable<string> {

@@ -1,5 +1,5 @@
 /** Limits of classic groups, whose members are kept in the coordinator's memory. */
-import { Refusal } from './refusal.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 
 export interface GroupLimits {
   readonly sessionTimeoutMsMin: number;
@@ -49,7 +49,7 @@ export class Usage {
   /** Negative numbers give back. @throws Refusal GROUP_MAX_SIZE_REACHED, and then changes nothing */
   add(members: number, bytes: number): void {
     if (this.members + members > this.#limits.members || this.bytes + bytes > this.#limits.bytes) {
-      throw new Refusal('groupMaxSizeReached');
+      throw new Refusal(ErrorCode.groupMaxSizeReached);
     }
     this.members += members;
     this.bytes += bytes;

@@ -1,5 +1,5 @@
 /** JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
-import { ErrorCode } from '../wire/error-codes.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
@@ -10,7 +10,7 @@ import { groupLimits } from './limits.js';
 import { metadataBytes, ownCopy } from './member.js';
 import type { Profile } from './member.js';
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from './messages.js';
-import { groupErrorCode, Refusal } from './refusal.js';
+import { groupErrorCode } from './refusal.js';
 
 export function membershipHandlers(coordinator: Coordinator): Handler[] {
   const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(error) });
@@ -43,23 +43,23 @@ function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profi
   const { sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request;
   const limits = groupLimits;
   if (sessionTimeoutMs < limits.sessionTimeoutMsMin || sessionTimeoutMs > limits.sessionTimeoutMsMax) {
-    throw new Refusal('invalidSessionTimeout');
+    throw new Refusal(ErrorCode.invalidSessionTimeout);
   }
   const names = [request.groupInstanceId ?? '', ...protocols.map(({ name }) => name)];
   const isTooLarge =
     protocols.length > limits.protocolsPerMember ||
     metadataBytes(request) > limits.memberBytes ||
     names.some((name) => name.length > limits.nameLength);
-  if (isTooLarge) throw new Refusal('invalidRequest');
+  if (isTooLarge) throw new Refusal(ErrorCode.invalidRequest);
   // The rights on a group are those on its topics, so a member must say which these are.
-  if (request.protocolType !== consumerProtocolType) throw new Refusal('inconsistentGroupProtocol');
+  if (request.protocolType !== consumerProtocolType) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
   const topics = new Set<string>();
   for (const { metadata } of protocols) {
     const subscribed = decodeSubscription(metadata);
-    if (subscribed === undefined) throw new Refusal('inconsistentGroupProtocol');
+    if (subscribed === undefined) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
     for (const topic of subscribed) topics.add(topic);
   }
-  if (topics.size > limits.topicsPerGroup) throw new Refusal('groupMaxSizeReached');
+  if (topics.size > limits.topicsPerGroup) throw new Refusal(ErrorCode.groupMaxSizeReached);
   return {
     clientId: call.clientId.slice(0, limits.nameLength),
     clientHost: call.host,
@@ -123,7 +123,7 @@ function leave(
     group.leave({ memberId: request.memberId, instanceId: null });
     return {};
   }
-  if (request.members.length > groupLimits.membersPerGroup) throw new Refusal('invalidRequest');
+  if (request.members.length > groupLimits.membersPerGroup) throw new Refusal(ErrorCode.invalidRequest);
   const members = request.members.map(({ memberId, groupInstanceId }) => {
     try {
       group.leave({ memberId, instanceId: groupInstanceId });

@@ -2,17 +2,6 @@
 import { isLogboomError } from '../../../base/errors.js';
 import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 
-/** A refusal that only Kafka's protocol has a word for. */
-export class Refusal extends Error {
-  override readonly name = 'Refusal';
-  readonly code: ErrorCode;
-
-  constructor(code: keyof typeof ErrorCode) {
-    super(code);
-    this.code = ErrorCode[code];
-  }
-}
-
 const byReason: Readonly<Record<string, ErrorCode>> = {
   GROUP_NAME_INVALID: ErrorCode.invalidGroupId,
   GROUP_NOT_FOUND: ErrorCode.groupIdNotFound,
@@ -25,7 +14,6 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
 
 /** @param ownCodes by reason, where a request has a code of its own */
 export function groupErrorCode(error: unknown, ownCodes: Readonly<Record<string, ErrorCode>> = {}): ErrorCode {
-  if (error instanceof Refusal) return error.code;
   const known = isLogboomError(error) ? (ownCodes[error.reason] ?? byReason[error.reason]) : undefined;
   return known ?? errorCodeOf(error, 'group');
 }

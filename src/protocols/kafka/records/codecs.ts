@@ -6,8 +6,8 @@ import type * as Snappy from 'snappy';
 import { readVarint32 } from '../../../base/protobuf.js';
 import { decompressZstd } from '../../../platform/worker-zstd.js';
 import { asBuffer } from '../../../proto/codec.js';
-import { ErrorCode } from '../wire/error-codes.js';
-import { batchTooLarge, invalidBatch, Refusal } from './refusal.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { batchTooLarge, invalidBatch } from './refusal.js';
 
 // Native code, which only a worker that meets the codec has to load.
 const require = createRequire(import.meta.url);
@@ -32,7 +32,7 @@ export function decompress(codec: number, bytes: Buffer, bytesMax: number): Buff
   const [name, run] = codecs[codec] ?? [];
   if (run === undefined) {
     const message = `Compression type ${codec} is unknown; use gzip, snappy, lz4, zstd or none.`;
-    throw new Refusal(ErrorCode.unsupportedCompressionType, 'CODEC_NOT_SUPPORTED', message);
+    throw new Refusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
   }
   // Outside the `try`: a library that cannot be loaded is not the batch's fault.
   if (name === 'snappy') snappyLibrary ??= require('snappy') as typeof Snappy;

@@ -12,10 +12,10 @@ import { isUtf8 } from '../../../base/protobuf.js';
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../../../ingest/byte-buffer.js';
 import { beginAttribute, tags } from '../../../ingest/record-fields.js';
 import { compressZstd } from '../../../platform/worker-zstd.js';
-import { ErrorCode } from '../wire/error-codes.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { headerBytes, readHeader } from './batch-header.js';
 import { decompress, zstdCodec } from './codecs.js';
-import { batchTooLarge, invalidBatch, Refusal } from './refusal.js';
+import { batchTooLarge, invalidBatch } from './refusal.js';
 import { reserved, reservedOf, trueText } from './reserved-names.js';
 import type { IngestLimits } from '../../../ingest/limits.js';
 import type { EncodedBatch } from '../../../ingest/shard-batches.js';
@@ -34,7 +34,7 @@ export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allow
   const { recordCount, sequence } = header;
   if (header.codec === zstdCodec && !allowsZstd) {
     const message = 'zstd needs version 7 of Produce; configure the client for Kafka 2.1 or newer.';
-    throw new Refusal(ErrorCode.unsupportedCompressionType, 'CODEC_NOT_SUPPORTED', message);
+    throw new Refusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
   }
   if (recordCount > limits.batchRecordsMax) {
     const message = `The batch has ${recordCount} records, and limits.batchRecords is ${limits.batchRecordsMax}; send smaller batches.`;

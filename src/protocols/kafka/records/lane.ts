@@ -2,9 +2,8 @@
 import { isLogboomError } from '../../../base/errors.js';
 import { secondFeatureLevel } from '../../../base/feature-level.js';
 import { asBuffer } from '../../../proto/codec.js';
-import { ErrorCode } from '../wire/error-codes.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { kafkaEpochOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
-import { Refusal } from './refusal.js';
 import type { RequestContext } from '../../../api/api.js';
 import type { Reason } from '../../../base/errors.js';
 import type { RequestInit, ResponseOf } from '../../../proto/methods.js';
@@ -175,5 +174,5 @@ function inKafkaTerms(error: unknown, sequence: Sequence, producer: Position, ba
     return outOfOrder(sequence, `sequence ${(sequence.first + stored) & 0x7fff_ffff} is next`);
   // Clients take this for a success without an offset.
   const message = 'The records are stored already, in other batches, or were stored and deleted by retention.';
-  return new Refusal(ErrorCode.duplicateSequenceNumber, 'PRODUCER_OVERLAP', message);
+  return new Refusal(ErrorCode.duplicateSequenceNumber, message, 'PRODUCER_OVERLAP');
 }

@@ -6,8 +6,7 @@
  *
  * The replicated state of the producer therefore has all that any node needs, and a higher Kafka epoch fences the lower ones.
  */
-import { ErrorCode } from '../wire/error-codes.js';
-import { Refusal } from './refusal.js';
+import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import type { Sequence } from './batch-header.js';
 
 const sequences = 2 ** 31;
@@ -41,7 +40,7 @@ export function positionOf(sequence: Sequence, { known, epoch, nextRecordNumber:
   const knownEpoch = known ? kafkaEpochOf(epoch) : -1;
   if (sequence.epoch < knownEpoch) {
     const message = `Producer ${sequence.producerId} has written with epoch ${knownEpoch}, which fences epoch ${sequence.epoch}.`;
-    throw new Refusal(ErrorCode.invalidProducerEpoch, 'PRODUCER_FENCED', message);
+    throw new Refusal(ErrorCode.invalidProducerEpoch, message, 'PRODUCER_FENCED');
   }
   if (sequence.epoch > knownEpoch) {
     if (known && sequence.first !== 0) throw outOfOrder(sequence, 'a new epoch begins with sequence 0');
@@ -56,5 +55,5 @@ export function positionOf(sequence: Sequence, { known, epoch, nextRecordNumber:
 
 export function outOfOrder({ producerId, first }: Sequence, why: string): Refusal {
   const message = `Producer ${producerId} sent sequence ${first}, but ${why}.`;
-  return new Refusal(ErrorCode.outOfOrderSequenceNumber, 'PRODUCER_GAP', message);
+  return new Refusal(ErrorCode.outOfOrderSequenceNumber, message, 'PRODUCER_GAP');
 }

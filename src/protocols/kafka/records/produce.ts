@@ -3,12 +3,12 @@ import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort, orAborted } from '../../../base/abort.js';
 import { nextIdentity } from '../../../base/ports/random.js';
-import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';
+import { ErrorCode, errorMessageOf, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { Lane } from './lane.js';
 import { initProducerIdApi, produceApi } from './messages.js';
 import { Pipeline } from './pipeline.js';
-import { codeOf, noTransactions, Refusal } from './refusal.js';
+import { codeOf, noTransactions } from './refusal.js';
 import { streamOf } from './shards.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
@@ -153,7 +153,7 @@ class Transcoding {
       const result = (await this.#results)[index] as Transcoded;
       if (!('refusal' in result)) return result;
       const { code, reason, message } = result.refusal;
-      throw new Refusal(code, reason, message);
+      throw new Refusal(code, message, reason);
     };
   }
 }
@@ -168,15 +168,15 @@ function copied(batches: readonly Buffer[]): Buffer[] {
 function check({ acks, transactionalId }: Request, version: number): void {
   if (version < versions.recordBatches) {
     const message = `Produce version ${version} has an old message format; configure the client for Kafka 0.11 or newer.`;
-    throw new Refusal(ErrorCode.unsupportedVersion, 'UNIMPLEMENTED', message);
+    throw new Refusal(ErrorCode.unsupportedVersion, message, 'UNIMPLEMENTED');
   }
   if (acks < -1 || acks > 1) {
-    throw new Refusal(ErrorCode.invalidRequiredAcks, 'INVALID_ARGUMENT', `acks is ${acks}; use 0, 1 or all.`);
+    throw new Refusal(ErrorCode.invalidRequiredAcks, `acks is ${acks}; use 0, 1 or all.`);
   }
   if (transactionalId !== null) throw noTransactions(ErrorCode.transactionalIdAuthorizationFailed);
 }
 
 function timedOut(timeoutMs: number): Refusal {
   const message = `The cluster did not confirm the batch within ${timeoutMs} ms. It may be stored; see \`logboom status\`, and send it again.`;
-  return new Refusal(ErrorCode.requestTimedOut, 'DEADLINE_EXCEEDED', message);
+  return new Refusal(ErrorCode.requestTimedOut, message, 'DEADLINE_EXCEEDED');
 }

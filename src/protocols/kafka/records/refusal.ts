@@ -1,28 +1,18 @@
-/** Refusals for which Kafka has a more exact code than their reason gives. */
+/** Why a request about records fails, in Kafka's codes. */
 import { isLogboomError, LogboomError } from '../../../base/errors.js';
-import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
+import { ErrorCode, errorCodeOf, Refusal } from '../wire/error-codes.js';
 import type { Reason } from '../../../base/errors.js';
-
-export class Refusal extends LogboomError {
-  readonly kafkaCode: ErrorCode;
-
-  constructor(kafkaCode: ErrorCode, reason: Reason, message: string) {
-    super(reason, message);
-    this.kafkaCode = kafkaCode;
-  }
-}
 
 /** The shard or the producer changed during the request, or the shard has no replica here. A retry finds them as they are. */
 const outdated: readonly Reason[] = ['STREAM_EPOCH_MISMATCH', 'CHECKPOINT_MISMATCH', 'PARTITION_NOT_FOUND'];
 
 export function codeOf(error: unknown): ErrorCode {
-  if (error instanceof Refusal) return error.kafkaCode;
   if (isLogboomError(error) && outdated.includes(error.reason)) return ErrorCode.notLeaderOrFollower;
   return errorCodeOf(error, 'partition');
 }
 
 export function invalidBatch(problem: string): Refusal {
-  return new Refusal(ErrorCode.invalidRecord, 'BATCH_MALFORMED', `The record batch is malformed: ${problem}.`);
+  return new Refusal(ErrorCode.invalidRecord, `The record batch is malformed: ${problem}.`, 'BATCH_MALFORMED');
 }
 
 export function batchTooLarge(bytesMax: number): LogboomError {
@@ -31,5 +21,5 @@ export function batchTooLarge(bytesMax: number): LogboomError {
 }
 
 export function noTransactions(code: ErrorCode): Refusal {
-  return new Refusal(code, 'UNIMPLEMENTED', 'Logboom has no transactions; remove transactional.id from the producer.');
+  return new Refusal(code, 'Logboom has no transactions; remove transactional.id from the producer.', 'UNIMPLEMENTED');
 }

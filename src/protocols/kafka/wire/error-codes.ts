@@ -1,6 +1,7 @@
 /** Kafka's error codes, and which of them stands for a failure of the internal API. */
-import { GrpcStatus, isLogboomError } from '../../../base/errors.js';
+import { GrpcStatus, isLogboomError, LogboomError } from '../../../base/errors.js';
 import { isTransient } from '../../../ingest/errors.js';
+import type { Reason } from '../../../base/errors.js';
 
 export const ErrorCode = {
   unknownServerError: -1,
@@ -62,6 +63,22 @@ export const ErrorCode = {
 } as const;
 export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 
+const codeNames = new Map(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
+
+/** A failure for which Kafka has a more exact code than any reason gives. */
+export class Refusal extends LogboomError {
+  readonly kafkaCode: ErrorCode;
+
+  /**
+   * @param message may be left out where the answer has no place for one
+   * @param reason for the metrics of refused records
+   */
+  constructor(kafkaCode: ErrorCode, message = codeNames.get(kafkaCode) ?? '', reason: Reason = 'INVALID_ARGUMENT') {
+    super(reason, message);
+    this.kafkaCode = kafkaCode;
+  }
+}
+
 /** What a request is about. Clients retry different codes for each. */
 export type ErrorScope = 'partition' | 'group' | 'topic';
 
@@ -94,6 +111,7 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
  * the client ask for metadata; for a group, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR, which make it find the coordinator.
  */
 export function errorCodeOf(error: unknown, scope: ErrorScope): ErrorCode {
+  if (error instanceof Refusal) return error.kafkaCode;
   if (isTransient(error) || !isLogboomError(error)) {
     if (scope === 'topic') return ErrorCode.requestTimedOut;
     if (scope === 'partition') return ErrorCode.notLeaderOrFollower;
