@@ -5,7 +5,7 @@ export class ManualClock implements Clock {
   nowMs = 1_000_000;
   /** Of the wall clock. */
   leapMs = 0;
-  readonly #timers: { atMs: number; callback: () => void }[] = [];
+  readonly #timers = new Set<{ atMs: number; callback: () => void }>();
 
   wallMs(): number {
     return this.nowMs + this.leapMs;
@@ -17,22 +17,18 @@ export class ManualClock implements Clock {
 
   setTimer(delayMs: number, callback: () => void): { cancel: () => void } {
     const timer = { atMs: this.nowMs + delayMs, callback };
-    this.#timers.push(timer);
-    return {
-      cancel: () => {
-        const index = this.#timers.indexOf(timer);
-        if (index >= 0) this.#timers.splice(index, 1);
-      },
-    };
+    this.#timers.add(timer);
+    return { cancel: () => void this.#timers.delete(timer) };
   }
 
   /** Fires what is due, and lets what follows from it settle. */
   async advance(byMs: number): Promise<void> {
     this.nowMs += byMs;
-    for (const timer of this.#timers.splice(0).toSorted((left, right) => left.atMs - right.atMs)) {
-      if (timer.atMs <= this.nowMs) timer.callback();
-      else this.#timers.push(timer);
-    }
+    const due = [...this.#timers]
+      .filter(({ atMs }) => atMs <= this.nowMs)
+      .sort((left, right) => left.atMs - right.atMs);
+    // A callback may cancel a timer that is due after it.
+    for (const timer of due) if (this.#timers.delete(timer)) timer.callback();
     for (let turn = 0; turn < 20; turn++) await Promise.resolve();
   }
 }
