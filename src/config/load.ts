@@ -27,8 +27,10 @@ export interface LoadedConfiguration {
 /** Variables of the same prefix that belong to the client, the command line and the tests. */
 const otherVariables = [
   'LOGBOOM_ADDRESS',
+  'LOGBOOM_CACHE',
   'LOGBOOM_CONFIG',
   'LOGBOOM_OUTPUT',
+  'LOGBOOM_PEERS_CACHE',
   'LOGBOOM_TLS_CA',
   'LOGBOOM_TLS_CERT',
   'LOGBOOM_TLS_KEY',

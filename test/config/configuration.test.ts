@@ -270,7 +270,8 @@ describe('precedence', () => {
 
   test('variables of the client and of the tests are not settings', () => {
     const environment = { LOGBOOM_ADDRESS: '127.0.0.1:1', LOGBOOM_CI_NODE24: 'off', LOGBOOM_TEST_SEED: '1' };
-    expect(loadConfiguration({ environment }).origins.size).toBe(0);
+    const caches = { LOGBOOM_CACHE: '/cache', LOGBOOM_PEERS_CACHE: '/cache/peers' };
+    expect(loadConfiguration({ environment: { ...environment, ...caches } }).origins.size).toBe(0);
   });
 });
 
