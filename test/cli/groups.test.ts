@@ -131,6 +131,7 @@ test('mistakes get advice, and names are completed', async () => {
     ['consume payments', 2, 'required option -g, --group'],
     ['consume , -g g', 2, 'no topic'],
     ['consume paymnets -g g', 1, 'Did you mean payments?'],
+    ['consume nope -g g', 1, 'no topic "nope"'],
     ['group describe ledgre', 1, 'no group "ledgre" (GROUP_NOT_FOUND)\nDid you mean ledger? See `logboom group list`.'],
     ['group reset ledger', 2, 'say where to'],
     ['group reset ledger --to oldest --to-seq 1', 2, 'cannot be used with'],

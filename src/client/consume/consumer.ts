@@ -238,7 +238,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
   async #lookUpTopics(signal: AbortSignal): Promise<void> {
     const { streams, topics } = this.#parts;
     if (this.#settings.untilEnd) this.#ends = await TopicEnds.find(topics, this.#settings, signal);
-    else for (const topic of this.#settings.topics) await streams.get(topic, { signal });
+    else for (const topic of this.#settings.topics) await streams.get(topic, { signal }).catch(inTopicTerms);
   }
 
   #nextLease(): Lease | undefined {
@@ -390,4 +390,11 @@ function lossError(group: string, { topic, shard, firstSeq, nextSeq }: RecordLos
   return new LogboomError('RECORD_TRIMMED', message, {
     facts: { group, topic, shard, seq: firstSeq, first_seq: nextSeq },
   });
+}
+
+/** A topic is looked up by its first shard, which answers while the leaders of the others may be away. */
+function inTopicTerms(error: unknown): never {
+  if (!isLogboomError(error, 'STREAM_NOT_FOUND') || 'deleting_epoch' in error.facts) throw error;
+  const { reason, facts } = error;
+  throw new LogboomError(reason, `There is no topic ${JSON.stringify(facts['stream'])}; create it first.`, { facts });
 }
