@@ -11,6 +11,7 @@ import { storeCommits, type Commits } from './commits.js';
 import type { Coordination } from './coordination.js';
 import type { ExternalCommit } from './external-groups.js';
 import { byShard, checkpointIn } from './lag.js';
+import type { GroupsState } from './table/draft.js';
 import { groupInUse, invalid, requireGroupName, requireId, requireTopicName, requireWithin } from './table/limits.js';
 
 const sessionTimeoutMs = { default: 10_000, min: 1000, max: 30 * 60_000 };
@@ -48,8 +49,9 @@ export class ConsumerMethods {
     topics.forEach(requireTopicName);
     requireOnTopics(caller, topics, 'read');
     const coordinator = this.#coordination.toChange(group);
-    const admit = (): void => {
+    const admit = (state: GroupsState): void => {
       requireToRead(caller, group, coordinator.member(group, id)?.topics);
+      this.#coordination.requireToAddTopics(caller, state, group, topics);
       // Beside native members, a Kafka consumer is one that is about to be refused.
       if (coordinator.membersOf(group).length === 0 && this.#coordination.externalMembers(group).length > 0)
         throw groupInUse(group, 'has Kafka consumers as members; stop them, or use another group');
@@ -141,7 +143,11 @@ export class ConsumerMethods {
   async #store(commits: Commits, { caller, signal }: CallContext): Promise<messages.CommitResult[]> {
     const topics = commits.commits.map(({ checkpoint }) => checkpoint.topic);
     requireOnTopics(caller, topics, 'read');
-    const results = await storeCommits(this.#coordination.toChange(commits.group), commits, signal);
+    const admit: Commits['admit'] = (draft) => {
+      this.#coordination.requireToAddTopics(caller, draft.state, commits.group, topics);
+      commits.admit(draft);
+    };
+    const results = await storeCommits(this.#coordination.toChange(commits.group), { ...commits, admit }, signal);
     for (const { reason } of results) this.#commits.add(1, { result: reason || 'OK' });
     return results;
   }

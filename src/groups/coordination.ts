@@ -1,10 +1,12 @@
 /** Whether this node coordinates groups, and who the members of a group are, whatever their protocol. */
 import type { CallContext } from '../api/common/context.js';
+import type { Caller } from '../auth/authenticator.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../base/feature-level.js';
 import type { PartitionId } from '../base/ids.js';
 import { shardName } from '../base/shards.js';
 import type { Leaders } from '../cluster/leadership/leaders.js';
 import { GroupProtocol } from '../proto/generated/logboom/v1/groups.js';
+import { otherTopicsDenied, rightsToSee } from './access.js';
 import type { ExternalMember, ExternalMembership } from './external-groups.js';
 import { Coordinator, type CoordinatorParts } from './members/coordinator.js';
 import { leaseOf, type GroupsState } from './table/draft.js';
@@ -81,6 +83,22 @@ export class Coordination {
 
   hasMembers(group: string): boolean {
     return this.require().membersOf(group).length > 0 || this.externalMembers(group).length > 0;
+  }
+
+  /**
+   * A Kafka consumer needs a right on each topic of its group. So only a caller that sees all of a group may give it another
+   * topic: otherwise any reader could lock the group's consumers out.
+   *
+   * @throws LogboomError PERMISSION_DENIED
+   */
+  requireToAddTopics(caller: Caller, { entries }: GroupsState, group: string, topics: readonly string[]): void {
+    if (caller.isUnlimited) return;
+    const stored = entries.group(group);
+    if (topics.every((topic) => stored.checkpointTopics.has(topic) || stored.subscribed.has(topic))) return;
+    const members = [...this.require().membersOf(group), ...this.externalMembers(group)];
+    const own = new Set([...topicsOf(stored), ...members.flatMap((member) => member.topics)]);
+    if (topics.every((topic) => own.has(topic))) return;
+    if (![...own].every((topic) => caller.mayOn(topic, rightsToSee))) throw otherTopicsDenied(group, 'read');
   }
 
   /** Undefined if it has neither entries nor members. */

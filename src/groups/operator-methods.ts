@@ -76,6 +76,7 @@ export class OperatorMethods {
       if (this.#coordination.view(draft.state, group) === undefined) throw groupNotFound(group);
       const holds = new Map(draft.stored.hold);
       if (bytes > 0 && !holds.has(topic)) {
+        this.#coordination.requireToAddTopics(caller, draft.state, group, [topic]);
         requireRoomFor(entries, group, [topic], 0);
         requireRoom('holds', entries.counts.hold, 1);
       }
@@ -86,7 +87,7 @@ export class OperatorMethods {
 
   async reset(request: messages.ResetGroupRequest, context: CallContext): Promise<messages.ResetGroupResponse> {
     const { group, dryRun, timeUnixMs: sinceUnixMs } = request;
-    const { signal } = context;
+    const { caller, signal } = context;
     if ([request.seq, sinceUnixMs, request.end].filter((to) => to !== undefined).length !== 1)
       throw invalid('to', 'must be one of seq, time_unix_ms and end');
     requireWithin('end', request.end ?? 0, GroupStart.GROUP_START_OLDEST, GroupStart.GROUP_START_NEWEST);
@@ -103,6 +104,7 @@ export class OperatorMethods {
     // So that the coordinator does not judge the new checkpoints by an earlier stream of the same name.
     await Promise.all(streams.map(async (stream) => requireReport(stream, await coordinator.shards.refresh(stream))));
     const resets = await coordinator.change(group, signal, (draft) => {
+      this.#coordination.requireToAddTopics(caller, draft.state, group, streams.map(topicOfStream));
       if (this.#coordination.externalMembers(group).length > 0)
         throw groupInUse(group, 'has Kafka consumers as members, which would not notice a reset; stop them first');
       const planned = targets.map(({ stream, shard, seq }) => resetShard(draft, stream, shard, seq));

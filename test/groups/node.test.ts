@@ -24,8 +24,8 @@ test('a token sees and changes only what concerns its topics', async () => {
   const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
   for (const name of ['t', 'secret']) await as('owner')('CreateTopic', { name });
   const member = new TestMember(as('owner'), 'of-secret', { topics: ['secret'] });
-  await member.beat();
   await new TestMember(as('reader'), 'of-t').beat();
+  await member.beat();
   await as('owner')('UpdateGroup', { group: 'g', hold: { topic: 'secret', bytes: 1 } });
 
   const seen = [
@@ -55,6 +55,30 @@ test('a token sees and changes only what concerns its topics', async () => {
   await commitAlone(as('reader'), 'only-t', {});
   expect(await reasonOf(as('reader')('DeleteGroup', { group: 'only-t' }))).toBe('PERMISSION_DENIED');
   expect(await reasonOf(as('admin')('DeleteGroup', { group: 'only-t' }))).toBe('OK');
+});
+
+test('a token cannot add its topic to a group whose topics it may not see', async () => {
+  const { node } = await startSecuredNode({
+    owner: { token: 'owner', grants: [{ streams: '*', rights: ['read', 'admin'] }] },
+    other: { token: 'other', grants: [{ streams: 't', rights: ['read', 'admin'] }] },
+  });
+  const as = (token: string): Call => callsOf(() => node.api, { authorization: `Bearer ${token}` });
+  const [owner, other] = [as('owner'), as('other')];
+  for (const name of ['t', 'secret']) await owner('CreateTopic', { name });
+  await commitAlone(owner, 'g', { topic: 'secret' });
+  const member = new TestMember(other, 'of-t');
+  const ways = [
+    () => other('UpdateGroup', { group: 'g', hold: { topic: 't', bytes: 1 } }),
+    () => other('ResetGroup', { group: 'g', topic: 't', seq: 0 }),
+    () => commitAlone(other, 'g', {}),
+    () => member.beat(),
+  ];
+  for (const way of ways) expect(await reasonOf(way())).toBe('PERMISSION_DENIED');
+  expect((await owner('DescribeGroup', { group: 'g' })).group?.topics).toEqual(['secret']);
+
+  // Once the topic is the group's, the rights on it are enough.
+  await owner('ResetGroup', { group: 'g', topic: 't', seq: 0 });
+  for (const way of ways) expect(await reasonOf(way())).toBe('OK');
 });
 
 test('metrics, names, pages and refusals; and groups go on while the disk is full', async () => {

@@ -108,12 +108,12 @@ export class Coordinator {
     name: string,
     heartbeat: Heartbeat,
     signal: AbortSignal,
-    admit: () => void,
+    admit: (state: GroupsState) => void,
   ): Promise<AssignedShard[]> {
     const { clock } = this.#parts.environment;
     const state = await this.read(signal);
     signal.throwIfAborted();
-    admit();
+    admit(state);
     const { running, member } = this.#hear(name, heartbeat, state);
     if (!member.isReady) await this.#subscribe(running, member, state);
     else if (running.group.hasLeaseToPass(state, clock.monotonicMs())) await this.#rebalance(running);
