@@ -5,13 +5,14 @@ import type { Environment } from '../../src/base/ports/environment.js';
 import { Coordinator, type Heartbeat } from '../../src/groups/members/coordinator.js';
 import type { ShardProbe } from '../../src/groups/shards/shard-probe.js';
 import type { GroupsState, GroupTable } from '../../src/groups/table/draft.js';
-import { GroupEntries } from '../../src/groups/table/group-entries.js';
+import { GroupEntries, keyOf } from '../../src/groups/table/group-entries.js';
+import { groupLimits } from '../../src/groups/table/limits.js';
 import type { AssignedShard } from '../../src/proto/generated/logboom/v1/groups.js';
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-function memoryTable(): GroupTable {
-  let state: GroupsState = { epoch: 1, revision: 0, entries: new GroupEntries() };
+function memoryTable(entries: GroupEntries): GroupTable {
+  let state: GroupsState = { epoch: 1, revision: 0, entries };
   const read = (): Promise<GroupsState> => Promise.resolve(state);
   const change: GroupTable['change'] = async (_signal, plan) => {
     await settled();
@@ -31,7 +32,7 @@ class Rig {
   readonly asked: string[] = [];
   readonly coordinator: Coordinator;
 
-  constructor() {
+  constructor(entries = new GroupEntries()) {
     const ask: ShardProbe['ask'] = (questions) => {
       for (const { stream } of questions) this.asked.push(stream);
       return Promise.resolve(questions.map(() => ({ epoch: 1, forks: [], firstSeq: 0, endSeq: 0, shardCount: 1 })));
@@ -41,12 +42,12 @@ class Rig {
       metrics: { counter: () => ({}) },
     } as unknown as Environment;
     const probe = { ask, partitionOf: () => 1 } as unknown as ShardProbe;
-    this.coordinator = new Coordinator({ environment, table: memoryTable(), probe });
+    this.coordinator = new Coordinator({ environment, table: memoryTable(entries), probe });
     onTestFinished(() => this.coordinator.end(new LogboomError('NOT_LEADER', 'the test is over', { retryAfterMs: 1 })));
   }
 
-  beat(group: string, topics: readonly string[], owned: Heartbeat['owned'] = []): Promise<AssignedShard[]> {
-    const heartbeat = { id: 'a', clientId: '', topics, isFromNewest: false, timeoutMs: 10_000, owned, waitMs: 0 };
+  beat(group: string, topics: readonly string[], owned: Heartbeat['owned'] = [], id = 'a'): Promise<AssignedShard[]> {
+    const heartbeat = { id, clientId: '', topics, isFromNewest: false, timeoutMs: 10_000, owned, waitMs: 0 };
     return this.coordinator.heartbeat(group, heartbeat, this.coordinator.signal, () => {});
   }
 }
@@ -72,3 +73,28 @@ test('a tick looks at 2,000 topics at most, and the next one at the others', asy
   const [first, second, third] = [await askedInTick(), await askedInTick(), await askedInTick()];
   expect([first.length, new Set([...first, ...second]).size, third.length]).toEqual([2000, 2500, 2000]);
 });
+
+test.each([
+  { limit: 'groups', kind: 'subscribed', groups: groupLimits.groups, isOneGroup: false },
+  { limit: 'subscriptions', kind: 'subscribed', groups: 1000, isOneGroup: false },
+  { limit: 'checkpoints', kind: 'checkpoint', groups: 1000, isOneGroup: false },
+  { limit: 'topicsOfGroup', kind: 'subscribed', groups: 1, isOneGroup: true },
+] as const)(
+  'members that join at once do not exceed the limit of $limit',
+  async ({ limit, kind, groups, isOneGroup }) => {
+    const entries = new GroupEntries();
+    const value = kind === 'subscribed' ? 1 : { seq: 0, epoch: 1, timeMs: 0 };
+    const room = 2;
+    for (let index = 0; index < groupLimits[limit] - room; index++)
+      entries.set(keyOf(kind, `t${index}`, `g${index % groups}`), value);
+    const rig = new Rig(entries);
+    const joins = [...'abcde'].map((id) =>
+      rig.beat(isOneGroup ? 'g0' : id, [id], [], id).then(
+        (shards) => shards.length,
+        (error: LogboomError) => error.facts['limit'],
+      ),
+    );
+    expect(await Promise.all(joins)).toEqual([1, 1, limit, limit, limit]);
+    expect(entries.counts[kind]).toBe(groupLimits[limit]);
+  },
+);

@@ -115,7 +115,7 @@ export class Coordinator {
     signal.throwIfAborted();
     admit(state);
     const { running, member } = this.#hear(name, heartbeat, state);
-    if (!member.isReady) await this.#subscribe(running, member, state);
+    if (!member.isReady) await this.#subscribe(running, member);
     else if (running.group.hasLeaseToPass(state, clock.monotonicMs())) await this.#rebalance(running);
 
     const owned = heldOf(heartbeat.owned);
@@ -127,6 +127,7 @@ export class Coordinator {
       try {
         const newest = await this.read(signal);
         signal.throwIfAborted();
+        if (member.refusal !== undefined) throw member.refusal;
         if (this.member(name, member.id) !== member) return [];
         const shards = running.group.shardsOf(member, newest);
         const told = new Map(shards.map(({ stream, lease }) => [stream, lease?.generation ?? 0]));
@@ -229,7 +230,7 @@ export class Coordinator {
   }
 
   /** The shards are asked anew, because a group that starts at the newest record starts at their ends of now. */
-  async #subscribe(running: Running, member: Member, { entries }: GroupsState): Promise<void> {
+  async #subscribe(running: Running, member: Member): Promise<void> {
     const { name } = running.group;
     const { topics } = member;
     const lookedUp = new AbortController();
@@ -237,14 +238,6 @@ export class Coordinator {
     this.#inBackground(lookUps.finally(() => lookedUp.abort()));
     await sleep(this.#parts.environment.clock, lookUpMs, lookedUp.signal);
     if (member.topics !== topics || this.member(name, member.id) !== member) return;
-    const { checkpoint, subscribed } = entries.group(name);
-    const streams = topics.flatMap((topic) => (subscribed.has(topic) ? [] : (this.shards.shardsOf(topic) ?? [])));
-    try {
-      requireRoomFor(entries, name, [], streams.filter((stream) => !checkpoint.has(stream)).length);
-    } catch (error) {
-      await this.leave(name, member.id);
-      throw error;
-    }
     member.isReady = true;
     await this.#rebalance(running);
   }

@@ -2,13 +2,15 @@
  * The native members of one group, and how their leases follow the assignment. This is soft state: a new coordinator rebuilds
  * it from the stored leases and from heartbeats. It does no I/O.
  */
+import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../base/shards.js';
 import type { AssignedShard, ShardLease } from '../../proto/generated/logboom/v1/groups.js';
 import { startOf } from '../shards/positions.js';
 import type { ShardCache } from '../shards/shard-cache.js';
 import { isReport, type ShardReport } from '../shards/shard-probe.js';
-import { leaseOf, type Draft, type GroupsState } from '../table/draft.js';
+import { leaseOf, requireRoomFor, type Draft, type GroupsState } from '../table/draft.js';
 import type { Lease } from '../table/group-entries.js';
+import { requireRoom } from '../table/limits.js';
 import { assign } from './assignment.js';
 
 export interface Member {
@@ -26,6 +28,8 @@ export interface Member {
   isReady: boolean;
   /** The generations, by stream, that it may be working on: those of its last heartbeat, and those that it was told since. */
   held: Map<string, number>;
+  /** Why it was removed: the limit that its topics would have exceeded. */
+  refusal?: LogboomError;
 }
 
 export type KnownShards = Pick<ShardCache, 'get' | 'shardsOf'>;
@@ -137,11 +141,33 @@ export class LiveGroup {
     return [...this.members.values()].filter(({ isReady }) => isReady);
   }
 
+  /** The limits are checked in the change that stores the subscriptions, so members that join together cannot exceed them. */
   #noteSubscriptions(draft: Draft, shards: KnownShards): void {
-    for (const topic of topicsOfAll(this.#readyMembers())) {
-      const count = shards.shardsOf(topic)?.length;
-      if (count !== undefined && !draft.stored.subscribed.has(topic) && !draft.isFull)
-        draft.set('subscribed', topic, count);
+    const { stored, state } = draft;
+    const { entries } = state;
+    const noted = new Set<string>();
+    let checkpoints = 0;
+    const isNew = (topic: string): boolean =>
+      !stored.subscribed.has(topic) && !noted.has(topic) && shards.shardsOf(topic) !== undefined;
+    for (const member of this.#readyMembers()) {
+      const topics = member.topics.filter(isNew);
+      if (topics.length === 0 || draft.isFull) continue;
+      const streams = topics.flatMap((topic) => shards.shardsOf(topic) ?? []);
+      const added = streams.filter((stream) => !stored.checkpoint.has(stream)).length;
+      try {
+        requireRoomFor(entries, this.name, [...noted, ...topics], checkpoints + added);
+        requireRoom('subscriptions', entries.counts.subscribed, noted.size + topics.length);
+      } catch (error) {
+        if (!isLogboomError(error)) throw error;
+        member.refusal = error;
+        this.members.delete(member.id);
+        continue;
+      }
+      checkpoints += added;
+      for (const topic of topics) {
+        noted.add(topic);
+        if (!draft.isFull) draft.set('subscribed', topic, shards.shardsOf(topic)?.length);
+      }
     }
   }
 
