@@ -6,7 +6,7 @@ import type { Coordinator } from './members/coordinator.js';
 import { seqIn } from './shards/positions.js';
 import { isReport, requireReport, type ShardAnswer } from './shards/shard-probe.js';
 import { leaseOf, type Draft } from './table/draft.js';
-import { invalid, requireTopicName, requireWithin } from './table/limits.js';
+import { commitsMax, groupLimits, invalid, requireTopicName, requireWithin } from './table/limits.js';
 
 export interface Commit {
   readonly checkpoint: GroupCheckpoint;
@@ -24,7 +24,6 @@ export interface Commits {
   readonly admit: (draft: Draft) => void;
 }
 
-const commitsMax = 10_000;
 const metadataBytesMax = 4096;
 
 /** In the order of the commits. @throws LogboomError of `admit`; GROUP_LIMIT_REACHED, NOT_LEADER, and as an append */
@@ -34,6 +33,8 @@ export async function storeCommits(
   signal: AbortSignal,
 ): Promise<CommitResult[]> {
   requireWithin('the number of commits', commits.length, 0, commitsMax);
+  const topics = new Set(commits.map(({ checkpoint }) => checkpoint.topic));
+  requireWithin('the number of topics', topics.size, 0, groupLimits.topicsOfGroup);
   const streams = commits.map(({ checkpoint }) => shardName(checkpoint.topic, checkpoint.shard));
   const failures = await Promise.all(commits.map(({ checkpoint }) => lookUp(coordinator, checkpoint)));
   return coordinator.change(group, signal, (draft) => {

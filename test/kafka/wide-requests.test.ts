@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Sink } from '../../src/ingest/sink.js';
 import { Coordinator } from '../../src/protocols/kafka/groups/coordinator.js';
-import { describeGroups } from '../../src/protocols/kafka/groups/messages.js';
+import { describeGroups, offsetCommit } from '../../src/protocols/kafka/groups/messages.js';
 import { longPoll } from '../../src/protocols/kafka/records/long-poll.js';
 import { produceApi } from '../../src/protocols/kafka/records/messages.js';
 import { Watches } from '../../src/protocols/kafka/records/watches.js';
@@ -65,6 +65,28 @@ test('groups that are refused at once are still described one in a turn', async 
   const { groups } = await client.call(describeGroups, { groups: names });
   expect(groups.map(({ errorCode }) => errorCode)).toEqual(names.map(() => ErrorCode.invalidGroupId));
   expect(most()).toBeLessThanOrEqual(2);
+});
+
+test('a commit of too many topics or offsets is refused before any of them is looked at', async () => {
+  const { node, connect } = await startKafkaNode();
+  const client = await connect();
+  const calls = vi.spyOn(node.api, 'call');
+  const codesOf = async (topicCount: number, shardCount: number, committedOffset: number): Promise<number[]> => {
+    const partitions = Array.from({ length: shardCount }, (_, partitionIndex) => ({ partitionIndex, committedOffset }));
+    const topics = Array.from({ length: topicCount }, (_, index) => ({ name: `t${index}`, partitions }));
+    const answer = await client.call(offsetCommit, { groupId: 'g', topics });
+    const codes = answer.topics.flatMap((topic) => topic.partitions.map(({ errorCode }) => errorCode));
+    expect(codes).toHaveLength(topicCount * shardCount);
+    return [...new Set(codes)];
+  };
+  expect(await codesOf(1001, 1, -2)).toEqual([ErrorCode.invalidCommitOffsetSize]);
+  expect(await codesOf(101, 100, 0)).toEqual([ErrorCode.invalidCommitOffsetSize]);
+  expect(calls).not.toHaveBeenCalled();
+  expect(await codesOf(1000, 1, 0)).toEqual([ErrorCode.unknownTopicOrPartition]);
+  expect(calls).toHaveBeenCalledOnce();
+
+  const commits = Array.from({ length: 1001 }, (_, index) => ({ checkpoint: { topic: `t${index}` } }));
+  await expect(node.api.call('CommitCheckpoints', { group: 'g', commits }, {})).rejects.toThrow('number of topics');
 });
 
 test('a long poll begins nothing for the partitions that it may not watch, and ends early', async () => {

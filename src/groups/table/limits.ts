@@ -17,6 +17,9 @@ export const groupLimits = {
   topicsOfGroup: 1000,
 } as const;
 
+/** Of one request. */
+export const commitsMax = 10_000;
+
 const limitNames: Readonly<Record<keyof typeof groupLimits, string>> = {
   groups: 'consumer groups',
   checkpoints: 'checkpoints of consumer groups',

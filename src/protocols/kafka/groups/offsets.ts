@@ -4,6 +4,7 @@ import { LogboomError } from '../../../base/errors.js';
 import type { Reason } from '../../../base/errors.js';
 import { topicShardsMax } from '../../../base/shards.js';
 import type { ExternalCommit } from '../../../groups/external-groups.js';
+import { commitsMax, groupLimits } from '../../../groups/table/limits.js';
 import type { CommitResult, GroupCheckpoint } from '../../../proto/generated/logboom/v1/groups.js';
 import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { currentState, streamOf } from '../records/shards.js';
@@ -61,6 +62,8 @@ async function commit(
   request: CommitRequest,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetCommit>> {
+  const count = request.topics.reduce((sum, { partitions }) => sum + partitions.length, 0);
+  if (count > commitsMax || request.topics.length > groupLimits.topicsOfGroup) return tooLarge(request);
   const topics = request.topics.map(({ name, partitions }) => ({
     name,
     commits: partitions.map((partition): ShardCommit => ({
@@ -91,6 +94,17 @@ async function commit(
         partitionIndex: checkpoint.shard,
         errorCode: code ?? codes[next++] ?? ErrorCode.unknownServerError,
       })),
+    })),
+  };
+}
+
+/** Before any work for each offset, which would keep consensus from running. */
+function tooLarge({ topics }: CommitRequest): ResponseInit<typeof offsetCommit> {
+  const errorCode = ErrorCode.invalidCommitOffsetSize;
+  return {
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })),
     })),
   };
 }
