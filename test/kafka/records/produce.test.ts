@@ -8,7 +8,7 @@ import { startKafkaNode, startSecuredKafkaNode } from '../support/kafka-node.js'
 import { fetchOne, listOffset, produce, produceRequest, textBatch } from '../support/record-calls.js';
 import type { KafkaClient } from '../support/kafka-client.js';
 
-const { outOfOrderSequenceNumber: outOfOrder } = ErrorCode;
+const { outOfOrderSequenceNumber: outOfOrder, notLeaderOrFollower: sendAgain } = ErrorCode;
 
 /** The offset, or the negated error code. Each record's value is its producer's epoch and sequence. */
 async function send(client: KafkaClient, id: number, epoch: number, sequence: number, count = 1): Promise<number> {
@@ -139,6 +139,7 @@ test('an unknown producer begins with any sequence, which wraps, unless it would
     [last - 1, 3],
     [1, 1],
   ] as const;
+  expect(await send(client, 1, 4, last - 3, 2)).toBe(-sendAgain);
   for (const each of [client, other]) {
     expect(await Promise.all(batches.map(([sequence, count]) => send(each, 1, 4, sequence, count)))).toEqual([0, 2, 5]);
   }
@@ -158,6 +159,7 @@ test('an unknown producer begins with any sequence, which wraps, unless it would
   // Equal batches race to be the first of a producer: whichever is acknowledged has an offset of its own.
   for (let id = 10; id < 15; id += 1) {
     const racers = [await connect(), await connect()];
+    expect(await send(racers[1] as KafkaClient, id, 0, 1)).toBe(-sendAgain);
     const answers = await Promise.all(
       racers.map((each, sequence) =>
         produce(each, 'web', textBatch(['same'], { producer: { id, epoch: 0, sequence } })),
@@ -177,6 +179,22 @@ test('a producer that the shard has forgotten may not skip a failed batch on a c
   await node.api.call('CreateTopic', { name: 'web' }, {});
   expect(await send(client, 1, 0, 2)).toBe(-outOfOrder);
   expect([await send(client, 1, 0, 1), await send(client, 1, 0, 2)]).toEqual([0, 1]);
+});
+
+test("an unknown producer's second batch does not overtake its first on another connection", async () => {
+  const { node, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const [slow, quick] = [await connect(), await connect()];
+  expect(await Promise.all([1, 2].map((sequence) => send(quick, 1, 0, sequence)))).toEqual([-sendAgain, -outOfOrder]);
+  expect(await send(slow, 1, 0, 0)).toBe(0);
+  expect(await Promise.all([1, 2].map((sequence) => send(quick, 1, 0, sequence)))).toEqual([1, 2]);
+
+  // One that has expired, and whose earlier batch is retried through the connection of the later one.
+  const other = await connect();
+  const answers = [];
+  for (const sequence of [8, 7, 7, 8]) answers.push(await send(other, 2, 0, sequence));
+  expect(answers).toEqual([-sendAgain, -sendAgain, 3, 4]);
+  expect((await fetchOne(other, 'web', 0)).values).toEqual(['0:0', '0:1', '0:2', '0:7', '0:8']);
 });
 
 test('record numbers go on where sequences have wrapped several times', () => {
@@ -199,7 +217,7 @@ test('writing needs the right to append, and reading the right to read', async (
   const denied = { errorCode: ErrorCode.topicAuthorizationFailed };
   const waiting = fetchOne(reader, 'web', 0, { maxWaitMs: 600_000 });
   expect(await fetchOne(writer, 'web', 0, { maxWaitMs: 600_000 })).toMatchObject(denied);
-  expect(await send(writer, 1, 1, 5)).toBe(0);
+  expect([await send(writer, 1, 1, 5), await send(writer, 1, 1, 5)]).toEqual([-sendAgain, 0]);
   expect((await waiting).values).toEqual(['1:5']);
   expect(await produce(reader, 'web', textBatch(['no']))).toMatchObject(denied);
   expect(await fetchOne(writer, 'web', 0)).toMatchObject({ ...denied, values: [] });

@@ -3,7 +3,7 @@ import { isLogboomError } from '../../../base/errors.js';
 import { secondFeatureLevel } from '../../../base/feature-level.js';
 import { asBuffer } from '../../../proto/codec.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
-import { kafkaEpochOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
+import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
 import type { RequestContext } from '../../../api/api.js';
 import type { Reason } from '../../../base/errors.js';
 import type { RequestInit, ResponseOf } from '../../../proto/methods.js';
@@ -37,6 +37,8 @@ const attemptsMax = 3;
 export class Lane {
   /** Batches under way. */
   users = 0;
+  /** It has told the client to send a batch again, and must still know that when the batch comes. */
+  awaitsRetry = false;
   readonly #parts: Pick<KafkaParts, 'api' | 'featureLevel'>;
   readonly #pipeline: Pipeline;
   readonly #stream: string;
@@ -111,23 +113,22 @@ export class Lane {
 
   /** Asks where the producer stands. Later batches wait: sent with a numbering that is not confirmed, they could take its place. */
   async #appendAlone(batch: ProducedBatch, sequence: Sequence, context: Context): Promise<Appended> {
+    const isNext = isNextOf(this.#numbering, sequence);
     this.#numbering = undefined;
     try {
-      return await this.#lookAndAppend(batch, sequence, context);
+      return await this.#lookAndAppend(batch, sequence, isNext, context);
     } catch (error) {
       this.#failedSequence ??= sequence.first;
       throw error;
     }
   }
 
-  async #lookAndAppend(batch: ProducedBatch, sequence: Sequence, context: Context): Promise<Appended> {
+  /** @param isNext whether the batch before it was confirmed on this connection */
+  async #lookAndAppend(batch: ProducedBatch, sequence: Sequence, isNext: boolean, context: Context): Promise<Appended> {
     const asked = { stream: this.#stream, producerId: producerIdOf(sequence) };
     for (let attempt = 1; ; attempt += 1) {
       const state = await this.#parts.api.call('GetProducer', asked, context);
-      // An unknown producer may begin anywhere, since it may have expired. It may not skip a batch that it will send again.
-      if (!state.known && sequence.first !== 0 && (this.#failedSequence ?? sequence.first) !== sequence.first) {
-        throw outOfOrder(sequence, 'an earlier batch of it was not stored');
-      }
+      if (!state.known && sequence.first !== 0 && !isNext) this.#requireOldest(sequence);
       const producer = positionOf(sequence, state);
       const begins = !state.known || producer.epoch !== state.epoch;
       const records = begins ? await this.#firstOfNumbering(batch, producer, context) : { batch: messageOf(batch) };
@@ -141,6 +142,22 @@ export class Lane {
         if (!isSurprise(error) || attempt === attemptsMax) throw error;
       }
     }
+  }
+
+  /**
+   * An unknown producer may begin anywhere, since it may have expired. But an earlier batch of it may have failed, or be on its way
+   * through another connection. Clients retry their oldest batch first, so a batch is taken when it comes for the second time.
+   */
+  #requireOldest(sequence: Sequence): void {
+    const failed = this.#failedSequence;
+    if (failed === sequence.first) return;
+    if (failed !== undefined && !isBefore(sequence.first, failed)) {
+      throw outOfOrder(sequence, 'an earlier batch of it was not stored');
+    }
+    this.#failedSequence = sequence.first;
+    this.awaitsRetry = true;
+    const message = `The shard does not know producer ${sequence.producerId}; send its oldest batch again.`;
+    throw new Refusal(ErrorCode.notLeaderOrFollower, message, 'PRODUCER_GAP');
   }
 
   /**
@@ -158,7 +175,13 @@ export class Lane {
   #confirm({ id, epoch, firstRecordNumber }: Position, batch: ProducedBatch, { streamEpoch }: Appended): void {
     this.#numbering = { id, known: true, epoch, nextRecordNumber: firstRecordNumber + batch.recordCount, streamEpoch };
     this.#failedSequence = undefined;
+    this.awaitsRetry = false;
   }
+}
+
+function isNextOf(numbering: Numbering | undefined, sequence: Sequence): boolean {
+  if (numbering?.id !== producerIdOf(sequence) || kafkaEpochOf(numbering.epoch) !== sequence.epoch) return false;
+  return nextSequenceOf(numbering) === sequence.first;
 }
 
 function messageOf(batch: ProducedBatch): RequestInit<'Append'>['batch'] {

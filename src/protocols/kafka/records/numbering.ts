@@ -30,6 +30,11 @@ export const kafkaEpochOf = (epoch: number): number => Math.floor(epoch / sequen
 
 const wrapped = (value: number): number => ((value % sequences) + sequences) % sequences;
 
+export const nextSequenceOf = ({ epoch, nextRecordNumber }: ProducerState): number => wrapped(epoch + nextRecordNumber);
+
+/** Sequences wrap, so this goes by the shorter way from one to the other. */
+export const isBefore = (one: number, other: number): boolean => wrapped(one - other) > sequences / 2;
+
 /**
  * Where the batch belongs. If the position's epoch is not the state's, the batch begins a new numbering.
  *

@@ -73,7 +73,7 @@ class Connection {
     const { environment, configuration, sink } = this.#parts;
     const { clock } = environment;
     if (this.#lanes.size > lanesMax) {
-      for (const [stream, lane] of this.#lanes) if (lane.users === 0) this.#lanes.delete(stream);
+      for (const [stream, lane] of this.#lanes) if (lane.users === 0 && !lane.awaitsRetry) this.#lanes.delete(stream);
     }
     const startedMs = clock.monotonicMs();
     const over = new AbortController();
