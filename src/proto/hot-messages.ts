@@ -85,6 +85,7 @@ export const readRequest = message({
   maxBytes: field.optionalUint32(8),
   acceptCodecs: field.enums(9),
   expectedEpoch: field.optionalUint64(10),
+  wholeBatches: field.bool(14),
   bound: field.message(15, readBound),
 });
 export const batchSlice = message({
@@ -118,6 +119,7 @@ export const tailRequest = message({
   maxBytes: field.optionalUint32(6),
   acceptCodecs: field.enums(7),
   expectedEpoch: field.optionalUint64(8),
+  wholeBatches: field.bool(14),
   bound: field.message(15, readBound),
 });
 export const tailResponse = message({
@@ -131,8 +133,8 @@ export const tailResponse = message({
 });
 
 // The fields of topics have the numbers of those of streams: the answer for a topic of one shard is that of its stream.
-const { stream: topic, ...readFields } = readRequest.fields;
-const { stream: _, ...tailFields } = tailRequest.fields;
+const { stream: topic, wholeBatches: _read, ...readFields } = readRequest.fields;
+const { stream: _, wholeBatches: _tail, ...tailFields } = tailRequest.fields;
 export const readTopicRequest = message({ topic, ...readFields });
 export const readTopicResponse = message({ ...readResponse.fields, shardCount: field.uint32(8) });
 const { bound: _bound, ...archiveFields } = readTopicRequest.fields;

@@ -113,6 +113,16 @@ interface Bounded {
   readonly maxBytes: number | undefined;
 }
 
+/** A whole batch exceeds the page's share of the budget. The page is read again, so that it holds no memory while it waits for more. */
+class ShareTooSmall extends Error {
+  readonly bytes: number;
+
+  constructor(bytes: number) {
+    super(`the page has ${bytes} bytes`);
+    this.bytes = bytes;
+  }
+}
+
 export class Reads {
   readonly #parts: ReaderParts;
   readonly #pages: Pages;
@@ -125,7 +135,7 @@ export class Reads {
   async read(bytes: Buffer, context: CallContext): Promise<Buffer> {
     const request = decodeReadRequest(bytes);
     const { limit = readLimits.recordsDefault } = request;
-    const { pageRecordsMax } = this.#parts;
+    const { pageRecordsMax, recordBytesMax } = this.#parts;
     const replica = await this.#replicaFor(request, context);
     const wanted = {
       ...request,
@@ -133,11 +143,21 @@ export class Reads {
       limit: limit > readLimits.recordsMax ? limit : Math.min(limit, pageRecordsMax),
       mayLag: request.minLsn !== undefined,
     };
-    return this.#answer(replica, request, context, async (appliedLsn) => {
-      const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
-      this.#pages.count(replica, sizeOf(page.slices));
-      return encodeReadResponse(page, appliedLsn);
-    });
+    const answer = (maxBytes: number | undefined, bytesMax: number): Promise<Buffer> =>
+      this.#answer(replica, { ...request, maxBytes }, context, async (appliedLsn) => {
+        const page = await this.#pages.readerOf(replica).readPage(replica.reader, request.stream, wanted);
+        const size = sizeOf(page.slices);
+        if (size.bytes > bytesMax) throw new ShareTooSmall(size.bytes);
+        this.#pages.count(replica, size);
+        return encodeReadResponse(page, appliedLsn);
+      });
+    const { maxBytes, wholeBatches } = request;
+    try {
+      return await answer(maxBytes, wholeBatches ? pageBytes(maxBytes, recordBytesMax) : Infinity);
+    } catch (error) {
+      if (!(error instanceof ShareTooSmall)) throw error;
+      return answer(error.bytes, Infinity);
+    }
   }
 
   async getContext(bytes: Buffer, context: CallContext): Promise<Buffer> {

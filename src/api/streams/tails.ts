@@ -6,7 +6,7 @@
  * overtakes it, the read answers RECORD_TRIMMED, and when the stream is deleted, STREAM_NOT_FOUND.
  *
  * Messages up to `messageBytesMax` are limited by the number of tails and take nothing from other readers, so a tail may stall for
- * as long as it likes. A larger one, of a single record, takes a share of the read budget under the rules of a page.
+ * as long as it likes. A larger one, of a single record or batch, takes a share of the read budget under the rules of a page.
  */
 import { LogboomError } from '../../base/errors.js';
 import { readLimits } from '../../streams/index.js';
@@ -81,6 +81,7 @@ export class Tails {
     const maxBytes = Math.min(request.maxBytes ?? messageBytesMax, messageBytesMax);
     const options = {
       acceptCodecs: request.acceptCodecs,
+      wholeBatches: request.wholeBatches,
       limit: readLimits.recordsMax,
       maxBytes: checkedBytes(request.maxBytes, maxBytes),
       mayLag: minLsn !== undefined,

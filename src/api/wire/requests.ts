@@ -42,6 +42,7 @@ export interface ReadRequest {
   readonly limit: number | undefined;
   readonly maxBytes: number | undefined;
   readonly acceptCodecs: readonly number[];
+  readonly wholeBatches: boolean;
   readonly expectedEpoch: number | undefined;
   readonly minLsn: MinLsn;
 }
@@ -209,6 +210,7 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
     let limit: number | undefined;
     let maxBytes: number | undefined;
     let expectedEpoch: number | undefined;
+    let wholeBatches = false;
     let minLsn: MinLsn;
     const acceptCodecs: number[] = [];
     while (reader.next()) {
@@ -237,6 +239,9 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
         case 10:
           expectedEpoch = reader.uint64();
           break;
+        case 14:
+          wholeBatches = reader.bool();
+          break;
         case readBoundField:
           minLsn = decodeReadBound(reader.message());
           break;
@@ -245,7 +250,7 @@ export function decodeReadRequest(bytes: Uint8Array): ReadRequest {
       }
     }
     const named = oneOf(direction, ['forward', 'backward'] as const, 'direction');
-    return { stream, start, direction: named, limit, maxBytes, acceptCodecs, expectedEpoch, minLsn };
+    return { stream, start, direction: named, limit, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn };
   });
 }
 
@@ -271,6 +276,7 @@ export function decodeTailRequest(bytes: Uint8Array): TailRequest {
     let start: ReadStart = { type: 'end' };
     let maxBytes: number | undefined;
     let expectedEpoch: number | undefined;
+    let wholeBatches = false;
     let minLsn: MinLsn;
     const acceptCodecs: number[] = [];
     while (reader.next()) {
@@ -293,6 +299,9 @@ export function decodeTailRequest(bytes: Uint8Array): TailRequest {
         case 8:
           expectedEpoch = reader.uint64();
           break;
+        case 14:
+          wholeBatches = reader.bool();
+          break;
         case readBoundField:
           minLsn = decodeReadBound(reader.message());
           break;
@@ -300,7 +309,7 @@ export function decodeTailRequest(bytes: Uint8Array): TailRequest {
           reader.skip();
       }
     }
-    return { stream, start, maxBytes, acceptCodecs, expectedEpoch, minLsn };
+    return { stream, start, maxBytes, acceptCodecs, wholeBatches, expectedEpoch, minLsn };
   });
 }
 

@@ -178,6 +178,8 @@ export interface PageOptions {
   readonly maxBytes?: number | undefined;
   /** Codecs in which batches may come; others come uncompressed. */
   readonly acceptCodecs?: readonly number[] | undefined;
+  /** Batches that need no conversion are not opened: they come whole, and one is always taken, however large. */
+  readonly wholeBatches?: boolean | undefined;
   /** This replica may be behind others: forward, a position that it has not reached yet answers an empty page. */
   readonly mayLag?: boolean | undefined;
 }

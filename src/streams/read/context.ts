@@ -13,7 +13,7 @@ import type { BatchEntry } from '../state/batch-index.js';
 import { loadBatches } from './batch-loader.js';
 import { readLimits } from '../common/limits.js';
 import { inRange, pageBytes } from './read-options.js';
-import { compressedSlice, fit, isWholeRecordSet, sliceBytes, sliceOverheadBytes } from './slice-cutter.js';
+import { storedSlice, fit, isWholeRecordSet, sliceBytes, sliceOverheadBytes } from './slice-cutter.js';
 import type { LoadedBatch, SliceCutter, Window } from './slice-cutter.js';
 import type { ContextPage, ContextRequest, PageSlice, StreamView } from '../common/types.js';
 import { asLsn } from '../../base/ids.js';
@@ -163,7 +163,7 @@ async function cutTarget(
   wanted: { readonly before: number; readonly after: number },
 ): Promise<OwnSlice> {
   if (cutter.staysCompressed(batch)) {
-    const slice = compressedSlice(batch, window);
+    const slice = storedSlice(batch, window);
     const bytesLeft = bytesMax - sliceBytes(batch, slice);
     const [bytesBefore, bytesAfter] = share(bytesLeft, wanted.before, wanted.after);
     if (bytesLeft >= 0) return { slice, window, bytesBefore, bytesAfter };

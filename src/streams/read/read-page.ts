@@ -144,7 +144,7 @@ export class PageReader {
   async #fill(page: PageInProgress, reader: StateReader, cutter: SliceCutter, options: PageOptions): Promise<void> {
     const cursor = page.cursor(reader);
     const acceptsAll = acceptedCodecs(options.acceptCodecs).includes(Codec.zstd);
-    while (page.recordsLeft > 0 && !page.isAtEnd) {
+    while (page.recordsLeft > 0 && page.bytesLeft > 0 && !page.isAtEnd) {
       const refs = await cursor.take(
         page.recordsLeft,
         acceptsAll ? page.bytesLeft : Math.min(page.bytesLeft, decompressedReadBytes),
@@ -152,7 +152,7 @@ export class PageReader {
       for (const batch of await loadBatches(reader, page.stream, refs)) {
         const window = page.windowOf(batch.records);
         if (window.to <= window.from) return;
-        const cutting = cutter.cut(batch, window, page.budget);
+        const cutting = cutter.cut(batch, window, page.budget, options.wholeBatches);
         const slice = cutting instanceof Promise ? await cutting : cutting;
         if (slice === undefined) return;
         page.add(slice, sliceBytes(batch, slice));

@@ -68,13 +68,20 @@ export class SliceCutter {
    * batch is sent whole with its window when an empty page could take it; undefined when it has to wait for the next
    * page, or when not one record fits. Into an empty page (`bytesLeft` is `bytesMax`) goes at least one record.
    * A promise only when there is something to decompress: a page has many batches, and most of them have nothing.
+   *
+   * @param isWhole an uncompressed batch is sent whole too, and an empty page takes a batch of any size
    */
-  cut(batch: LoadedBatch, window: Window, budget: PageBudget): PageSlice | undefined | Promise<PageSlice | undefined> {
+  cut(
+    batch: LoadedBatch,
+    window: Window,
+    budget: PageBudget,
+    isWhole = false,
+  ): PageSlice | undefined | Promise<PageSlice | undefined> {
     const { bytesLeft, bytesMax } = budget;
-    if (this.staysCompressed(batch)) {
+    if (this.staysCompressed(batch) || (isWhole && batch.records.codec === Codec.none)) {
       const bytes = sliceOverheadBytes(batch) + batch.records.payload.length;
-      if (bytes <= bytesLeft) return compressedSlice(batch, window);
-      if (bytes <= bytesMax) return undefined;
+      if (bytes <= bytesLeft || (isWhole && bytesLeft === bytesMax)) return storedSlice(batch, window);
+      if (bytes <= bytesMax || isWhole) return undefined;
     }
     const { records } = batch;
     if (records.codec === Codec.none) return this.#cutRecordSet(batch, records.payload, window, budget);
@@ -153,8 +160,8 @@ export function isWholeRecordSet({ records }: LoadedBatch, { from, to }: Window)
   return records.codec !== Codec.zstdLabels && to - from === records.recordCount;
 }
 
-/** A compressed batch with a window. */
-export function compressedSlice({ lsn, records }: LoadedBatch, window: Window): PageSlice {
+/** A batch as it is stored, with a window. */
+export function storedSlice({ lsn, records }: LoadedBatch, window: Window): PageSlice {
   return {
     firstSeq: asSeq(records.firstSeq),
     appendTimeMs: records.appendTimeMs,
@@ -163,7 +170,7 @@ export function compressedSlice({ lsn, records }: LoadedBatch, window: Window): 
     recordCount: records.recordCount,
     uncompressedBytes: records.uncompressedBytes,
     // Version 0.1.0 stored frames with any window.
-    payload: limitWindow(records.payload, records.uncompressedBytes),
+    payload: records.codec === Codec.none ? records.payload : limitWindow(records.payload, records.uncompressedBytes),
     windowOffset: window.from,
     windowCount: window.to - window.from,
     producer: records.producer,

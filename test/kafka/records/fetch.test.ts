@@ -1,10 +1,13 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { randomBytes } from 'node:crypto';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
 import { fetchApi } from '../../../src/protocols/kafka/records/messages.js';
 import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
+import { SliceCutter } from '../../../src/streams/read/slice-cutter.js';
 import { encodeBatch, recordOf } from '../support/batches.js';
 import { startKafkaNode } from '../support/kafka-node.js';
 import { fetchAll, fetchOne, listOffset, produce, textBatch } from '../support/record-calls.js';
+import type { PageSlice } from '../../../src/streams/index.js';
 import type { KafkaNode } from '../support/kafka-node.js';
 
 /** Longer than a test may take. */
@@ -97,6 +100,28 @@ test('limits on bytes lose no record and starve no partition, and the first batc
       [0, 3000, 25_000].map((partitionMaxBytes) => consume({ maxBytes, partitionMaxBytes })),
     ),
   );
+});
+
+test('a batch that is larger than a page is not opened on the main thread, by a read or by a long poll', async () => {
+  const started = await startKafkaNode();
+  const { node, connect, append } = started;
+  await node.api.call('CreateTopic', { name: 'web' }, {});
+  const [writer, reader] = [await connect(), await connect()];
+  const cuts = vi.spyOn(SliceCutter.prototype, 'cut');
+  onTestFinished(() => cuts.mockRestore());
+  const values = Array.from({ length: 20 }, () => randomBytes(75_000).toString('base64'));
+  const waiting = fetchOne(reader, 'web', 0, { maxWaitMs });
+  await expect.poll(() => tailsOf(started)).toBe(1);
+  await produce(writer, 'web', textBatch(values));
+  expect((await waiting).values.join() === values.join()).toBe(true);
+  // This one is stored uncompressed.
+  await append('web', values);
+  for (const offset of [0, 19, 20, 25]) {
+    const fetched = (await fetchOne(reader, 'web', offset)).values;
+    expect(fetched.join() === values.slice(offset % 20).join(), `from ${offset}`).toBe(true);
+  }
+  const slices = await Promise.all(cuts.mock.results.map(async ({ value }) => (await value) as PageSlice | undefined));
+  expect(new Set(slices.flatMap((slice) => slice?.recordCount ?? []))).toEqual(new Set([values.length]));
 });
 
 test('consumers that do not read their answers leave memory for the others', async () => {

@@ -3,7 +3,7 @@ import { Budget } from '../../../api/common/budget.js';
 import { nextInteger } from '../../../base/ports/random.js';
 import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
-import { acceptCodecs } from './watches.js';
+import { asStored } from './watches.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { Wanted } from './long-poll.js';
 import type { ShardState } from './shards.js';
@@ -15,7 +15,7 @@ const mib = 2 ** 20;
 const answerBytesMax = 8 * mib;
 /** What a socket's buffers take at once. */
 const answerBytesMin = mib / 4;
-/** A stored batch that is larger than its page is cut on the main thread. */
+/** A stored batch that is larger than its page is read twice. */
 const pageBytesMin = mib;
 const pageRecordsMax = 10_000;
 const readsAtOnce = 8;
@@ -82,7 +82,7 @@ export class RecordLoader {
         fromSeq: wanted.offset,
         limit: Math.min(pageRecordsMax, Math.ceil(allowed / this.#recordBytesOf(wanted, shard))),
         maxBytes: Math.max(pageBytesMin, allowed),
-        acceptCodecs,
+        ...asStored,
         // A replica here may answer, once it is as new as the shard was found to be.
         bound: { atLeastLsn: shard.lsn },
       };
@@ -144,7 +144,7 @@ interface Loaded {
 
 /**
  * Copies the page's first batch, and those after it that seem to fit whole: the next fetch would decompress a cut one again. A
- * compressed batch has all its records, also those behind the page's window.
+ * batch has all its records, also those behind the page's window.
  */
 function pack({ offset, bytesMax }: Wanted, page: Page, allowed: number): FetchedPartition {
   const batches: FetchedBatch[] = [];

@@ -12,8 +12,8 @@ import type { ShardState } from './shards.js';
 
 export type Page = Pick<ResponseOf<'Tail'>, 'batches' | 'firstSeq' | 'nextSeq' | 'appliedLsn'>;
 
-/** With these, batches come as they are stored, and the main thread does not open them. */
-export const acceptCodecs = [Codec.zstd, Codec.zstdLabels];
+/** With this, batches come as they are stored, and the main thread does not open them. */
+export const asStored = { acceptCodecs: [Codec.zstd, Codec.zstdLabels], wholeBatches: true };
 
 type Listener = (news: { readonly page: Page } | { readonly error: unknown }) => void;
 
@@ -81,7 +81,7 @@ export class Watches {
     signal: AbortSignal,
   ): Promise<Page> {
     const { api } = this.#parts;
-    const request = { stream: shard.stream, fromSeq: seq, acceptCodecs, bound: { atLeastLsn: shard.lsn } };
+    const request = { stream: shard.stream, fromSeq: seq, ...asStored, bound: { atLeastLsn: shard.lsn } };
     for await (const page of api.stream('Tail', request, { authorization, signal })) {
       if (page.batches.length > 0) return page;
     }

@@ -474,6 +474,11 @@ export interface ReadRequest {
     | number
     | undefined;
   /**
+   * A batch that is uncompressed, or of an accepted codec, is never cut: it comes whole, with a window. A page then holds at
+   * least one batch, however large. Servers of 0.1.0 ignore it.
+   */
+  readonly wholeBatches: boolean;
+  /**
    * A replica that has not got as far as a page token for reading forward answers an empty page, which goes on from the same
    * position: no record is skipped or repeated when pages come from different replicas.
    */
@@ -489,7 +494,10 @@ export interface BatchSlice {
   readonly batch:
     | RecordBatch
     | undefined;
-  /** The records that belong to the page: so many, after skipping so many. Without a codec always the whole of `batch`. */
+  /**
+   * The records that belong to the page: so many, after skipping so many. Without a codec the whole of `batch`,
+   * unless the request has whole_batches.
+   */
   readonly windowOffset: number;
   readonly windowCount: number;
   /** Of the first record in `batch`; not set when the append named no producer. */
@@ -531,6 +539,8 @@ export interface TailRequest {
   readonly expectedEpoch?:
     | number
     | undefined;
+  /** As in ReadRequest. */
+  readonly wholeBatches: boolean;
   /** Holds for the beginning; what comes later comes as the replica applies it. */
   readonly bound: ReadBound | undefined;
 }
@@ -3712,6 +3722,7 @@ function createBaseReadRequest(): ReadRequest {
     maxBytes: undefined,
     acceptCodecs: [],
     expectedEpoch: undefined,
+    wholeBatches: false,
     bound: undefined,
   };
 }
@@ -3751,6 +3762,9 @@ export const ReadRequest: MessageFns<ReadRequest> = {
     }
     if (message.expectedEpoch !== undefined) {
       writer.uint32(80).uint64(message.expectedEpoch);
+    }
+    if (message.wholeBatches !== false) {
+      writer.uint32(112).bool(message.wholeBatches);
     }
     if (message.bound !== undefined) {
       ReadBound.encode(message.bound, writer.uint32(122).fork()).join();
@@ -3861,6 +3875,14 @@ export const ReadRequest: MessageFns<ReadRequest> = {
             message.expectedEpoch = longToNumber(reader.uint64());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.wholeBatches = reader.bool();
+            continue;
+          }
           case 15: {
             if (tag !== 122) {
               break;
@@ -3896,6 +3918,7 @@ export const ReadRequest: MessageFns<ReadRequest> = {
     message.maxBytes = object.maxBytes ?? undefined;
     message.acceptCodecs = object.acceptCodecs?.map((e) => e) || [];
     message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.wholeBatches = object.wholeBatches ?? false;
     message.bound = (object.bound !== undefined && object.bound !== null)
       ? ReadBound.fromPartial(object.bound)
       : undefined;
@@ -4213,6 +4236,7 @@ function createBaseTailRequest(): TailRequest {
     maxBytes: undefined,
     acceptCodecs: [],
     expectedEpoch: undefined,
+    wholeBatches: false,
     bound: undefined,
   };
 }
@@ -4246,6 +4270,9 @@ export const TailRequest: MessageFns<TailRequest> = {
     }
     if (message.expectedEpoch !== undefined) {
       writer.uint32(64).uint64(message.expectedEpoch);
+    }
+    if (message.wholeBatches !== false) {
+      writer.uint32(112).bool(message.wholeBatches);
     }
     if (message.bound !== undefined) {
       ReadBound.encode(message.bound, writer.uint32(122).fork()).join();
@@ -4340,6 +4367,14 @@ export const TailRequest: MessageFns<TailRequest> = {
             message.expectedEpoch = longToNumber(reader.uint64());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.wholeBatches = reader.bool();
+            continue;
+          }
           case 15: {
             if (tag !== 122) {
               break;
@@ -4373,6 +4408,7 @@ export const TailRequest: MessageFns<TailRequest> = {
     message.maxBytes = object.maxBytes ?? undefined;
     message.acceptCodecs = object.acceptCodecs?.map((e) => e) || [];
     message.expectedEpoch = object.expectedEpoch ?? undefined;
+    message.wholeBatches = object.wholeBatches ?? false;
     message.bound = (object.bound !== undefined && object.bound !== null)
       ? ReadBound.fromPartial(object.bound)
       : undefined;
