@@ -46,7 +46,7 @@ export function measureTranscoding(text: Buffer, batchBytes: number): void {
   report('fetch', stored, ({ codec, uncompressedBytes, compressed }) => {
     const batch = { codec, uncompressedBytes, appendTimeMs: 0, skip: 0, end: compressed.length };
     const partition = { offset: 0, bytesMax: Infinity, batches: [batch], payloads: new Uint8Array(compressed) };
-    return toKafka({ partitions: [partition], bytesMax: Infinity });
+    return toKafka({ partitions: [partition], bytesMax: Infinity, firstBatchBytesMax: Infinity });
   });
   const room = Buffer.alloc(2 * perBatch * recordBytes);
   report('  our decompression alone', stored, (batch) =>

@@ -1,16 +1,20 @@
 import { randomBytes } from 'node:crypto';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomClient } from '../../../src/client/index.js';
+import { fetchHandler } from '../../../src/protocols/kafka/records/fetch.js';
 import { fetchApi } from '../../../src/protocols/kafka/records/messages.js';
 import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
-import { SliceCutter } from '../../../src/streams/read/slice-cutter.js';
+import { SliceCutter, storedSlice } from '../../../src/streams/read/slice-cutter.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { encodeBatch, recordOf } from '../support/batches.js';
 import { startKafkaNode } from '../support/kafka-node.js';
 import { fetchAll, fetchOne, listOffset, produce, textBatch } from '../support/record-calls.js';
+import type { KafkaCall, KafkaParts } from '../../../src/protocols/kafka/wire/handler.js';
 import type { PageSlice } from '../../../src/streams/index.js';
 import type { KafkaNode } from '../support/kafka-node.js';
 
-/** Longer than a test may take. */
+/** Such a fetch ends in time only if something wakes it. */
 const maxWaitMs = 600_000;
 
 const tailsOf = async ({ metrics }: KafkaNode): Promise<number> =>
@@ -60,7 +64,7 @@ test('a fetch begins at any offset, in every version, with labels and attributes
   expect(await fetchOne(client, 'web', 7)).toMatchObject({ errorCode: 0, logStartOffset: 7, highWatermark: 7 });
 });
 
-test('limits on bytes lose no record and starve no partition, and the first batch comes whole', async () => {
+test('limits on bytes lose no record and starve no partition, and the first batch exceeds only the limit of its partition', async () => {
   const { node, connect } = await startKafkaNode(['--read-in-flight-bytes=1MiB']);
   await node.api.call('CreateTopic', { name: 'web', shards: 3 }, {});
   const client = await connect();
@@ -72,12 +76,14 @@ test('limits on bytes lose no record and starve no partition, and the first batc
     .poll(
       async () => {
         const counts = (await fetchAll(client, 'web', [0, 0, 0], { maxBytes: 1 })).map(({ read }) => read.length);
-        served.add(counts.toSorted().join() === '0,0,10' ? counts.indexOf(10) : -1);
+        served.add(counts.toSorted().join() === '0,0,1' ? counts.indexOf(1) : -1);
         return [...served].sort();
       },
       { interval: 1 },
     )
     .toEqual([0, 1, 2]);
+
+  expect((await fetchOne(client, 'web', 0, { partitionMaxBytes: 1 })).values).toEqual(lines(0, 10));
 
   const consume = async (limits: { maxBytes: number; partitionMaxBytes: number }): Promise<void> => {
     const own = await connect();
@@ -86,8 +92,8 @@ test('limits on bytes lose no record and starve no partition, and the first batc
       const offsets = got.map((values) => values.length);
       const answers = await fetchAll(own, 'web', offsets, limits);
       const sizes = answers.map(({ records }) => records?.length ?? 0);
-      const firstBatchBytes = 10_200;
-      expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(Math.max(limits.maxBytes, firstBatchBytes));
+      const [firstRecordBytes, firstBatchBytes] = [1100, 10_200];
+      expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(Math.max(limits.maxBytes, firstRecordBytes));
       expect(Math.max(...sizes)).toBeLessThanOrEqual(Math.max(limits.partitionMaxBytes, firstBatchBytes));
       expect(Math.max(...sizes)).toBeGreaterThan(0);
       answers.forEach(({ values }, partition) => got[partition]?.push(...values));
@@ -122,6 +128,48 @@ test('a batch that is larger than a page is not opened on the main thread, by a 
   }
   const slices = await Promise.all(cuts.mock.results.map(async ({ value }) => (await value) as PageSlice | undefined));
   expect(new Set(slices.flatMap((slice) => slice?.recordCount ?? []))).toEqual(new Set([values.length]));
+});
+
+test('a damaged batch fails only its partition, after the records before it', async () => {
+  const { node, connect } = await startKafkaNode();
+  await node.api.call('CreateTopic', { name: 'web', shards: 2 }, {});
+  const client = await connect();
+  await produce(client, 'web', textBatch(['before']));
+  await produce(client, 'web', textBatch(['damaged', 'too']));
+  await produce(client, 'web', textBatch(['beside']), 1);
+  const cuts = vi.spyOn(SliceCutter.prototype, 'cut').mockImplementation((batch, window) => {
+    const slice = storedSlice(batch, window);
+    return slice.recordCount === 2 ? { ...slice, payload: slice.payload.subarray(0, -1) } : slice;
+  });
+  onTestFinished(() => cuts.mockRestore());
+  const beside = { errorCode: 0, values: ['beside'] };
+  expect(await fetchAll(client, 'web', [0, 0])).toMatchObject([{ errorCode: 0, values: ['before'] }, beside]);
+  const failed = { errorCode: ErrorCode.unknownServerError, highWatermark: -1, values: [] };
+  expect(await fetchAll(client, 'web', [1, 0])).toMatchObject([failed, beside]);
+});
+
+test('a long poll ends after a minute, however long the client would wait', async () => {
+  const clock = new ManualClock();
+  const { signal } = new AbortController();
+  const tail = vi.fn(() => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }));
+  const call = (): Promise<unknown> => Promise.resolve({ stream: { firstSeq: 0, nextSeq: 0 }, appliedLsn: 1 });
+  const configuration = { read: { tails: 2, inFlightBytes: 2 ** 20 } };
+  const parts = {
+    api: { call, stream: tail },
+    draining: signal,
+    stopped: signal,
+    environment: { clock },
+    configuration,
+  };
+  const topics = [{ topic: 'web', partitions: [{ partition: 0, fetchOffset: 0 }] }];
+  const answer = fetchHandler(parts as unknown as KafkaParts).serve({ maxWaitMs: 2 ** 31 - 1, minBytes: 1, topics }, {
+    context: { signal },
+  } as KafkaCall);
+  await expect.poll(() => tail.mock.calls.length).toBe(1);
+  await clock.advance(60_000);
+  expect(await Promise.race([answer, nextTurn('waiting')])).toMatchObject({
+    responses: [{ partitions: [{ highWatermark: 0 }] }],
+  });
 });
 
 test('consumers that do not read their answers leave memory for the others', async () => {

@@ -33,7 +33,9 @@ function fetched(recordSet: Uint8Array, skip = 0): ReadRecord[] {
   const { length } = recordSet;
   const batches = [{ codec: 0, uncompressedBytes: length, appendTimeMs, skip, end: length }];
   const partition = { offset: 100 + skip, bytesMax: 1, batches, payloads: new Uint8Array(recordSet) };
-  return decodeBatches(Buffer.from(toKafka({ partitions: [partition], bytesMax: 1 }).bytes));
+  return decodeBatches(
+    Buffer.from(toKafka({ partitions: [partition], bytesMax: 1, firstBatchBytesMax: Infinity }).bytes),
+  );
 }
 
 function refusalOf(batch: Buffer, more = {}): [number, string] | undefined {

@@ -24,6 +24,8 @@ type PartitionAnswer = NonNullable<TopicAnswer['partitions']>[number];
 
 /** Calls at the same time share a round of confirmation that their leader still leads. */
 const looksAtOnce = 128;
+/** A client that has vanished holds its watches until its fetch ends. Clients take an early answer as any empty one. */
+const waitMsMax = 60_000;
 
 export function fetchHandler(parts: KafkaParts): Handler {
   const { clock } = parts.environment;
@@ -32,7 +34,7 @@ export function fetchHandler(parts: KafkaParts): Handler {
   return handler(fetchApi, async (request, call) => {
     // An answer with session id 0 tells the client that it has no session, and must name its partitions every time.
     if (request.sessionEpoch > 0) return { errorCode: ErrorCode.fetchSessionIdNotFound };
-    const untilMs = clock.monotonicMs() + request.maxWaitMs;
+    const untilMs = clock.monotonicMs() + Math.min(request.maxWaitMs, waitMsMax);
     const topics = request.topics.map(({ topic, partitions }) => ({
       topic,
       wanted: partitions.map(({ partition, fetchOffset: offset, partitionMaxBytes: bytesMax }): WantedPartition => ({

@@ -1,5 +1,6 @@
 /** Reads the records of a fetch and has them transcoded, within the node's memory for reads. */
 import { Budget } from '../../../api/common/budget.js';
+import { LogboomError } from '../../../base/errors.js';
 import { nextInteger } from '../../../base/ports/random.js';
 import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
@@ -24,6 +25,7 @@ export const shardTimeoutMs = 5000;
 /** Until a shard's records have been seen. */
 const usualCompression = 4;
 const sizesMax = 20_000;
+const damageLogMs = 60_000;
 
 export class RecordLoader {
   readonly #parts: KafkaParts;
@@ -31,6 +33,7 @@ export class RecordLoader {
   readonly #sending: Budget;
   /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
   readonly #recordBytes = new Map<string, number>();
+  #nextLogMs = -Infinity;
 
   constructor(parts: KafkaParts) {
     const { inFlightBytes } = parts.configuration.read;
@@ -47,12 +50,16 @@ export class RecordLoader {
     // Not every client rotates its partitions, and the first ones would take the whole answer every time.
     ready.push(...ready.splice(0, nextInteger(this.#parts.environment.random, ready.length)));
     const bytesMax = Math.max(1, Math.min(requestBytesMax, this.#answerBytesMax()));
+    const firstBatchBytesMax = Math.min(requestBytesMax, answerBytesMax);
     const expectedBytes = ready.reduce((sum, wanted) => sum + this.#expectedBytes(wanted), 0);
     const { signal } = call.context;
     try {
       const release = await this.#loading.acquire(Math.max(pageBytesMin, Math.min(expectedBytes, bytesMax)), signal);
       try {
-        const bytes = await this.#transcode(await this.#readAll(ready, bytesMax, call), bytesMax);
+        const bytes = await this.#transcode(await this.#readAll(ready, bytesMax, call), {
+          bytesMax,
+          firstBatchBytesMax,
+        });
         // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
         call.afterSent(await this.#sending.acquire(bytes, signal));
       } finally {
@@ -107,21 +114,31 @@ export class RecordLoader {
   }
 
   /** Answers the memory that the records take. */
-  async #transcode(loaded: readonly Loaded[], bytesMax: number): Promise<number> {
+  async #transcode(loaded: readonly Loaded[], limits: Omit<FetchJob, 'partitions'>): Promise<number> {
     if (loaded.length === 0) return 0;
     const partitions = loaded.map(({ partition }) => partition);
     const { bytes, partitions: ranges } = await this.#parts.workers.run<FetchJob, KafkaBatches>(
       { name: 'kafka-fetch' },
-      { partitions, bytesMax },
+      { partitions, ...limits },
       partitions.map(({ payloads }) => payloads.buffer),
     );
     if (this.#recordBytes.size >= sizesMax) this.#recordBytes.clear();
-    ranges.forEach(({ start, end, recordCount }, index) => {
+    ranges.forEach(({ start, end, recordCount, damage }, index) => {
       const { wanted, stream } = loaded[index] as Loaded;
+      if (damage !== undefined) return this.#failDamaged(wanted, stream, new LogboomError('DATA_CORRUPT', damage));
       wanted.records = bytes.subarray(start, end);
       if (recordCount > 0) this.#recordBytes.set(stream, (end - start) / recordCount);
     });
     return bytes.buffer.byteLength;
+  }
+
+  /** The answer has no place for a message, and the client asks again without end. */
+  #failDamaged(wanted: Wanted, stream: string, error: LogboomError): void {
+    const { clock, logger } = this.#parts.environment;
+    fail(wanted, error);
+    if (clock.monotonicMs() < this.#nextLogMs) return;
+    this.#nextLogMs = clock.monotonicMs() + damageLogMs;
+    logger.error('a Kafka fetch met a damaged batch', { stream, seq: wanted.offset, error });
   }
 
   #expectedBytes(wanted: Wanted): number {

@@ -1,4 +1,5 @@
 /** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
+import { isLogboomError } from '../../../base/errors.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../base/varint.js';
 import { ByteBuffer } from '../../../ingest/byte-buffer.js';
 import { asBuffer } from '../../../proto/codec.js';
@@ -25,43 +26,62 @@ export interface FetchedPartition {
 export interface FetchJob {
   readonly partitions: readonly FetchedPartition[];
   readonly bytesMax: number;
+  /**
+   * The answer's first batch has this limit in place of the others: each fetch of a part of it would decompress all of it. Only
+   * its first record may exceed this too.
+   */
+  readonly firstBatchBytesMax: number;
+}
+
+/** A range of `bytes`, which is empty if no record fits. */
+interface Written {
+  readonly start: number;
+  readonly end: number;
+  readonly recordCount: number;
+  /** What is wrong with the batch at the fetch offset. */
+  readonly damage: string | undefined;
 }
 
 export interface KafkaBatches {
   readonly bytes: Uint8Array;
-  /** For each partition, its range of `bytes`, which is empty if no record fits. */
-  readonly partitions: readonly { readonly start: number; readonly end: number; readonly recordCount: number }[];
+  readonly partitions: readonly Written[];
 }
 
-/** The first batch of an answer is exempt from the client's limits, up to this size. Labels can make it any size. */
-const firstBatchBytesMax = 8 * 2 ** 20;
-
-/** @throws LogboomError DATA_CORRUPT */
-export function toKafka({ partitions, bytesMax }: FetchJob): KafkaBatches {
+export function toKafka(job: FetchJob): KafkaBatches {
+  const { partitions, bytesMax } = job;
   let expectedBytes = 0;
   for (const { batches } of partitions) for (const batch of batches) expectedBytes += batch.uncompressedBytes;
   const out = new ByteBuffer(Math.min(expectedBytes, bytesMax) + partitions.length * headerBytes);
-  const ranges = partitions.map((partition) => {
-    const start = out.length;
-    const recordCount = writePartition(out, partition, Math.min(start + partition.bytesMax, bytesMax));
-    return { start, end: out.length, recordCount };
-  });
-  return { bytes: out.written, partitions: ranges };
+  const written = partitions.map((partition) => writePartition(out, partition, job));
+  return { bytes: out.written, partitions: written };
 }
 
-/** Answers the number of records that fit below `endMax`. They have no gap, so the next fetch goes on with the rest. */
-function writePartition(out: ByteBuffer, { offset, batches, payloads }: FetchedPartition, endMax: number): number {
+/** Writes the records that fit. They have no gap, so the next fetch goes on with the rest. */
+function writePartition(
+  out: ByteBuffer,
+  { offset, bytesMax, batches, payloads }: FetchedPartition,
+  job: FetchJob,
+): Written {
   const writer = new BatchWriter(out);
+  const endMax = Math.min(writer.start + bytesMax, job.bytesMax);
+  let damage: string | undefined;
   let start = 0;
-  for (const batch of batches) {
-    const isFirst = writer.start === 0 && writer.recordCount === 0;
-    if (!isFirst && out.length >= endMax) break;
-    const records = new StoredRecords(batch, asBuffer(payloads.subarray(start, batch.end)));
-    for (let skipped = 0; skipped < batch.skip; skipped += 1) records.next();
-    if (!writer.addAll(records, isFirst ? Math.max(endMax, firstBatchBytesMax) : endMax)) break;
-    start = batch.end;
+  try {
+    for (const batch of batches) {
+      const isFirst = writer.start === 0 && writer.recordCount === 0;
+      if (!isFirst && out.length >= endMax) break;
+      const records = new StoredRecords(batch, asBuffer(payloads.subarray(start, batch.end)));
+      for (let skipped = 0; skipped < batch.skip; skipped += 1) records.next();
+      if (!writer.addAll(records, isFirst ? job.firstBatchBytesMax : endMax)) break;
+      start = batch.end;
+    }
+  } catch (error) {
+    if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+    // The records before a damaged batch are answered, and the next fetch begins with it.
+    if (writer.recordCount === 0) damage = error.message;
   }
-  return writer.finish(offset);
+  const recordCount = writer.finish(offset);
+  return { start: writer.start, end: out.length, recordCount, damage };
 }
 
 // Of one record, as Kafka encodes them.
