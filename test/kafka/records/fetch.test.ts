@@ -8,11 +8,13 @@ import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
 import { SliceCutter, storedSlice } from '../../../src/streams/read/slice-cutter.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { encodeBatch, recordOf } from '../support/batches.js';
-import { startKafkaNode } from '../support/kafka-node.js';
+import { startKafkaNode, startSecuredKafkaNode } from '../support/kafka-node.js';
 import { fetchAll, fetchOne, listOffset, produce, textBatch } from '../support/record-calls.js';
 import type { KafkaCall, KafkaParts } from '../../../src/protocols/kafka/wire/handler.js';
 import type { PageSlice } from '../../../src/streams/index.js';
+import type { TestTokens } from '../../support/secured-node.js';
 import type { KafkaNode } from '../support/kafka-node.js';
+import type { Fetched } from '../support/record-calls.js';
 
 /** Such a fetch ends in time only if something wakes it. */
 const maxWaitMs = 600_000;
@@ -152,7 +154,8 @@ test('a long poll ends after a minute, however long the client would wait', asyn
   const clock = new ManualClock();
   const { signal } = new AbortController();
   const tail = vi.fn(() => ({ [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => {}) }) }));
-  const call = (): Promise<unknown> => Promise.resolve({ stream: { firstSeq: 0, nextSeq: 0 }, appliedLsn: 1 });
+  const call = (): Promise<unknown> =>
+    Promise.resolve({ stream: { epoch: 1, firstSeq: 0, nextSeq: 0 }, appliedLsn: 1 });
   const configuration = { read: { tails: 2, inFlightBytes: 2 ** 20 } };
   const parts = {
     api: { call, stream: tail },
@@ -170,6 +173,41 @@ test('a long poll ends after a minute, however long the client would wait', asyn
   expect(await Promise.race([answer, nextTurn('waiting')])).toMatchObject({
     responses: [{ partitions: [{ highWatermark: 0 }] }],
   });
+});
+
+test('one read fills several fetches, until the records are trimmed, the topic is another or the right is gone', async () => {
+  const tokensWith = (right: 'read' | 'append'): TestTokens => ({
+    owner: { token: 'token-of-the-owner', grants: [{ streams: '*', rights: ['append', 'read', 'admin'] }] },
+    reader: { token: 'token-of-the-reader', grants: [{ streams: 'web', rights: [right] }] },
+  });
+  const { node, connect, setTokens } = await startSecuredKafkaNode(tokensWith('read'));
+  const asOwner = { authorization: 'Bearer token-of-the-owner' };
+  const [owner, reader] = [await connect('token-of-the-owner'), await connect('token-of-the-reader')];
+  const fill = async (first: number): Promise<void> => {
+    await node.api.call('CreateTopic', { name: 'web' }, asOwner);
+    await Promise.all([0, 10, 20, 30].map((from) => produce(owner, 'web', textBatch(lines(first + from, 10)))));
+  };
+  const fetchFive = (offset: number): Promise<Fetched> => fetchOne(reader, 'web', offset, { maxBytes: 5500 });
+  await fill(0);
+  const calls = vi.spyOn(node.api, 'call');
+  for (let offset = 0; offset < 35; offset += 5) expect((await fetchFive(offset)).values).toEqual(lines(offset, 5));
+  expect(calls.mock.calls.filter(([method]) => method === 'Read').length).toBeLessThan(4);
+
+  await fetchFive(0);
+  await node.api.call('DeleteTopic', { name: 'web' }, asOwner);
+  await fill(100);
+  expect((await fetchFive(5)).values).toEqual(lines(105, 5));
+
+  await node.api.call('UpdateTopic', { name: 'web', retentionAgeMs: 1 }, asOwner);
+  await expect.poll(async () => (await listOffset(owner, 'web', -2)).offset).toBe(40);
+  expect((await fetchFive(10)).errorCode).toBe(ErrorCode.offsetOutOfRange);
+
+  await node.api.call('DeleteTopic', { name: 'web' }, asOwner);
+  await fill(200);
+  await fetchFive(0);
+  await setTokens(tokensWith('append'));
+  await expect.poll(async () => (await listOffset(reader, 'web', 0)).errorCode).not.toBe(0);
+  expect(await fetchFive(5)).toMatchObject({ errorCode: ErrorCode.topicAuthorizationFailed, values: [] });
 });
 
 test('consumers that do not read their answers leave memory for the others', async () => {

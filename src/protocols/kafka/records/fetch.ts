@@ -6,6 +6,7 @@ import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { fail, longPoll } from './long-poll.js';
 import { fetchApi } from './messages.js';
+import { ReadAhead } from './read-ahead.js';
 import { RecordLoader, shardTimeoutMs } from './record-loader.js';
 import { codeOf } from './refusal.js';
 import { currentState, streamOf } from './shards.js';
@@ -30,7 +31,8 @@ const waitMsMax = 60_000;
 export function fetchHandler(parts: KafkaParts): Handler {
   const { clock } = parts.environment;
   const watches = new Watches(parts);
-  const loader = new RecordLoader(parts);
+  const ahead = new ReadAhead(parts);
+  const loader = new RecordLoader(parts, ahead);
   return handler(fetchApi, async (request, call) => {
     // An answer with session id 0 tells the client that it has no session, and must name its partitions every time.
     if (request.sessionEpoch > 0) return { errorCode: ErrorCode.fetchSessionIdNotFound };
@@ -45,7 +47,7 @@ export function fetchHandler(parts: KafkaParts): Handler {
       })),
     }));
     const all = topics.flatMap(({ wanted }) => wanted);
-    await lookAt(all, parts, call);
+    await lookAt(all, parts, ahead, call);
     const { authorization } = call.context;
     await withAnySignal([call.context.signal, parts.draining], (signal) =>
       longPoll(all, { minBytes: request.minBytes, untilMs, authorization, signal }, watches, clock),
@@ -55,11 +57,19 @@ export function fetchHandler(parts: KafkaParts): Handler {
   });
 }
 
-async function lookAt(all: readonly WantedPartition[], parts: KafkaParts, call: KafkaCall): Promise<void> {
+async function lookAt(
+  all: readonly WantedPartition[],
+  parts: KafkaParts,
+  ahead: ReadAhead,
+  call: KafkaCall,
+): Promise<void> {
   const context = { ...call.context, deadlineUnixMs: parts.environment.clock.wallMs() + shardTimeoutMs };
   await inParallel(all, { width: looksAtOnce, signal: parts.stopped }, async (wanted) => {
     try {
-      const shard = await currentState(parts.api, streamOf(wanted.topic, wanted.partition), context);
+      const stream = streamOf(wanted.topic, wanted.partition);
+      const kept = ahead.find(call, stream, wanted.offset);
+      const shard = await currentState(parts.api, stream, context, kept?.shard.lsn);
+      if (kept?.shard.epoch === shard.epoch) wanted.page = kept.page;
       if (wanted.offset < shard.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'The offset is below the start.');
       if (wanted.offset > shard.nextSeq) throw new LogboomError('SEQ_BEYOND_END', 'The offset is beyond the end.');
       wanted.shard = shard;

@@ -11,7 +11,7 @@ export interface Wanted {
   /** Undefined until it is known, and after a failure. */
   shard?: ShardState | undefined;
   failure?: unknown;
-  /** All records from `offset` on, if a watch has brought them. */
+  /** Records from `offset` on, if a watch or an earlier fetch has brought them. */
   page?: Page | undefined;
   records?: Uint8Array;
 }
@@ -32,11 +32,11 @@ export function fail(wanted: Wanted, failure: unknown): void {
   wanted.failure = failure;
 }
 
-/** Takes the ends of the shard from a page, which is never older than the state that it was asked with. */
+/** Takes the ends of the shard from a page, unless it is older than the state. */
 export function learn(wanted: Wanted, shard: ShardState, { firstSeq, nextSeq, appliedLsn }: Page): ShardState {
   wanted.shard = {
     ...shard,
-    firstSeq,
+    firstSeq: Math.max(firstSeq, shard.firstSeq),
     nextSeq: Math.max(nextSeq, shard.nextSeq),
     lsn: Math.max(appliedLsn, shard.lsn),
   };

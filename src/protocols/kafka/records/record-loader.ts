@@ -2,11 +2,13 @@
 import { Budget } from '../../../api/common/budget.js';
 import { LogboomError } from '../../../base/errors.js';
 import { nextInteger } from '../../../base/ports/random.js';
+import { freeBytes } from '../../../platform/free-bytes.js';
 import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
 import { asStored } from './watches.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { Wanted } from './long-poll.js';
+import type { ReadAhead } from './read-ahead.js';
 import type { ShardState } from './shards.js';
 import type { FetchedBatch, FetchedPartition, FetchJob, KafkaBatches } from './to-kafka.js';
 import type { Page } from './watches.js';
@@ -20,6 +22,8 @@ const answerBytesMin = mib / 4;
 const pageBytesMin = mib;
 const pageRecordsMax = 10_000;
 const readsAtOnce = 8;
+/** A read is for so many answers, if they fit a page and there is room to keep it. */
+const answersPerRead = 8;
 /** An election takes less. Afterwards the other partitions are answered, and the client retries this one. */
 export const shardTimeoutMs = 5000;
 /** Until a shard's records have been seen. */
@@ -29,15 +33,17 @@ const damageLogMs = 60_000;
 
 export class RecordLoader {
   readonly #parts: KafkaParts;
+  readonly #ahead: ReadAhead;
   readonly #loading: Budget;
   readonly #sending: Budget;
   /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
   readonly #recordBytes = new Map<string, number>();
   #nextLogMs = -Infinity;
 
-  constructor(parts: KafkaParts) {
+  constructor(parts: KafkaParts, ahead: ReadAhead) {
     const { inFlightBytes } = parts.configuration.read;
     this.#parts = parts;
+    this.#ahead = ahead;
     // Those who wait are bounded by the limit on connections, each of which has one fetch at a time.
     this.#loading = new Budget(inFlightBytes / 2);
     this.#sending = new Budget(inFlightBytes / 2);
@@ -56,12 +62,11 @@ export class RecordLoader {
     try {
       const release = await this.#loading.acquire(Math.max(pageBytesMin, Math.min(expectedBytes, bytesMax)), signal);
       try {
-        const bytes = await this.#transcode(await this.#readAll(ready, bytesMax, call), {
-          bytesMax,
-          firstBatchBytesMax,
-        });
+        const bytes = await this.#records(ready, { bytesMax, firstBatchBytesMax }, call);
+        if (bytes === undefined) return;
         // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
-        call.afterSent(await this.#sending.acquire(bytes, signal));
+        call.afterSent(await this.#sending.acquire(bytes.buffer.byteLength, signal));
+        call.afterSent(() => freeBytes(bytes));
       } finally {
         release();
       }
@@ -76,19 +81,55 @@ export class RecordLoader {
     return Math.min(answerBytesMax, Math.max(answerBytesMin, Math.floor(free / 4)));
   }
 
-  async #readAll(ready: readonly Wanted[], bytesMax: number, call: KafkaCall): Promise<Loaded[]> {
+  /** Answers the bytes that the records of all partitions are views of. */
+  async #records(
+    ready: readonly Wanted[],
+    limits: Omit<FetchJob, 'partitions'>,
+    call: KafkaCall,
+  ): Promise<Uint8Array | undefined> {
+    const reserved: (() => void)[] = [];
+    let loaded: Loaded[];
+    let batches: KafkaBatches;
+    try {
+      loaded = await this.#readAll(ready, limits.bytesMax, reserved, call);
+      if (loaded.length === 0) return undefined;
+      const partitions = loaded.map(({ partition }) => partition);
+      batches = await this.#parts.workers.run<FetchJob, KafkaBatches>(
+        { name: 'kafka-fetch' },
+        { partitions, ...limits },
+        partitions.map(({ payloads }) => payloads.buffer),
+      );
+    } finally {
+      for (const release of reserved) release();
+    }
+    this.#handOut(loaded, batches, call);
+    return batches.bytes;
+  }
+
+  /** @param reserved gets the shares of the pages that are read ahead */
+  async #readAll(
+    ready: readonly Wanted[],
+    bytesMax: number,
+    reserved: (() => void)[],
+    call: KafkaCall,
+  ): Promise<Loaded[]> {
     const { signal, authorization } = call.context;
     const deadlineUnixMs = this.#parts.environment.clock.wallMs() + shardTimeoutMs;
     const loaded: (Loaded | undefined)[] = [];
     let bytesLeft = bytesMax;
-    const read = async (wanted: Wanted, shard: ShardState): Promise<FetchedPartition> => {
+    const read = async (wanted: Wanted, shard: ShardState): Promise<Loaded> => {
       const allowed = Math.max(1, Math.min(wanted.bytesMax, bytesLeft));
       const expected = Math.min(allowed, this.#expectedBytes(wanted));
+      const maxBytes = Math.max(pageBytesMin, allowed);
+      const isBehind = wanted.page === undefined && expected === allowed;
+      const share = isBehind ? this.#ahead.tryReserve(maxBytes) : undefined;
+      if (share !== undefined) reserved.push(share);
+      const answers = share === undefined ? 1 : answersPerRead;
       const request = {
         stream: shard.stream,
         fromSeq: wanted.offset,
-        limit: Math.min(pageRecordsMax, Math.ceil(allowed / this.#recordBytesOf(wanted, shard))),
-        maxBytes: Math.max(pageBytesMin, allowed),
+        limit: Math.min(pageRecordsMax, Math.ceil((answers * allowed) / this.#recordBytesOf(wanted, shard))),
+        maxBytes,
         ...asStored,
         // A replica here may answer, once it is as new as the shard was found to be.
         bound: { atLeastLsn: shard.lsn },
@@ -96,16 +137,16 @@ export class RecordLoader {
       bytesLeft -= expected;
       const page =
         wanted.page ?? (await this.#parts.api.call('Read', request, { authorization, signal, deadlineUnixMs }));
-      learn(wanted, shard, page);
+      const known = learn(wanted, shard, page);
       const partition = pack(wanted, page, allowed);
       bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
-      return partition;
+      return { wanted, shard: known, page, partition };
     };
     await inParallel(ready, { width: readsAtOnce, signal }, async (wanted, _, index) => {
       const { shard } = wanted;
       if (shard === undefined || bytesLeft <= 0) return;
       try {
-        loaded[index] = { wanted, stream: shard.stream, partition: await read(wanted, shard) };
+        loaded[index] = await read(wanted, shard);
       } catch (error) {
         fail(wanted, error);
       }
@@ -113,23 +154,16 @@ export class RecordLoader {
     return loaded.filter((each) => each !== undefined);
   }
 
-  /** Answers the memory that the records take. */
-  async #transcode(loaded: readonly Loaded[], limits: Omit<FetchJob, 'partitions'>): Promise<number> {
-    if (loaded.length === 0) return 0;
-    const partitions = loaded.map(({ partition }) => partition);
-    const { bytes, partitions: ranges } = await this.#parts.workers.run<FetchJob, KafkaBatches>(
-      { name: 'kafka-fetch' },
-      { partitions, ...limits },
-      partitions.map(({ payloads }) => payloads.buffer),
-    );
+  #handOut(loaded: readonly Loaded[], { bytes, partitions: ranges }: KafkaBatches, call: KafkaCall): void {
     if (this.#recordBytes.size >= sizesMax) this.#recordBytes.clear();
     ranges.forEach(({ start, end, recordCount, damage }, index) => {
-      const { wanted, stream } = loaded[index] as Loaded;
+      const { wanted, shard, page } = loaded[index] as Loaded;
+      const { stream } = shard;
       if (damage !== undefined) return this.#failDamaged(wanted, stream, new LogboomError('DATA_CORRUPT', damage));
       wanted.records = bytes.subarray(start, end);
+      this.#ahead.keep(call, shard, page, wanted.offset + recordCount);
       if (recordCount > 0) this.#recordBytes.set(stream, (end - start) / recordCount);
     });
-    return bytes.buffer.byteLength;
   }
 
   /** The answer has no place for a message, and the client asks again without end. */
@@ -155,24 +189,27 @@ export class RecordLoader {
 
 interface Loaded {
   readonly wanted: Wanted;
-  readonly stream: string;
+  readonly shard: ShardState;
+  readonly page: Page;
   readonly partition: FetchedPartition;
 }
 
 /**
- * Copies the page's first batch, and those after it that seem to fit whole: the next fetch would decompress a cut one again. A
- * batch has all its records, also those behind the page's window.
+ * Copies the batch at the offset, and those after it of which half seems to fit: the next fetch decompresses a cut one again. A
+ * batch has all its records, also those outside the page's window.
  */
 function pack({ offset, bytesMax }: Wanted, page: Page, allowed: number): FetchedPartition {
   const batches: FetchedBatch[] = [];
   const pieces: Uint8Array[] = [];
   let [end, bytes] = [0, 0];
-  for (const { batch, windowOffset: skip, appendTimeUnixMs: appendTimeMs } of page.batches) {
+  for (const { batch, firstSeq, appendTimeUnixMs: appendTimeMs } of page.batches) {
     const payload = batch?.compressed ?? batch?.records;
     if (batch === undefined || payload === undefined) break;
     const { codec, recordCount, uncompressedBytes } = batch;
+    const skip = Math.max(0, offset - firstSeq);
+    if (skip >= recordCount) continue;
+    if (bytes + uncompressedBytes / 2 > allowed && batches.length > 0) break;
     bytes += uncompressedBytes * (1 - skip / recordCount);
-    if (bytes > allowed && batches.length > 0) break;
     end += payload.length;
     pieces.push(payload);
     batches.push({ codec, uncompressedBytes, appendTimeMs, skip, end });

@@ -22,9 +22,19 @@ export interface ShardState {
   readonly lsn: number;
 }
 
-/** With all that was acknowledged before the call: a stale end stalls consumers, and one that goes back fails Spark's jobs. */
-export async function currentState(api: Api, name: string, context: RequestContext): Promise<ShardState> {
-  const { stream, appliedLsn } = await api.call('GetStream', { name }, context);
+/**
+ * With all that was acknowledged before the call: a stale end stalls consumers, and one that goes back fails Spark's jobs.
+ *
+ * @param atLeastLsn for a consumer that is known to be behind: a replica that has got so far may answer
+ */
+export async function currentState(
+  api: Api,
+  name: string,
+  context: RequestContext,
+  atLeastLsn?: number,
+): Promise<ShardState> {
+  const bound = atLeastLsn === undefined ? undefined : { atLeastLsn };
+  const { stream, appliedLsn } = await api.call('GetStream', { name, bound }, context);
   if (stream === undefined || stream.deleting)
     throw new LogboomError('STREAM_NOT_FOUND', 'The topic is being deleted.');
   const { epoch, firstSeq, nextSeq, storedBytes } = stream;
