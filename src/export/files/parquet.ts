@@ -18,7 +18,7 @@ const magicBytes = 4;
 const codecs = { none: 'UNCOMPRESSED', gzip: 'GZIP', zstd: 'ZSTD', snappy: 'SNAPPY' } as const;
 
 const text: ColumnType = { type: 'BYTE_ARRAY', converted_type: 'UTF8', logical_type: { type: 'STRING' } };
-/** Spark refuses a whole file that has a timestamp in nanoseconds. */
+/** Many readers round or refuse a timestamp in nanoseconds. */
 const timestamp: ColumnType = {
   type: 'INT64',
   logical_type: { type: 'TIMESTAMP', isAdjustedToUTC: true, unit: 'MICROS' },

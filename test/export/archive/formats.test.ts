@@ -1,4 +1,5 @@
 /** What goes into a file comes out of it, and is what the format's description says. */
+import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { parquetMetadata, parquetReadObjects } from 'hyparquet';
@@ -142,6 +143,19 @@ describe('the files', () => {
   test('a compressed file of several pieces decompresses to the plain one', async () => {
     const plain = await fileOf({ format: 'csv' }, samples);
     expect(gunzipSync(await fileOf({ format: 'csv', compression: 'gzip' }, samples, 1))).toEqual(plain);
+  });
+
+  // Never write these again: they stand for what is in users' buckets.
+  test.each(['parquet', 'csv', 'json'] as const)('those of version 1 are read: %s', async (format) => {
+    const bucket = new Bucket({ format, compression: compressionsOf[format][0], fields: ['host'] });
+    const golden = JSON.parse(readFileSync(new URL('golden/objects-v1.json', import.meta.url), 'utf8')) as Record<
+      string,
+      Record<string, string>
+    >;
+    for (const [name, base64] of Object.entries(golden[format]!))
+      await bucket.objects.putIfAbsent(name, [Buffer.from(base64, 'base64')]);
+    bucket.shards.push({ epoch: 7, nextSeq: 8 });
+    expect(recordsOfBatches(await archived(bucket))).toEqual(recordsOfBatches([storedBatch(5, timeMs, samples)]));
   });
 
   test('their names, and where their prefixes end', () => {
