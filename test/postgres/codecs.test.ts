@@ -90,6 +90,7 @@ test.each([
   [1700, '1e300', '1e300', 'DOUBLE'],
   [17, '\\x00ff', '\\x00\\xff', 'BLOB'],
   [1082, '2026-01-02 +02', '2026-01-02', 'DATE'],
+  [1184, '2026-01-02 +02', '2026-01-02 00:00:00+02', 'TIMESTAMP WITH TIME ZONE'],
   [1082, '2026-01-02', '2026-01-02', 'DATE'],
   [1184, '0044-03-15 12:00:00+01 BC', '0044-03-15 (BC) 12:00:00+01', 'TIMESTAMP WITH TIME ZONE'],
 ])('the parameter of type %d with the text %s', (oid, given, value, type) => {

@@ -11,7 +11,7 @@ import { durationMsOf, reportedChanges, versionText } from './settings.js';
 import { Transaction } from './transaction.js';
 import * as backend from './wire/backend.js';
 import { decodeRequest, isBinaryAt } from './wire/frontend.js';
-import { decodeParameter } from './wire/parameters.js';
+import { decodeParameter, needsType } from './wire/parameters.js';
 import { asPostgresError, PostgresError, protocolViolation, SqlState } from './wire/sql-state.js';
 import type { ListenerParts } from '../common/listener.js';
 import type { Portal, Prepared } from './portals.js';
@@ -206,7 +206,7 @@ export class Session {
       );
     }
     const isUnreadable = (oid: number, index: number): boolean =>
-      oid === 0 && values[index] !== null && isBinaryAt(parameterFormats, index);
+      oid === 0 && needsType(values[index] ?? null, isBinaryAt(parameterFormats, index));
     if (statement.fields === undefined && statement.oids.some(isUnreadable)) {
       await this.#cancellable((signal) => this.#settleTypes(statement, signal));
     }

@@ -115,7 +115,10 @@ function duckdbText(scalar: ScalarName, text: string): string {
     case 'timestamptz': {
       // JDBC adds its zone to every date and time, and PostgreSQL ignores it where the type has none.
       const [, date = '', rest = '', era] = /^(\d+-\d+-\d+)?(.*?)( BC)?$/s.exec(text) ?? [];
-      const time = scalar === 'timestamptz' ? rest : rest.replace(/ ?[+-]\d\d(:\d\d){0,2}$/, '');
+      const time =
+        scalar === 'timestamptz'
+          ? rest.replace(/^ (?=[+-])/, ' 00:00:00')
+          : rest.replace(/ ?[+-]\d\d(:\d\d){0,2}$/, '');
       return date + (era === undefined ? '' : ' (BC)') + time;
     }
     case 'interval':
@@ -135,6 +138,10 @@ function numericTypeOf(texts: readonly (string | null)[]): string {
   }
   return wholeMax + scale > decimalDigitsMax ? 'DOUBLE' : `DECIMAL(${decimalDigitsMax},${scale})`;
 }
+
+/** Whether DuckDB can read the value only once its type is known: a binary one, or a date with a zone, as JDBC sends it. */
+export const needsType = (bytes: Buffer | null, isBinary: boolean): boolean =>
+  bytes !== null && (isBinary || /^\d{4}-\d\d-\d\d [+-][\d:]{2,8}$/.test(bytes.toString('latin1', 0, 32)));
 
 function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter {
   const known = typeOfOid(oid);
