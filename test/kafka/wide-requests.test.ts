@@ -67,7 +67,7 @@ test('groups that are refused at once are still described one in a turn', async 
   expect(most()).toBeLessThanOrEqual(2);
 });
 
-test('a commit of too many topics or offsets is refused before any of them is looked at', async () => {
+test('a commit of too many topics or offsets is refused at once, and a smaller one is stored in parts', async () => {
   const { node, connect } = await startKafkaNode();
   const client = await connect();
   const calls = vi.spyOn(node.api, 'call');
@@ -83,7 +83,7 @@ test('a commit of too many topics or offsets is refused before any of them is lo
   expect(await codesOf(101, 100, 0)).toEqual([ErrorCode.invalidCommitOffsetSize]);
   expect(calls).not.toHaveBeenCalled();
   expect(await codesOf(1000, 1, 0)).toEqual([ErrorCode.unknownTopicOrPartition]);
-  expect(calls).toHaveBeenCalledOnce();
+  expect(calls.mock.calls.map(([, request]) => (request as { commits: unknown[] }).commits.length)).toEqual([500, 500]);
 
   const commits = Array.from({ length: 1001 }, (_, index) => ({ checkpoint: { topic: `t${index}` } }));
   await expect(node.api.call('CommitCheckpoints', { group: 'g', commits }, {})).rejects.toThrow('number of topics');

@@ -1,4 +1,5 @@
 /** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Api, RequestContext } from '../../../api/api.js';
 import { LogboomError } from '../../../base/errors.js';
 import type { Reason } from '../../../base/errors.js';
@@ -32,6 +33,8 @@ interface ShardCommit {
 const noOffset = -1;
 const earliest = -2;
 const looksAtOnce = 128;
+/** These are judged in one turn of the thread that runs consensus. Kafka's commits are not atomic either. */
+const commitsAtOnce = 500;
 
 export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
   return [
@@ -46,7 +49,9 @@ const commitCodes = {
   GROUP_LIMIT_REACHED: ErrorCode.invalidCommitOffsetSize,
 };
 
-function codeOfResult({ reason, message }: CommitResult): ErrorCode {
+function codeOfResult(result: CommitResult | undefined): ErrorCode {
+  if (result === undefined) return ErrorCode.unknownServerError;
+  const { reason, message } = result;
   return reason === '' ? ErrorCode.none : groupErrorCode(new LogboomError(reason as Reason, message), commitCodes);
 }
 
@@ -82,10 +87,18 @@ async function commit(
   const all = topics.flatMap(({ commits }) => commits);
   await resolveStarts(parts, all, context);
   const valid = all.filter(({ code }) => code === undefined).map(({ checkpoint, remove }) => ({ checkpoint, remove }));
-  const codes = await store(parts, coordinator, request, valid, context).then(
-    (results) => results.map(codeOfResult),
-    (error: unknown) => valid.map(() => groupErrorCode(error, commitCodes)),
-  );
+  const codes: ErrorCode[] = [];
+  while (codes.length < valid.length) {
+    if (codes.length > 0) await nextTurn();
+    const some = valid.slice(codes.length, codes.length + commitsAtOnce);
+    try {
+      const results = await store(parts, coordinator, request, some, context);
+      codes.push(...some.map((_, index) => codeOfResult(results[index])));
+    } catch (error) {
+      const code = groupErrorCode(error, commitCodes);
+      while (codes.length < valid.length) codes.push(code);
+    }
+  }
   let next = 0;
   return {
     topics: topics.map(({ name, commits }) => ({
@@ -136,7 +149,6 @@ async function store(
   context: RequestContext,
 ): Promise<readonly CommitResult[]> {
   const { groupId, generationId } = request;
-  if (commits.length === 0) return [];
   // A consumer that chooses its partitions itself, as Flink does, has no generation. Any node takes its commits.
   if (generationId < 0) {
     return (await api.call('CommitCheckpoints', { group: groupId, commits, allowBeyondEnd: true }, context)).results;
