@@ -105,7 +105,7 @@ async function parameters(node: TestNode): Promise<void> {
     { integer: '7' },
     { real: 0.5 },
     { boolean: false },
-    { text: "it's ü" },
+    { text: "\uFEFFit's ü" },
     { blob: Buffer.from([0, 255]) },
     { json: '{"a":[1]}' },
     {},

@@ -19,6 +19,13 @@ const workerData: WatchdogData = { ...options, isIdle };
 const watchdog = new Worker(new URL('./watchdog.js', import.meta.url), { workerData });
 const isWatched = new Promise((resolve) => watchdog.once('online', resolve));
 
+// The library decodes each value with a default TextDecoder, which would drop a byte order mark at its beginning.
+globalThis.TextDecoder = class extends TextDecoder {
+  constructor(encoding?: string) {
+    super(encoding, { ignoreBOM: true });
+  }
+};
+
 const isInstalled = await import('@duckdb/node-api').then(
   () => true,
   (error: unknown) => {
