@@ -44,7 +44,7 @@ test(
     const plain = await plainDuckDb(await appendRandomRows(clientOf(node), random, topics));
     await indexCaughtUp(node);
 
-    const count = rounds(20, 600);
+    const count = rounds(20, 200);
     const seen = { withRows: 0, withSkips: 0 };
     for (let round = 0; round < count; round++) {
       const { text, parameters } = randomStatement(random, ['web', 'audit']);

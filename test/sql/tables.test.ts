@@ -136,4 +136,13 @@ async function formats(node: TestNode): Promise<void> {
   const csv = `a,a,"b,",c,d,e,f,g\r\n=1+1,-1.50,"",,"x""\n",NaN,"${nested.replaceAll('"', '""')}",9007199254740993\r\n`;
   expect(await textOf(SqlFormat.SQL_FORMAT_RAW_CSV)).toBe(csv);
   expect(await textOf(SqlFormat.SQL_FORMAT_CSV)).toBe(csv.replace('=1+1', "'=1+1"));
+  const times = [
+    '2020-01-02T03:04:50Z',
+    '2020-01-02T03:04:50.01Z',
+    '2020-01-02T03:04:51.000001Z',
+    '2300-01-01T00:00:00.5Z',
+  ];
+  expect(await rowsOf(node, 'SELECT $1::TIMESTAMPTZ[]', { parameters: [{ text: JSON.stringify(times) }] })).toEqual([
+    [times],
+  ]);
 }

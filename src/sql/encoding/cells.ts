@@ -45,10 +45,13 @@ export function jsonOf(value: DuckDBValue, type: DuckDBType | undefined): string
   return nestedJsonOf(value, type) ?? JSON.stringify(textOf(value));
 }
 
+let lastValidJson = 'null';
+
 /** DuckDB's JSON may have NaN or a trailing comma. */
 function embedded(json: string): string {
   try {
-    JSON.parse(json);
+    if (json !== lastValidJson) JSON.parse(json);
+    lastValidJson = json;
   } catch {
     return JSON.stringify(json);
   }
@@ -76,6 +79,8 @@ const objectOf = (entries: readonly (readonly [name: string, json: string])[]): 
 
 /** Times are RFC 3339, and bytes base64. */
 function textOf(value: DuckDBValue): string {
+  if (value instanceof DuckDBTimestampTZValue && value.micros >= 0n && value.micros < exactMicrosMax)
+    return recentTimeOf(Number(value.micros));
   if (value instanceof DuckDBBlobValue) return asBuffer(value.bytes).toString('base64');
   const isTime =
     value instanceof DuckDBTimestampTZValue ||
@@ -86,4 +91,16 @@ function textOf(value: DuckDBValue): string {
     value instanceof DuckDBTimestampTZNanosecondsValue;
   // The process and DuckDB both are in UTC.
   return isTime ? String(value).replace(/^(\d{4}-\d\d-\d\d) ([\d:.]+)(?:\+00)?$/, '$1T$2Z') : String(value);
+}
+
+const exactMicrosMax = BigInt(Number.MAX_SAFE_INTEGER);
+let lastSecond = { micros: -1, text: '' };
+
+/** The library takes several times as long, which shows in a result of many rows. */
+function recentTimeOf(micros: number): string {
+  const fraction = micros % 1e6;
+  const whole = micros - fraction;
+  if (whole !== lastSecond.micros)
+    lastSecond = { micros: whole, text: new Date(whole / 1000).toISOString().slice(0, 19) };
+  return `${lastSecond.text}${`.${String(fraction).padStart(6, '0')}`.replace(/\.?0*$/, '')}Z`;
 }

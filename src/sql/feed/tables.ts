@@ -1,6 +1,7 @@
 /** The tables of one statement, with the caller's rights and with the ends that they had when it began. */
 import type { CallContext } from '../../api/common/context.js';
 import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';
+import { shardName } from '../../base/shards.js';
 import type { Archive, Archives } from '../../export/archive/types.js';
 import type { Gap } from '../../proto/generated/logboom/v1/query.js';
 import type { LoadShardRangeResponse } from '../../proto/generated/logboom/v1/sql.js';
@@ -9,7 +10,7 @@ import { allTime, type SeqRange } from '../../query/common/records.js';
 import { holdsShard } from '../../query/fan-out/open-shard.js';
 import { listShards, readRight } from '../../query/fan-out/shard-listing.js';
 import { boundsOf } from '../../query/fan-out/shard-messages.js';
-import { gapOf, isUnreachable, type PinnedShard } from '../../query/fan-out/shards.js';
+import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
 import { overlap, recordsIn } from '../../query/scan/spans.js';
 import { encodeBatches } from '../common/batches.js';
 import type { Filter, Page } from '../common/messages.js';
@@ -110,10 +111,11 @@ export class Tables {
     for (const shard of archive.shards) {
       const range = this.#narrow(shard.shard, shard, filter);
       if (recordsIn(range) === 0) continue;
-      for await (const batches of shard.batches(filter.time)) {
+      const name = shardOf(shardName(archive.topic, shard.shard));
+      const onGap = (gap: SeqRange): void => this.#lose(name, gap, 'before they were exported');
+      for await (const batches of shard.batches(filter.time, { seqs: range, onGap })) {
         const [first, last] = [batches[0], batches.at(-1)];
         if (first === undefined || last === undefined) continue;
-        if (first.firstSeq >= range.toSeq) break;
         const held = overlap(range, { fromSeq: first.firstSeq, toSeq: last.firstSeq + last.recordCount });
         const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
         if (recordsIn(held) > 0)
@@ -128,7 +130,7 @@ export class Tables {
       for await (const { fromSeq, toSeq } of this.#select(shard, whole, filter)) {
         for (let seq = fromSeq; seq < toSeq;) {
           const page = await this.#load(shard, { fromSeq: seq, toSeq });
-          if (page.fromSeq > seq) this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq });
+          if (page.fromSeq > seq) this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq }, 'after the statement began');
           seq = page.toSeq;
           yield { ...page, shard: shard.index };
         }
@@ -185,8 +187,8 @@ export class Tables {
     });
   }
 
-  #lose(shard: PinnedShard, { fromSeq, toSeq }: SeqRange): void {
-    const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the statement began.`;
+  #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, when: string): void {
+    const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} ${when}.`;
     const gap = { ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq };
     this.#gaps.set(JSON.stringify(gap), gap);
   }
