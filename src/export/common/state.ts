@@ -1,0 +1,100 @@
+/** The replicated state of an export. It is stored in `@groups`, and travels between nodes, as JSON. */
+import { z } from 'zod';
+import { positionSchema } from '../../groups/shards/shard-probe.js';
+
+export const specSchema = z.object({
+  format: z.enum(['parquet', 'csv', 'json']),
+  compression: z.enum(['none', 'gzip', 'zstd', 'snappy']),
+  filter: z.string(),
+  fields: z.array(z.string()).readonly(),
+  allowsFormulas: z.boolean(),
+  partitionBy: z.enum(['hour', 'day']),
+});
+
+export const definitionSchema = z.object({
+  /** Tells it from an earlier export of the same name. */
+  id: z.int(),
+  /** What the marker at its location says: its own id, or that of the export whose objects it has adopted. */
+  markerId: z.int(),
+  name: z.string(),
+  topic: z.string(),
+  /** As it was given. Each node resolves it against its own `export.allowedLocations`. */
+  location: z.string(),
+  spec: specSchema,
+  fileBytes: z.int(),
+  fileAgeMs: z.int(),
+  holdBytes: z.int(),
+  isPaused: z.boolean(),
+  createdUnixMs: z.int(),
+  /** `Progress.tableEpoch` of a shard that has none yet; 0 if it has adopted objects. */
+  tableEpoch: z.int(),
+});
+
+/** Without `toSeq` the stream was deleted, and nobody knows where it ended. */
+const gapSchema = z.object({ epoch: z.int(), fromSeq: z.int(), toSeq: z.int().optional(), timeMs: z.int() });
+
+/** The next object of a shard. It begins at the shard's position. */
+const intentSchema = z.object({
+  toSeq: z.int(),
+  name: z.string(),
+  /** 0 if the filter has left no row, so that there is no data object; missing if that is not known. */
+  bytes: z.int().optional(),
+});
+
+export const progressSchema = z.object({
+  /** Rises with every step, so that of two writers only one takes it. */
+  revision: z.int(),
+  /** The epoch of `@groups` in which the position is known to be the end of what the store has. A restore gives another. */
+  tableEpoch: z.int(),
+  intent: intentSchema.optional(),
+  objects: z.int(),
+  objectBytes: z.int(),
+  lastObject: z.string(),
+  lostRecords: z.int(),
+  /** The newest, oldest first. */
+  gaps: z.array(gapSchema).readonly(),
+});
+
+export const shardStateSchema = z.object({
+  /** The first record that is not exported. Missing for a shard that the topic has gained: it begins at 0. */
+  position: positionSchema.optional(),
+  progress: progressSchema,
+});
+
+export type Definition = z.infer<typeof definitionSchema>;
+export type Gap = z.infer<typeof gapSchema>;
+export type Intent = z.infer<typeof intentSchema>;
+export type Progress = z.infer<typeof progressSchema>;
+export type ShardState = z.infer<typeof shardStateSchema>;
+
+const gapsKept = 8;
+
+export const firstProgress = ({ tableEpoch }: Definition): Progress => ({
+  revision: 0,
+  tableEpoch,
+  objects: 0,
+  objectBytes: 0,
+  lastObject: '',
+  lostRecords: 0,
+  gaps: [],
+});
+
+/** A gap that continues the last one is joined with it. */
+export function withGap(progress: Progress, gap: Gap): Progress {
+  const last = progress.gaps.at(-1);
+  const isJoined = last?.epoch === gap.epoch && last.toSeq === gap.fromSeq && gap.toSeq !== undefined;
+  const gaps = isJoined ? [...progress.gaps.slice(0, -1), { ...gap, fromSeq: last.fromSeq }] : [...progress.gaps, gap];
+  const lostRecords = progress.lostRecords + (gap.toSeq ?? gap.fromSeq) - gap.fromSeq;
+  return { ...progress, gaps: gaps.slice(-gapsKept), lostRecords };
+}
+
+/** Whether the deletion of the stream that the position belongs to is reported already. */
+export function hasEnded({ position, progress }: ShardState): boolean {
+  const last = progress.gaps.at(-1);
+  return position === undefined || (last?.epoch === position.epoch && last.toSeq === undefined);
+}
+
+/** Whether the store may have objects beyond the position, which must be looked for before anything is written. */
+export function needsRecovery({ position, progress }: ShardState, streamEpoch: number, tableEpoch: number): boolean {
+  return progress.tableEpoch !== tableEpoch || (position?.epoch ?? streamEpoch) !== streamEpoch;
+}

@@ -1,0 +1,110 @@
+/** Creates an export: checks it, claims its location, has the other nodes look at it, and stores it. */
+import { z } from 'zod';
+import { orAborted } from '../../base/abort.js';
+import { isLogboomError } from '../../base/errors.js';
+import type { Environment } from '../../base/ports/environment.js';
+import { nextIdentity } from '../../base/ports/random.js';
+import { shardName } from '../../base/shards.js';
+import type { PeerCalls } from '../../cluster/peers/cluster-links.js';
+import type { ClusterNodes } from '../../api/admin/cluster-nodes.js';
+import { requireReport, type ShardProbe } from '../../groups/shards/shard-probe.js';
+import type { GroupTable } from '../../groups/table/draft.js';
+import type { Position } from '../../groups/table/group-entries.js';
+import { isObjectStoreError } from '../../object-store/index.js';
+import type { FileWriters } from '../files/types.js';
+import { unusable, type Places } from '../places/places.js';
+import type { Wanted } from './definition.js';
+import { creationEdits, definitionsOf, requireRoom } from './export-table.js';
+
+export interface CreationParts {
+  readonly environment: Environment;
+  readonly table: GroupTable;
+  readonly probe: ShardProbe;
+  readonly places: Places;
+  readonly writers: FileWriters;
+  readonly peers: PeerCalls;
+  readonly nodes: ClusterNodes;
+}
+
+const checkCall = 'export-check-location';
+const checkSchema = z.object({ location: z.string(), markerId: z.int() });
+
+export class Creation {
+  readonly #parts: CreationParts;
+
+  constructor(parts: CreationParts) {
+    this.#parts = parts;
+    // The answer is the problem as text, and empty if there is none.
+    parts.peers.handle(checkCall, {
+      kind: 'unary',
+      access: 'members',
+      requestBytesMax: 16 * 1024,
+      handle: async (bytes, { signal }) => {
+        try {
+          await parts.places.open(checkSchema.parse(JSON.parse(new TextDecoder().decode(bytes))), 'write', signal);
+          return new Uint8Array();
+        } catch (error) {
+          if (!isLocationError(error)) throw error;
+          return Buffer.from(error.message);
+        }
+      },
+    });
+  }
+
+  async create(wanted: Wanted, how: { fromNewest: boolean; adopt: boolean }, signal: AbortSignal): Promise<void> {
+    const { environment, table, places, writers } = this.#parts;
+    const { location } = wanted;
+    places.resolve(location);
+    await writers.check(wanted.spec, signal);
+    requireRoom(await table.read(signal), wanted);
+    const starts = await this.#starts(wanted.topic, how.fromNewest, signal);
+    const id = nextIdentity(environment.random);
+    const markerId = await places.claim({ ...wanted, id }, how.adopt, signal).catch((error: unknown) => {
+      throw isObjectStoreError(error) ? unusable(`the location cannot be written: ${error.message}`) : error;
+    });
+    const createdUnixMs = Math.floor(environment.clock.wallMs());
+    try {
+      await this.#checkOtherNodes({ location, markerId }, signal);
+      await table.change(signal, (state) => {
+        requireRoom(state, wanted);
+        const definition = { ...wanted, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
+        return { edits: creationEdits(definition, starts), result: undefined };
+      });
+    } catch (error) {
+      // After any other error the export may exist, and needs its marker. So does one that has adopted the marker meanwhile.
+      const isRefused = isLogboomError(error) && error.reason.startsWith('EXPORT_');
+      if (isRefused && markerId === id) await this.#release(location, id).catch(() => {});
+      throw error;
+    }
+  }
+
+  async #release(location: string, markerId: number): Promise<void> {
+    const { table, places } = this.#parts;
+    if (!definitionsOf(await table.read()).some((other) => other.markerId === markerId)) await places.release(location);
+  }
+
+  async #starts(topic: string, isFromNewest: boolean, signal: AbortSignal): Promise<Position[]> {
+    const { probe } = this.#parts;
+    const { shardCount } = requireReport(topic, (await probe.ask([{ stream: topic }], signal))[0]);
+    const questions = Array.from({ length: shardCount }, (_, shard) => ({ stream: shardName(topic, shard) }));
+    const answers = await probe.ask(questions, signal);
+    return questions.map(({ stream }, shard) => {
+      const { epoch, firstSeq, endSeq } = requireReport(stream, answers[shard]);
+      return { epoch, seq: isFromNewest ? endSeq : firstSeq };
+    });
+  }
+
+  /** A node that does not answer is no obstacle: it reads the marker too before it writes. */
+  async #checkOtherNodes(check: z.infer<typeof checkSchema>, signal: AbortSignal): Promise<void> {
+    const { peers, nodes } = this.#parts;
+    const problems = nodes.known.map(async ({ id }) => {
+      const answer = await peers.call(id, checkCall, Buffer.from(JSON.stringify(check))).catch(() => new Uint8Array());
+      return answer.length === 0 ? [] : [`node ${id} cannot use the location: ${new TextDecoder().decode(answer)}`];
+    });
+    const [problem] = (await orAborted(Promise.all(problems), signal)).flat();
+    if (problem !== undefined) throw unusable(problem);
+  }
+}
+
+const isLocationError = (error: unknown): error is Error =>
+  isObjectStoreError(error) || (isLogboomError(error) && error.reason.startsWith('EXPORT_'));

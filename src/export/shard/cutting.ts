@@ -1,0 +1,125 @@
+/** When a shard's next file is begun, and where it ends. */
+import { isLogboomError } from '../../base/errors.js';
+import type { StreamsReplica } from '../../cluster/common/partitions.js';
+import { seqIn } from '../../groups/shards/positions.js';
+import type { Batch } from '../../query/common/records.js';
+import { batchHolding, readBatches, type StreamView } from '../../streams/index.js';
+import type { ShardOrder } from '../common/calls.js';
+import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
+import { objectName, prefixEndMs } from '../files/names.js';
+import type { FileWriter, FileWriters, FinishedFile } from '../files/types.js';
+import { historyOf } from './histories.js';
+
+/** One shard of one export. */
+export interface Task extends ShardOrder {
+  readonly definition: Definition;
+  readonly tableEpoch: number;
+}
+
+export interface Source {
+  readonly replica: StreamsReplica;
+  readonly stream: StreamView;
+  readonly definition: Definition;
+  readonly writers: FileWriters;
+  readonly signal: AbortSignal;
+}
+
+/** Of stored batches. */
+const readBytesMax = 2 * 1024 * 1024;
+/** A filter that leaves little would never fill a file. So the position still moves after so many times `fileBytes`. */
+const scannedFilesMax = 16;
+
+/** Whether there is a step to take, and how long ago the oldest record that is not exported was appended. */
+export async function assess(
+  replica: StreamsReplica,
+  stream: StreamView | undefined,
+  { definition, state, until, tableEpoch }: Task,
+  nowMs: number,
+): Promise<{ readonly isDue: boolean; readonly lagMs: number }> {
+  const hasIntent = state.progress.intent !== undefined;
+  if (stream === undefined) return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
+  const position = seqIn(stream, state.position) ?? 0;
+  const isUnsettled = hasIntent || position < stream.firstSeq || needsRecovery(state, stream.epoch, tableEpoch);
+  const seq = Math.max(position, stream.firstSeq);
+  if (seq >= stream.nextSeq) return { isDue: isUnsettled, lagMs: 0 };
+  const oldest = await batchHolding(replica.reader, stream, seq);
+  const newest = await batchHolding(replica.reader, stream, stream.nextSeq - 1);
+  // Retention was faster.
+  if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0 };
+  const { fileBytes, fileAgeMs, holdBytes, spec } = definition;
+  const waitingBytes = newest.bytesThrough - oldest.bytesThrough + oldest.storedBytes;
+  const ageMs = Math.floor(nowMs) - oldest.appendTimeMs;
+  const isDue =
+    isUnsettled ||
+    seq < (seqIn(stream, until) ?? 0) ||
+    // An append time far in the future would never become old.
+    Math.abs(ageMs) >= fileAgeMs ||
+    waitingBytes >= fileBytes ||
+    (holdBytes > 0 && waitingBytes >= holdBytes / 2) ||
+    newest.appendTimeMs >= prefixEndMs(spec, oldest.appendTimeMs);
+  return { isDue, lagMs: Math.max(0, ageMs) };
+}
+
+/** From `fromSeq` up to the file's size, the end of its prefix, a fork or the end of the stream. @throws LogboomError RECORD_TRIMMED */
+export async function buildFile(source: Source, fromSeq: number): Promise<FinishedFile & { readonly name: string }> {
+  const { stream, definition, writers, signal } = source;
+  const { spec, fileBytes } = definition;
+  const history = historyOf(stream, fromSeq);
+  const endSeq = Math.min(stream.nextSeq, history.endSeq);
+  const writer = writers.open(spec, history, fromSeq, signal);
+  let batches = await read(source, fromSeq, endSeq);
+  const firstMs = (batches[0] as Batch).appendTimeMs;
+  const isInPrefix = ({ appendTimeMs }: Batch): boolean =>
+    prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
+  for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]); ) {
+    const piece = takePiece(batches, fileBytes, isInPrefix);
+    scannedBytes += piece.reduce((sum, { payload }) => sum + payload.length, 0);
+    await writer.add(piece, endSeq);
+    if (writer.nextSeq >= endSeq || writer.bytes >= fileBytes || scannedBytes >= scannedFilesMax * fileBytes) break;
+    if (batches.length === 0) batches = await readUnlessTrimmed(source, writer, endSeq);
+  }
+  const name = objectName(spec, history, { fromSeq, toSeq: writer.nextSeq }, firstMs);
+  return { ...(await writer.finish(name)), name };
+}
+
+/** The file of a stored intent; undefined if retention has deleted some of its records. */
+export async function rebuildFile(
+  source: Source,
+  fromSeq: number,
+  { toSeq, name }: { readonly toSeq: number; readonly name: string },
+): Promise<FinishedFile | undefined> {
+  const { stream, definition, writers, signal } = source;
+  const writer = writers.open(definition.spec, historyOf(stream, fromSeq), fromSeq, signal);
+  while (writer.nextSeq < toSeq) {
+    const batches = await readUnlessTrimmed(source, writer, toSeq);
+    if (batches.length === 0) return undefined;
+    await writer.add(batches, toSeq);
+  }
+  return writer.finish(name);
+}
+
+/** Removes the first batches, of about `bytes` of text, so that a small file ends near its size. */
+function takePiece(batches: Batch[], bytes: number, belongs: (batch: Batch) => boolean): Batch[] {
+  let count = 0;
+  let taken = 0;
+  for (const batch of batches) {
+    if (taken >= bytes || !belongs(batch)) break;
+    taken += batch.uncompressedBytes;
+    count += 1;
+  }
+  return batches.splice(0, count);
+}
+
+function read({ replica, stream, signal }: Source, fromSeq: number, toSeq: number): Promise<Batch[]> {
+  signal.throwIfAborted();
+  return readBatches(replica.machine, replica.reader, stream.id, { fromSeq, toSeq, storedBytesMax: readBytesMax });
+}
+
+async function readUnlessTrimmed(source: Source, writer: FileWriter, toSeq: number): Promise<Batch[]> {
+  try {
+    return await read(source, writer.nextSeq, toSeq);
+  } catch (error) {
+    if (isLogboomError(error, 'RECORD_TRIMMED')) return [];
+    throw error;
+  }
+}
