@@ -11,7 +11,7 @@ import type { Membership } from '../cluster/membership/membership.js';
 import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
-import { DiagnoseMethod } from './admin/diagnose-method.js';
+import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
@@ -67,6 +67,7 @@ export interface ServicesParts {
   readonly exports: () => ExportMethods;
   readonly archives: () => ArchiveMethods;
   readonly checkPipelines: CheckPipelines;
+  readonly exportFindings: DiagnoseParts['exportFindings'];
 }
 
 export interface ClusterAccess {
@@ -243,7 +244,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
 }
 
 function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }: SharedServices): AdminServices {
-  const { environment, configuration, partitions, nodeFacts, replicaOf } = parts;
+  const { environment, configuration, partitions, nodeFacts, replicaOf, exportFindings } = parts;
   const { leaders, remote, nodes } = parts.cluster;
   const membership = new MembershipMethods(parts.cluster.membership, environment.random);
   const nodeId = (): NodeId => nodeFacts().identity.nodeId;
@@ -259,7 +260,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
   });
   return {
     cluster,
-    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding }),
+    diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, exportFindings }),
     snapshots: new SnapshotMethods(parts),
     transfers: new TransferMethod({
       clock: environment.clock,

@@ -77,6 +77,7 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...securityViolations(configuration),
     ...diskViolations(configuration),
     ...snapshotViolations(configuration),
+    ...exportViolations(configuration),
     ...clusterViolations(configuration),
     ...listenerViolations(configuration, takenPorts(configuration)),
   ];
@@ -150,6 +151,18 @@ function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violat
     found.push({ keys: ['snapshots.repository'], message: error instanceof Error ? error.message : String(error) });
   }
   return found;
+}
+
+function exportViolations(configuration: Configuration): Violation[] {
+  const key = 'export.allowedLocations';
+  return configuration.export.allowedLocations.flatMap((text) => {
+    try {
+      if (parseObjectStoreLocation(key, text, '/').kind === 's3' || /^(\/|file:\/\/)/.test(text)) return [];
+      return [{ keys: [key], message: `${key}: ${JSON.stringify(text)} is a relative path. Give an absolute one` }];
+    } catch (error) {
+      return [{ keys: [key], message: error instanceof Error ? error.message : String(error) }];
+    }
+  });
 }
 
 /** A listener that other machines can reach is secured, or the configuration says that it need not be. */

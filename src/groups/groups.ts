@@ -43,6 +43,8 @@ export class Groups {
   readonly methods: GroupMethods;
   readonly external: ExternalGroups;
   readonly holds: Holds;
+  /** For exports, which keep their positions here. */
+  readonly shared: { readonly table: GroupTable; readonly probe: ShardProbe };
   readonly #parts: GroupsParts;
   readonly #stopping = new AbortController();
   readonly #coordination: Coordination;
@@ -67,6 +69,7 @@ export class Groups {
     const lag = new LagMetrics(coordination, probe, environment.metrics);
     this.#coordination = coordination;
     this.holds = new Holds({ ...parts, table, partitionId, hasReplica, signal });
+    this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, table, partitionId);
     const reportLag = async (): Promise<void> => {

@@ -122,7 +122,7 @@ export class Holds {
 
 function holdsIn(entries: GroupEntries): TopicHolds {
   if (entries.counts.hold === 0) return [];
-  return entries.groupNames().flatMap((name) => {
+  return [...entries.groupNames(), ...entries.exportGroups].flatMap((name) => {
     const { hold, checkpoint } = entries.group(name);
     if (hold.size === 0) return [];
     const byTopic = new Map<string, TopicHolds[number]>();

@@ -7,6 +7,7 @@ import { sleep } from '../base/ports/clock.js';
 import { shuttingDown } from '../api/common/admission.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../config/index.js';
+import { Exports } from '../export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
 import { Groups } from '../groups/groups.js';
 import { Health } from './health.js';
@@ -27,6 +28,7 @@ import type { ObservedReplica } from './health.js';
 import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../cluster/common/replicas.js';
 import type { MakeGrpcServer, ServesGrpc } from '../protocols/grpc/grpc-server.js';
+import type { ExportPorts } from '../export/common/ports.js';
 import type { NodeSecurity } from '../auth/node-security.js';
 import type { QueryParts } from '../query/common/parts.js';
 import type { SearchService } from '../query/search-service.js';
@@ -46,6 +48,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** The simulator has no worker threads, and does without. */
   readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
   readonly startSql?: (parts: Omit<QueryParts, 'workers'>, search: SearchService) => SqlService;
+  /** Only the simulator does without, in the runs that have no export. */
+  readonly exportPorts?: ExportPorts | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
   /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
@@ -62,7 +66,7 @@ export class NodeServer {
   #services: Services | undefined;
   #api: Api | undefined;
   #groups: Groups | undefined;
-  #exports: { readonly methods: ReturnType<ServicesParts['exports']> } | undefined;
+  #exports: Exports | undefined;
   #search: SearchService | undefined;
   #sql: SqlService | undefined;
   #grpc: ServesGrpc | undefined;
@@ -178,6 +182,7 @@ export class NodeServer {
       groups: () => this.groups.methods,
       exports: () => opened(this.#exports).methods,
       archives: () => noArchives,
+      exportFindings: async (context) => (await this.#exports?.findings(context)) ?? [],
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;
@@ -193,10 +198,16 @@ export class NodeServer {
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
     const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
-    const groups = new Groups({ ...shared, ...cluster.access, peers: member.peerCalls });
+    const peerParts = { ...shared, ...cluster.access, peers: member.peerCalls };
+    const groups = new Groups(peerParts);
     this.#groups = groups;
     groups.run();
     this.#stops.push(() => groups.stop());
+    const { exportPorts } = this.#parts;
+    this.#exports =
+      exportPorts && new Exports({ ...peerParts, ...groups.shared, ...exportPorts, router: services.router });
+    this.#exports?.run();
+    this.#stops.push(() => this.#exports?.stop());
     const queryParts = { ...shared, cluster: cluster.access, api: this.#api };
     this.#search = this.#parts.startSearch?.(queryParts);
     this.#stops.push(() => this.#search?.stop());

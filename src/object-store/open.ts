@@ -11,6 +11,8 @@ export type ObjectStoreSurroundings = Pick<Environment, 'clock' | 'random' | 'di
 export interface OpeningOptions extends ObjectOptions {
   /** Only to be read: it is not tried, nothing is made in it, and it need not be writable. */
   readonly withoutProbe?: boolean;
+  /** The beginning of the names that the probe uses. */
+  readonly probePrefix?: string;
   readonly s3?: Pick<S3Options, 'limits' | 'client'>;
 }
 
@@ -51,20 +53,20 @@ async function openDirectory(
 ): Promise<ProbedStore> {
   const onlyRead = options.withoutProbe === true;
   const store = await FileObjectStore.open({ directory, ...surroundings, onlyRead }, options);
-  return { store, probe: (request) => probePutIfAbsent(store, surroundings.random, request) };
+  return { store, probe: (request) => probePutIfAbsent(store, surroundings.random, request, options.probePrefix) };
 }
 
 /** The SDK is loaded here: a node that uses none does without its 20 MiB. */
 async function makeS3(
   location: S3Location,
   surroundings: ObjectStoreSurroundings,
-  { s3 }: OpeningOptions,
+  { s3, probePrefix }: OpeningOptions,
 ): Promise<ProbedStore> {
   const { S3ObjectStore } = await import('./s3.js');
   const store = new S3ObjectStore({ location, ...surroundings, ...s3 });
   const probe = async (request: ObjectOptions): Promise<void> => {
-    await probePutIfAbsent(store, surroundings.random, request);
-    await probePutIfAbsent(store.inParts(), surroundings.random, request);
+    await probePutIfAbsent(store, surroundings.random, request, probePrefix);
+    await probePutIfAbsent(store.inParts(), surroundings.random, request, probePrefix);
   };
   return { store, probe };
 }

@@ -6,13 +6,18 @@ import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.
 const racers = 4;
 
 /**
- * Puts different contents under one name, of its own and below `logboom-probe/`: several at once, then one more; the store
+ * Puts different contents under one name, of its own and below `prefix`: several at once, then one more; the store
  * must tell one of them at most that it created the object, refuse the last, and keep the content. Leaves nothing behind.
  *
  * @throws ObjectStoreError INVALID when the store lacks put-if-absent; whatever the store rejects with
  */
-export async function probePutIfAbsent(store: ObjectStore, random: Random, options: ObjectOptions = {}): Promise<void> {
-  const name = `logboom-probe/${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
+export async function probePutIfAbsent(
+  store: ObjectStore,
+  random: Random,
+  options: ObjectOptions = {},
+  prefix = 'logboom-probe/',
+): Promise<void> {
+  const name = `${prefix}${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
   const contents = Array.from({ length: racers + 1 }, (_, index) => Uint8Array.of(1 + index));
   const put = (content: Uint8Array): Promise<'created' | 'exists'> => store.putIfAbsent(name, [content], options);
   try {

@@ -11,6 +11,7 @@ import { methods } from '../../proto/methods.js';
 import type { CallContext } from '../common/context.js';
 import { withTimeout } from '../common/timeout.js';
 import { diagnose } from '../diagnosis/diagnose.js';
+import { worstFirst, type Finding } from '../diagnosis/finding.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { ClusterMethods } from './cluster-service.js';
 import type { MembershipMethods } from './membership-methods.js';
@@ -20,6 +21,7 @@ export interface DiagnoseParts {
   readonly cluster: ClusterMethods;
   readonly membership: MembershipMethods;
   readonly forwarding: Forwarding;
+  readonly exportFindings: (context: CallContext) => Promise<readonly Finding[]>;
 }
 
 export class DiagnoseMethod {
@@ -33,7 +35,7 @@ export class DiagnoseMethod {
     // No node forwards this method. A caller that claims so would get the view of one node, judged as if it were all.
     const context = { ...call, isForwarded: false };
     const described = (): Promise<Buffer> => this.#parts.cluster.describeCluster({ ownView: false }, context);
-    return diagnose(
+    const diagnosing = diagnose(
       {
         describe: async () => ({ ...methods.DescribeCluster.response.decode(await described()), slotPartitions: [] }),
         partitions: () => this.#partitions(context),
@@ -41,6 +43,8 @@ export class DiagnoseMethod {
       },
       context.signal,
     );
+    const [diagnosed, ofExports] = await Promise.all([diagnosing, this.#parts.exportFindings(context)]);
+    return { ...diagnosed, findings: [...diagnosed.findings, ...ofExports].toSorted(worstFirst) };
   }
 
   async #partitions(context: CallContext): Promise<readonly Partition[]> {

@@ -27,7 +27,11 @@ export type FindingCode =
   | 'FEATURE_LEVEL_CAPPED'
   | 'UPGRADE_INCOMPLETE'
   | 'REPLICAS_MOVING'
-  | 'MEMBERSHIP_UNKNOWN';
+  | 'MEMBERSHIP_UNKNOWN'
+  | 'EXPORT_FAILING'
+  | 'EXPORT_LAGGING'
+  | 'EXPORT_GAP'
+  | 'EXPORT_PAUSED';
 
 const severities = ['blocked', 'degraded', 'note'] as const;
 

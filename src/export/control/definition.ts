@@ -44,5 +44,15 @@ export function wantedOf(given: ExportDefinition): Wanted {
 export function definitionMessage(definition: Definition): ExportDefinition {
   const { name, topic, location, fileBytes, fileAgeMs, holdBytes } = definition;
   const { fields, allowsFormulas, ...spec } = definition.spec;
-  return { name, topic, location, ...spec, columns: [...fields], rawCsv: allowsFormulas, fileBytes, fileAgeMs, holdBytes };
+  return {
+    name,
+    topic,
+    location,
+    ...spec,
+    columns: [...fields],
+    rawCsv: allowsFormulas,
+    fileBytes,
+    fileAgeMs,
+    holdBytes,
+  };
 }

@@ -111,7 +111,12 @@ function describeShard(shard: SurveyedShard, tableEpoch: number, nowMs: number):
     objectBytes,
     lastObject,
     lostRecords,
-    gaps: gaps.map((gap) => ({ streamEpoch: gap.epoch, firstSeq: gap.fromSeq, endSeq: gap.toSeq, timeUnixMs: gap.timeMs })),
+    gaps: gaps.map((gap) => ({
+      streamEpoch: gap.epoch,
+      firstSeq: gap.fromSeq,
+      endSeq: gap.toSeq,
+      timeUnixMs: gap.timeMs,
+    })),
     error: shard.silence ?? shard.failure?.message ?? '',
   };
 }

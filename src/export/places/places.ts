@@ -25,7 +25,13 @@ type Claimant = Pick<Definition, 'id' | 'name' | 'topic' | 'location' | 'spec'>;
 const markerName = `${ownPrefix}export.json`;
 const markerBytesMax = 256 * 1024;
 const probePrefix = `${ownPrefix}probe/`;
-const markerSchema = z.object({ version: z.literal(1), id: z.int(), name: z.string(), topic: z.string(), spec: specSchema });
+const markerSchema = z.object({
+  version: z.literal(1),
+  id: z.int(),
+  name: z.string(),
+  topic: z.string(),
+  spec: specSchema,
+});
 type Marker = z.infer<typeof markerSchema>;
 
 /** More than two for each export that there can be. The one that was used longest ago is closed. */

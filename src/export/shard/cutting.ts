@@ -2,8 +2,9 @@
 import { isLogboomError } from '../../base/errors.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
+import { localShard } from '../../query/common/local-shard.js';
 import type { Batch } from '../../query/common/records.js';
-import { batchHolding, readBatches, type StreamView } from '../../streams/index.js';
+import { batchHolding, type StreamView } from '../../streams/index.js';
 import type { ShardOrder } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
 import { objectName, prefixEndMs } from '../files/names.js';
@@ -71,7 +72,7 @@ export async function buildFile(source: Source, fromSeq: number): Promise<Finish
   const firstMs = (batches[0] as Batch).appendTimeMs;
   const isInPrefix = ({ appendTimeMs }: Batch): boolean =>
     prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
-  for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]); ) {
+  for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]);) {
     const piece = takePiece(batches, fileBytes, isInPrefix);
     scannedBytes += piece.reduce((sum, { payload }) => sum + payload.length, 0);
     await writer.add(piece, endSeq);
@@ -112,7 +113,7 @@ function takePiece(batches: Batch[], bytes: number, belongs: (batch: Batch) => b
 
 function read({ replica, stream, signal }: Source, fromSeq: number, toSeq: number): Promise<Batch[]> {
   signal.throwIfAborted();
-  return readBatches(replica.machine, replica.reader, stream.id, { fromSeq, toSeq, storedBytesMax: readBytesMax });
+  return localShard(replica, stream.id).load({ fromSeq, toSeq }, readBytesMax);
 }
 
 async function readUnlessTrimmed(source: Source, writer: FileWriter, toSeq: number): Promise<Batch[]> {

@@ -89,7 +89,12 @@ export class Exporter {
     const { environment, concurrentFiles } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
     const share = Math.max(1, Math.floor(concurrentFiles / 2));
-    const local = this.#exports.get(id) ?? { name, slots: new Slots(share), jobs: new Map<string, Job>(), orderedMs: 0 };
+    const local = this.#exports.get(id) ?? {
+      name,
+      slots: new Slots(share),
+      jobs: new Map<string, Job>(),
+      orderedMs: 0,
+    };
     local.orderedMs = nowMs;
     this.#exports.set(id, local);
     for (const [otherId, other] of this.#exports) {
@@ -120,7 +125,7 @@ export class Exporter {
     const { signal } = this.#parts;
     try {
       // An order that was read while a step was stored is older than the step's result.
-      for (let state: ShardState | undefined = job.task.state; state !== undefined; ) {
+      for (let state: ShardState | undefined = job.task.state; state !== undefined;) {
         const release = await local.slots.take(signal);
         try {
           const ordered = job.task.state;
@@ -181,7 +186,11 @@ export class Exporter {
     const message = (error instanceof Error ? error.message : String(error)).slice(0, failureCharactersMax);
     const count = (job.failure?.count ?? 0) + 1;
     if (count === 1)
-      logger.warn('an export failed, and is tried again', { export: definition.name, shard: shardIndexOf(stream), error });
+      logger.warn('an export failed, and is tried again', {
+        export: definition.name,
+        shard: shardIndexOf(stream),
+        error,
+      });
     job.failure = { message, count };
     job.retryAtMs = clock.monotonicMs() + jitteredBackoffMs(retryLimits, count, random);
     this.#counters.failures.add(1, { export: definition.name });
@@ -190,4 +199,5 @@ export class Exporter {
 
 /** An election, retention or a deletion came between. The next order finds things as they are then. */
 const isRace = (error: unknown): boolean =>
-  isLogboomError(error) && (error.retryable || error.reason === 'RECORD_TRIMMED' || error.reason === 'STREAM_NOT_FOUND');
+  isLogboomError(error) &&
+  (error.retryable || error.reason === 'RECORD_TRIMMED' || error.reason === 'STREAM_NOT_FOUND');

@@ -69,7 +69,7 @@ async function* entriesFrom(
   signal: AbortSignal,
 ): AsyncIterable<IndexedRange> {
   const limit = store.pageObjects ?? 1000;
-  for (let after = indexBefore(history, seq); ; ) {
+  for (let after = indexBefore(history, seq); ;) {
     const page = await store.list(indexPrefix(history), { after, limit, signal });
     for (const { name } of page) {
       const entry = parseIndexName(name);

@@ -66,12 +66,12 @@ export class ShardStep {
   }
 
   async #writeFile(stream: StreamView, seq: number): Promise<boolean> {
-    const file = await buildFile(this.#source(stream), seq);
+    const built = await buildFile(this.#source(stream), seq);
     const position = { epoch: stream.epoch, seq };
-    const intent = { toSeq: file.toSeq, name: file.name, bytes: file.rows === 0 ? 0 : file.bytes };
+    const intent = { toSeq: built.toSeq, name: built.name, bytes: built.bytes };
     const isStored = await this.#save(position, this.#state.progress, [], intent);
     if (!isStored) return false;
-    return this.#upload(position, intent, file);
+    return this.#upload(position, intent, built);
   }
 
   async #resume(position: Position, intent: Intent): Promise<boolean> {
@@ -86,16 +86,22 @@ export class ShardStep {
 
   async #upload(position: Position, intent: Intent, file: FinishedFile): Promise<boolean> {
     const { store, signal } = this.#parts;
-    for (const { name, parts } of file.objects) {
-      await store.putIfAbsent(name, parts, { signal });
+    const [entry, data] = file.objects;
+    if (entry !== undefined) await store.putIfAbsent(entry.name, entry.parts, { signal });
+    if (data !== undefined) {
+      await store.putIfAbsent(data.name, data.parts, { signal });
+      this.#parts.onObject(file);
     }
-    if (file.rows > 0) this.#parts.onObject(file);
-    return this.#advance(position, { ...intent, bytes: file.rows === 0 ? 0 : file.bytes });
+    return this.#advance(position, { ...intent, bytes: file.bytes });
   }
 
   async #advance({ epoch }: Position, { toSeq, name, bytes }: Intent): Promise<boolean> {
     const { progress } = this.#state;
-    const counted = { objects: progress.objects + 1, objectBytes: progress.objectBytes + (bytes ?? 0), lastObject: name };
+    const counted = {
+      objects: progress.objects + 1,
+      objectBytes: progress.objectBytes + (bytes ?? 0),
+      lastObject: name,
+    };
     const isAdvanced = await this.#save({ epoch, seq: toSeq }, bytes === 0 ? progress : { ...progress, ...counted });
     return isAdvanced;
   }
@@ -120,7 +126,10 @@ export class ShardStep {
     intent?: Intent,
   ): Promise<boolean> {
     const gaps = found.map((gap) => ({ ...gap, timeMs: Math.floor(this.#parts.nowMs()) }));
-    const state = { position, progress: { ...gaps.reduce(withGap, progress), revision: progress.revision + 1, intent } };
+    const state = {
+      position,
+      progress: { ...gaps.reduce(withGap, progress), revision: progress.revision + 1, intent },
+    };
     if (!(await this.#parts.save(state))) return false;
     this.#state = state;
     for (const gap of gaps) this.#parts.onGap(gap);

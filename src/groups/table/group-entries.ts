@@ -40,6 +40,10 @@ export interface Values {
   readonly hold: number;
   /** By protocol: the newest. Under the group `''` it is the highest of those that no group keeps. */
   readonly generation: Generation;
+  /** By topic: the definition, if the group is that of an export. src/export knows its form, and that of the next. */
+  readonly export: object;
+  /** By stream. */
+  readonly progress: object;
 }
 
 export type Kind = keyof Values;
@@ -60,11 +64,17 @@ const newMaps = (): Maps => ({
   subscribed: new Map(),
   hold: new Map(),
   generation: new Map(),
+  export: new Map(),
+  progress: new Map(),
   checkpointTopics: new Map(),
 });
 const noGroup: StoredGroup = newMaps();
 
-export const kinds: readonly Kind[] = ['checkpoint', 'lease', 'subscribed', 'hold', 'generation'];
+export const kinds: readonly Kind[] = ['checkpoint', 'lease', 'subscribed', 'hold', 'generation', 'export', 'progress'];
+
+/** No request can name such a group, because it has a control character. */
+const exportPrefix = '\texport ';
+export const exportGroupOf = (name: string): string => exportPrefix + name;
 
 export const keyOf = (kind: Kind, subject: string, group: string): string => `${kind} ${subject} ${group}`;
 
@@ -84,7 +94,16 @@ export const metadataBytesOf = (checkpoint: Checkpoint | undefined): number =>
 
 export class GroupEntries implements TableEntries<Value> {
   readonly #groups = new Map<string, Maps>();
-  readonly #counts: Record<Kind, number> = { checkpoint: 0, lease: 0, subscribed: 0, hold: 0, generation: 0 };
+  readonly #counts: Record<Kind, number> = {
+    checkpoint: 0,
+    lease: 0,
+    subscribed: 0,
+    hold: 0,
+    generation: 0,
+    export: 0,
+    progress: 0,
+  };
+  readonly #exportGroups = new Set<string>();
   #metadataBytes = 0;
 
   get size(): number {
@@ -100,11 +119,16 @@ export class GroupEntries implements TableEntries<Value> {
   }
 
   get groupCount(): number {
-    return this.#groups.size - Number(this.#groups.has(''));
+    return this.#groups.size - Number(this.#groups.has('')) - this.#exportGroups.size;
+  }
+
+  /** They are not among `groupNames`. */
+  get exportGroups(): ReadonlySet<string> {
+    return this.#exportGroups;
   }
 
   groupNames(): string[] {
-    return [...this.#groups.keys()].filter((name) => name !== '');
+    return [...this.#groups.keys()].filter((name) => name !== '' && !this.#exportGroups.has(name));
   }
 
   hasGroup(name: string): boolean {
@@ -125,6 +149,7 @@ export class GroupEntries implements TableEntries<Value> {
     const { kind, subject, group } = parseKey(key);
     const maps = this.#groups.get(group) ?? newMaps();
     this.#groups.set(group, maps);
+    if (group.startsWith(exportPrefix)) this.#exportGroups.add(group);
     this.#count(kind, maps[kind].get(subject), -1);
     this.#count(kind, value, 1);
     if (kind === 'checkpoint' && !maps.checkpoint.has(subject)) countTopic(maps, subject, 1);
@@ -137,7 +162,9 @@ export class GroupEntries implements TableEntries<Value> {
     if (maps === undefined) return;
     this.#count(kind, maps[kind].get(subject), -1);
     if (maps[kind].delete(subject) && kind === 'checkpoint') countTopic(maps, subject, -1);
-    if (kinds.every((each) => maps[each].size === 0)) this.#groups.delete(group);
+    if (kinds.some((each) => maps[each].size > 0)) return;
+    this.#groups.delete(group);
+    this.#exportGroups.delete(group);
   }
 
   *keys(): Iterable<string> {
