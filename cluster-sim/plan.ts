@@ -12,7 +12,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * every kind of fault; `bootstrap`: logs that are trimmed all the time, nodes that are away for long, replaced or added;
  * `churn`: spare nodes, configurations that change; `single`: one node alone, which may trim; `lease`: reads by lease, clocks that drift as
  * far as is allowed, leaders that are cut off; `quiet`: long lulls, and no fault but leaders that step down unheard.
- * `groups` is `swarm` with a consumer group in place of most other clients.
+ * `groups` is `swarm` with a consumer group in place of most other clients, and `exports` with an export.
  */
 export const profiles = [
   'swarm',
@@ -25,6 +25,7 @@ export const profiles = [
   'lease',
   'quiet',
   'groups',
+  'exports',
 ] as const;
 export type Profile = (typeof profiles)[number];
 
@@ -256,6 +257,23 @@ export interface MembershipPlan {
   readonly zones: readonly string[];
 }
 
+/** One export of one topic, to a store of its own. */
+export interface ExportPlan {
+  /** At the start. */
+  readonly shards: number;
+  readonly shardsMax: number;
+  readonly retentionBytes: number;
+  readonly hasHold: boolean;
+  readonly fileBytes: number;
+  readonly fileAgeMs: number;
+  /** When the topic is deleted and created again. */
+  readonly recreatesAtMs?: number;
+  readonly networkMsMax: number;
+  /** Of each request to the store: that it fails or is late, and that the store goes away for seconds or minutes. */
+  readonly faultChance: number;
+  readonly outageChance: number;
+}
+
 /** One consumer group on one topic. */
 export interface GroupPlan {
   /** At the start. */
@@ -304,6 +322,7 @@ export interface Plan {
   readonly streams: readonly StreamPlan[];
   readonly clients: ClientPlan;
   readonly group?: GroupPlan;
+  readonly export?: ExportPlan;
   /** Undefined: no node has a repository, and nothing is archived. */
   readonly snapshots?: SnapshotPlan;
   readonly actions: readonly Action[];

@@ -18,6 +18,7 @@ import { StreamKeeper } from './clients/stream-keeper.js';
 import { TimeKeeper } from './clients/time-keeper.js';
 import { withoutReality } from './engine/guards.js';
 import { World } from './engine/world.js';
+import { ExportWorkload } from './exports/export-workload.js';
 import { Ending } from './faults/ending.js';
 import { noMemberYet } from './faults/operators.js';
 import { Nemesis } from './faults/nemesis.js';
@@ -166,6 +167,10 @@ class Simulation {
       working.push(new ApplicationGroup(cluster, this.#books, () => this.#clientsRun));
     const { group } = this.#plan;
     if (group !== undefined) working.push(new GroupWorkload(cluster, this.#books, group, () => this.#clientsRun));
+    if (this.#plan.export !== undefined && cluster.exports !== undefined) {
+      const place = { cluster, id: 1, isRunning: () => this.#clientsRun };
+      working.push(new ExportWorkload(place, this.#plan.export, cluster.exports.book));
+    }
     const left = new Set(working);
     const done = Promise.all(working.map((client) => client.run().then(() => left.delete(client))));
     for (const client of clients) if (client instanceof ElectionProbe) void client.run();

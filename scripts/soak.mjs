@@ -36,6 +36,7 @@ const parts = {
       range('churn', '1..30', '1m'),
       range('cluster', '1..30', '2m'),
       range('groups', '1..100', '2m'),
+      range('exports', '1..100', '2m'),
       range('bootstrap', '1..60', '1m'),
       range('single', '1..30', '1m'),
       range('lease', '1..30', '1m'),

@@ -72,6 +72,8 @@ export const invariants = {
     'A follower stays quiet only while the replica that it takes for its leader leads, on a node that gives signs of life.',
   'quiet-groups-are-at-rest': 'A leader falls quiet only when every member holds all of its log, and all is committed.',
   'reads-reflect-their-bound': 'A replica that answers a read for an LSN shows everything that is stored up to it.',
+  'records-are-exported-once':
+    'No record is in two objects of an export, and after a flush each is in one, or in a reported gap. With a hold there is no gap.',
   'rule-1': 'On every replica persisted ≤ applied ≤ commit, and applied ≤ durable.',
   'sound-data-is-accepted': 'A node whose disk was not damaged starts.',
   'successive-quorums-intersect':

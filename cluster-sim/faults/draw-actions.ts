@@ -258,6 +258,7 @@ const alwaysIn: Readonly<Record<Plan['profile'], readonly ActionKind[]>> = {
   calm: [],
   swarm: ['flush'],
   groups: ['flush', 'transfer-leader'],
+  exports: ['flush', 'transfer-leader', 'crash'],
   wired: ['flush'],
   lease: ['cut', 'transfer-leader', 'pause'],
   bootstrap: [

@@ -53,6 +53,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   cluster: 0.5,
   lease: 0,
   groups: 0.5,
+  exports: 0.5,
 };
 
 /** Drawn from a stream of its own: seeds from before there were snapshots keep the rest of their course. */

@@ -174,7 +174,7 @@ export class Ending {
   #loss(): string | undefined {
     const { cluster, history, books } = this.#parts;
     // The witness of a loss reads neither the shards of a group's topic nor its checkpoints.
-    if (cluster.plan.profile === 'calm' || cluster.plan.group !== undefined) return undefined;
+    if (cluster.plan.profile === 'calm' || (cluster.plan.group ?? cluster.plan.export) !== undefined) return undefined;
     return loseForGood({
       cluster,
       history,

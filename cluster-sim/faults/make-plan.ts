@@ -38,6 +38,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return quietPlan(seed, durationMs);
     case 'groups':
       return withGroup(swarmPlan(seed, durationMs, profile));
+    case 'exports':
+      return withExport(swarmPlan(seed, durationMs, profile));
     case 'swarm':
     case 'wired':
     case 'bootstrap':
@@ -132,7 +134,7 @@ function swarmPlan(seed: number, durationMs: number, profile: Exclude<Profile, '
   } as const;
   const snapshots = drawSnapshots(seed, profile, { nodes, durationMs, flushMsMax: drawn.stores.flushMsMax });
   const wired = { ...drawn, ...(snapshots === undefined ? {} : { snapshots }) };
-  const base = profile === 'swarm' || profile === 'groups' ? ofWholeServer(wired) : wired;
+  const base = ['swarm', 'groups', 'exports'].includes(profile) ? ofWholeServer(wired) : wired;
   return { ...base, actions: drawActions(new RandomStream(seed, 'actions'), base) };
 }
 
@@ -149,16 +151,42 @@ function quietPlan(seed: number, durationMs: number): Plan {
   };
 }
 
-/** Few other clients are left: the processor's time goes to the group. */
+/** The processor's time goes to the group or the export. */
+function withFewClients(plan: Plan): Plan {
+  return {
+    ...plan,
+    ...(plan.membership && { membership: { ...plan.membership, applicationStreams: 0 } }),
+    clients: { ...plan.clients, appendsPerSecond: 2, conditionalAppenders: 0, readers: 0, walkers: 0 },
+  };
+}
+
+function withExport(plan: Plan): Plan {
+  const random = new RandomStream(plan.seed, 'export plan');
+  const shards = random.integer(1, 3);
+  return {
+    ...withFewClients(plan),
+    export: {
+      shards,
+      shardsMax: shards + random.integer(0, 2),
+      retentionBytes: random.pick([0, 500, 2000]),
+      hasHold: random.chance(0.6),
+      fileBytes: random.pick([1024, 4096]),
+      fileAgeMs: random.pick([1000, 5000]),
+      ...(random.chance(0.3) && { recreatesAtMs: random.between(0, plan.durationMs) }),
+      networkMsMax: random.pick([20, 200]),
+      faultChance: random.pick([0, 0.03, 0.15]),
+      outageChance: random.pick([0, 0, 0.005]),
+    },
+  };
+}
+
 function withGroup(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'group plan');
   const shards = random.integer(1, 4);
   const retentionBytes = random.pick([0, 300, 1000]);
   const resetEveryMs = random.pick([0, 0, 8000, 25_000]);
   return {
-    ...plan,
-    ...(plan.membership && { membership: { ...plan.membership, applicationStreams: 0 } }),
-    clients: { ...plan.clients, appendsPerSecond: 2, conditionalAppenders: 0, readers: 0, walkers: 0 },
+    ...withFewClients(plan),
     group: {
       shards,
       shardsMax: shards + random.integer(0, 3),

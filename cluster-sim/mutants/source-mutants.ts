@@ -279,6 +279,30 @@ export const sourceMutants = {
       ),
     ],
   },
+  'export-forgets-its-intent': {
+    description: 'a writer cuts a new file although the intent of another is stored',
+    patches: [
+      after(
+        'src/export/shard/steps.ts',
+        'progress.intent !== undefined && progress.tableEpoch === tableEpoch',
+        '&& false',
+      ),
+    ],
+  },
+  'export-step-is-not-compared': {
+    description: 'a step of an export is stored although another writer has taken one since',
+    patches: [
+      replace(
+        'src/export/control/export-table.ts',
+        'state.progress.revision !== stateOf(table, definition, stream).progress.revision + 1',
+        'false',
+      ),
+    ],
+  },
+  'export-holds-nothing': {
+    description: 'retention does not wait for exports',
+    patches: [remove('src/groups/holds.ts', ', ...entries.exportGroups')],
+  },
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;

@@ -11,6 +11,7 @@ import { Verdict } from '../checkers/verdict.js';
 import { AppliedCommands, ObservedMachine } from '../clients/observed-machine.js';
 import { RandomStream } from '../engine/random.js';
 import type { World } from '../engine/world.js';
+import { ExportWorld } from '../exports/export-world.js';
 import { Network } from '../network/network.js';
 import { LinkFabric } from '../network/simulated-links.js';
 import { Sockets } from '../network/sockets.js';
@@ -55,6 +56,7 @@ export class Cluster implements Surroundings {
   readonly verdict: Verdict;
   readonly checker: ClusterChecker;
   readonly objects: SharedObjects;
+  readonly exports: ExportWorld | undefined;
   readonly fabric: LinkFabric;
   readonly sockets: Sockets;
   readonly tables: TableChecker;
@@ -103,6 +105,7 @@ export class Cluster implements Surroundings {
       isPlaced: plan.membership !== undefined,
     });
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://');
+    this.exports = plan.export && new ExportWorld(this, plan.export);
     this.archives = new ArchiveChecker({
       verdict: this.verdict,
       objects: this.objects,

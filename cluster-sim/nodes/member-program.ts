@@ -8,6 +8,7 @@ import { checkPipelines } from '../../src/pipelines/central.js';
 import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/cluster/common/partition-options.js';
+import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';
 import { SimulatedGrpcServer } from '../network/grpc-server.js';
 import { linkAddressOf, SimulatedLinks } from '../network/simulated-links.js';
@@ -119,6 +120,7 @@ export class MemberProgram implements ServerProgram {
       makeGrpcServer: (parts) => new SimulatedGrpcServer(parts, grpcMachine),
       makeGrpcClient: grpcClientsOf(grpcMachine),
       checkPipelines: (given) => Promise.resolve(given).then(checkPipelines),
+      exportPorts: this.#cluster.exports?.portsOf(environment.clock, grpcMachine.endpoint.inProcess),
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       connectRepository: (clusterId) =>
         repository && {
@@ -205,6 +207,7 @@ export class MemberProgram implements ServerProgram {
       trim: { ...defaults.trim, mode: founders.length > 1 ? 'auto' : 'persisted' },
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
       shutdown: { drainMs },
+      export: { allowedLocations: [exportsLocation], concurrentFiles: 4 },
       retention: { checkIntervalMs: plan.maintenanceMs },
       stateStore: { ...defaults.stateStore, flushAgeMs: settings.flushAgeMs, compareEveryMs: compareMs },
     };

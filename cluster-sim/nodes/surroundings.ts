@@ -17,6 +17,7 @@ import type { StaleMessages } from '../network/stale-messages.js';
 import type { NodeSettings, OperationCrash, Plan } from '../plan.js';
 import type { SimulatedStoreProvider } from '../simulated-ordered-store.js';
 import type { NodeClock } from './node-clock.js';
+import type { ExportWorld } from '../exports/export-world.js';
 import type { OutagePeriod } from './object-outages.js';
 import type { SharedObjects } from './shared-objects.js';
 
@@ -65,6 +66,8 @@ export interface Surroundings {
   readonly tables: TableChecker;
   /** What the snapshot repository holds. */
   readonly objects: SharedObjects;
+  /** Undefined in a run without an export. */
+  readonly exports: ExportWorld | undefined;
   /** For everybody; the last one, over or not. */
   readonly objectsOutage: OutagePeriod | undefined;
   /** One stream a subsystem: asking for it again goes on with it. */

@@ -34,6 +34,9 @@ const uncaught = [
   'old-commit-moves-the-checkpoint',
   'new-shard-starts-at-its-end',
   'record-in-hand-is-committed',
+  'export-forgets-its-intent',
+  'export-step-is-not-compared',
+  'export-holds-nothing',
   'campaign-without-pre-vote',
   'joint-election-by-all-voters',
 ] as const;

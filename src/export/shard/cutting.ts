@@ -40,7 +40,12 @@ export async function assess(
   const hasIntent = state.progress.intent !== undefined;
   if (stream === undefined) return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
   const position = seqIn(stream, state.position) ?? 0;
-  const isUnsettled = hasIntent || position < stream.firstSeq || needsRecovery(state, stream.epoch, tableEpoch);
+  // A shard without a position gets one at once, so that its deletion would be reported.
+  const isUnsettled =
+    hasIntent ||
+    state.position === undefined ||
+    position < stream.firstSeq ||
+    needsRecovery(state, stream.epoch, tableEpoch);
   const seq = Math.max(position, stream.firstSeq);
   if (seq >= stream.nextSeq) return { isDue: isUnsettled, lagMs: 0 };
   const oldest = await batchHolding(replica.reader, stream, seq);

@@ -60,7 +60,8 @@ export class ShardStep {
       return this.#save(position, progress, [{ epoch: position.epoch, fromSeq: position.seq }]);
     if (stream === undefined) return this.#save(position, progress);
     const seq = seqIn(stream, position) ?? 0;
-    if (needsRecovery(this.#state, stream.epoch, tableEpoch)) return this.#recover(stream, seq);
+    if (position === undefined || needsRecovery(this.#state, stream.epoch, tableEpoch))
+      return this.#recover(stream, seq);
     if (seq < stream.firstSeq) return this.#skip({ epoch: stream.epoch, seq }, stream.firstSeq);
     return this.#writeFile(stream, seq);
   }

@@ -1,0 +1,121 @@
+/** The store that an export writes to, with faults of its own, and a writer that needs no thread. */
+import { sleep, type Clock } from '../../src/base/ports/clock.js';
+import type { ExportPorts } from '../../src/export/common/ports.js';
+import { indexName, ownPrefix } from '../../src/export/files/names.js';
+import type { FileShard, FileWriter } from '../../src/export/files/types.js';
+import type { Verdict } from '../checkers/verdict.js';
+import { valuesOf } from '../clients/records.js';
+import type { RandomStream } from '../engine/random.js';
+import type { World } from '../engine/world.js';
+import { MemoryObjectStore } from '../memory-object-store.js';
+import type { ExportPlan } from '../plan.js';
+import { SimulatedObjectStore, type ObjectFault, type ObjectOperation } from '../simulated-object-store.js';
+import { ExportBook, type SimulatedFile } from './export-book.js';
+
+export const exportsLocation = 's3://simulated/exports';
+
+export interface ExportSurroundings {
+  readonly world: World;
+  readonly verdict: Verdict;
+  readonly faultsOn: boolean;
+  random(subsystem: string): RandomStream;
+  count(name: string): void;
+}
+
+class WatchedObjects extends MemoryObjectStore {
+  onData: (name: string, file: SimulatedFile) => void = () => {};
+
+  override put(name: string, parts: readonly Uint8Array[]): void {
+    super.put(name, parts);
+    if (!name.startsWith(ownPrefix)) this.onData(name, JSON.parse(Buffer.concat(parts).toString()) as SimulatedFile);
+  }
+}
+
+export class ExportWorld {
+  readonly book: ExportBook;
+  readonly #cluster: ExportSurroundings;
+  readonly #plan: ExportPlan;
+  readonly #random: RandomStream;
+  readonly #store: SimulatedObjectStore;
+  readonly #objects = new WatchedObjects();
+  #awayUntilMs = 0;
+
+  constructor(cluster: ExportSurroundings, plan: ExportPlan) {
+    const { world } = cluster;
+    this.#cluster = cluster;
+    this.#plan = plan;
+    this.#random = cluster.random('export store');
+    this.book = new ExportBook(cluster.verdict);
+    this.#objects.onData = (name, file) => {
+      cluster.count('objects exported');
+      this.book.created(name, file);
+    };
+    const clock: Clock = {
+      wallMs: () => world.nowMs,
+      monotonicMs: () => world.nowMs,
+      setTimer: (delayMs, callback) => world.after(delayMs, callback),
+    };
+    this.#store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: plan.networkMsMax }, this.#objects);
+    this.#store.intercept = (operation) => this.#faultOf(operation);
+  }
+
+  /** For one process. Its requests may arrive after it has ended. */
+  portsOf(clock: Clock, inProcess: (callback: () => void) => void): ExportPorts {
+    return {
+      openStore: () => Promise.resolve(this.#store.mount(inProcess)),
+      isLink: () => Promise.resolve(false),
+      writers: {
+        check: () => Promise.resolve(),
+        open: (_spec, shard, fromSeq) => writerOf(shard, fromSeq, () => sleep(clock, this.#random.between(0, 30))),
+      },
+    };
+  }
+
+  #faultOf({ kind, name }: ObjectOperation): ObjectFault | undefined {
+    const { faultsOn, world } = this.#cluster;
+    const random = this.#random;
+    if (!faultsOn) return undefined;
+    if (world.nowMs >= this.#awayUntilMs && random.chance(this.#plan.outageChance)) {
+      this.#awayUntilMs = world.nowMs + random.pick([3000, 20_000, 180_000]);
+      this.#cluster.count('outages of the store of an export');
+    }
+    if (world.nowMs < this.#awayUntilMs) return { kind: 'hang', delayMs: random.between(0, 2000) };
+    if (kind === 'put' && this.#objects.objects.has(name)) this.#cluster.count('puts of exports that were repeated');
+    if (!random.chance(this.#plan.faultChance)) return undefined;
+    const delayMs = random.between(0, 8000);
+    return random.pick<ObjectFault>([
+      { kind: 'fail', code: 'UNAVAILABLE' },
+      { kind: 'lose-answer' },
+      { kind: 'happen-later', delayMs },
+      { kind: 'delay', delayMs },
+    ]);
+  }
+}
+
+function writerOf({ shard, epoch }: FileShard, fromSeq: number, work: () => Promise<void>): FileWriter {
+  const values: string[] = [];
+  let lastAppendMs = 0;
+  return {
+    get nextSeq() {
+      return fromSeq + values.length;
+    },
+    get bytes() {
+      return values.join().length;
+    },
+    async add(batches, toSeq = Infinity) {
+      await work();
+      for (const batch of batches) {
+        if (batch.firstSeq >= toSeq) return;
+        values.push(...valuesOf(batch).slice(fromSeq + values.length - batch.firstSeq, toSeq - batch.firstSeq));
+        lastAppendMs = batch.appendTimeMs;
+      }
+    },
+    async finish(name) {
+      await work();
+      const range = { fromSeq, toSeq: fromSeq + values.length };
+      const data = Buffer.from(JSON.stringify({ shard, epoch, fromSeq, values } satisfies SimulatedFile));
+      const entry = { name: indexName({ shard, epoch }, { ...range, lastAppendMs, checksum: 0 }), parts: [] };
+      return { ...range, rows: values.length, bytes: data.length, objects: [entry, { name, parts: [data] }] };
+    },
+  };
+}
