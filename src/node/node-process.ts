@@ -13,6 +13,8 @@ import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
+import { ArchiveService } from '../export/archive/archive-service.js';
+import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
 import { Listeners } from './listeners.js';
 import { NodeServer } from './node-server.js';
@@ -255,6 +257,8 @@ class NodeProcess implements RunningNode {
       onDirectory: () => this.#startHttp(),
       checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }),
+      exportPorts: exportPortsOf(environment, this.#queryWorkers),
+      startArchives: (parts) => new ArchiveService({ ...parts, workers: this.#queryWorkers }),
       startSql: (parts, { index }) => new SqlService({ ...parts, workers: this.#queryWorkers }, index),
       onApi: () => this.#startListeners(security),
       onReplay: (progress) => this.#replay.report(progress),

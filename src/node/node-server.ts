@@ -28,10 +28,12 @@ import type { ObservedReplica } from './health.js';
 import type { NodeStorageParts } from './node-storage.js';
 import type { NodeManager } from '../cluster/common/replicas.js';
 import type { MakeGrpcServer, ServesGrpc } from '../protocols/grpc/grpc-server.js';
+import type { ArchiveService, ArchiveServiceParts } from '../export/archive/archive-service.js';
 import type { ExportPorts } from '../export/common/ports.js';
 import type { NodeSecurity } from '../auth/node-security.js';
 import type { QueryParts } from '../query/common/parts.js';
 import type { SearchService } from '../query/search-service.js';
+import type { TableParts } from '../sql/feed/tables.js';
 import type { SqlService } from '../sql/sql-service.js';
 import type { NodeFacts } from '../api/admin/cluster-service.js';
 
@@ -47,7 +49,8 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   readonly memoryRssBytes: () => number;
   /** The simulator has no worker threads, and does without. */
   readonly startSearch?: (parts: Omit<QueryParts, 'workers'>) => SearchService;
-  readonly startSql?: (parts: Omit<QueryParts, 'workers'>, search: SearchService) => SqlService;
+  readonly startArchives?: (parts: Omit<ArchiveServiceParts, 'workers'>) => ArchiveService;
+  readonly startSql?: (parts: Omit<TableParts, 'workers'>, search: SearchService) => SqlService;
   /** Only the simulator does without, in the runs that have no export. */
   readonly exportPorts?: ExportPorts | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
@@ -68,6 +71,7 @@ export class NodeServer {
   #groups: Groups | undefined;
   #exports: Exports | undefined;
   #search: SearchService | undefined;
+  #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
   #grpc: ServesGrpc | undefined;
   #advertised: readonly string[] = [];
@@ -181,7 +185,7 @@ export class NodeServer {
       sql: () => this.sql.methods,
       groups: () => this.groups.methods,
       exports: () => opened(this.#exports).methods,
-      archives: () => noArchives,
+      archives: () => this.#archives ?? noArchives,
       exportFindings: async (context) => (await this.#exports?.findings(context)) ?? [],
       checkPipelines: this.#parts.checkPipelines,
     });
@@ -208,7 +212,9 @@ export class NodeServer {
       exportPorts && new Exports({ ...peerParts, ...groups.shared, ...exportPorts, router: services.router });
     this.#exports?.run();
     this.#stops.push(() => this.#exports?.stop());
-    const queryParts = { ...shared, cluster: cluster.access, api: this.#api };
+    const catalog = this.#exports?.catalog;
+    this.#archives = catalog && this.#parts.startArchives?.({ ...shared, catalog, readBudget: services.readBudget });
+    const queryParts = { ...shared, cluster: cluster.access, api: this.#api, archives: () => opened(this.#archives) };
     this.#search = this.#parts.startSearch?.(queryParts);
     this.#stops.push(() => this.#search?.stop());
     this.#sql = this.#search && this.#parts.startSql?.(queryParts, this.#search);

@@ -43,7 +43,8 @@ export class Catalog implements ExportCatalog {
       answer: z.array(entrySchema),
       handle: async ({ by, value }, signal) => {
         parts.requireCoordinator();
-        const table = await parts.table.read(signal);
+        // Every read of a trimmed record asks by topic, for a hint. That is not worth waking a partition.
+        const table = await (by === 'topic' ? parts.table.readApplied() : parts.table.read(signal));
         const asked = definitionsOf(table).filter((definition) => definition[by] === value);
         const surveys = await Promise.all(asked.map(({ name }) => parts.surveyor.survey(table, name, { signal })));
         return surveys.filter((survey) => survey !== undefined).map(entryOf);
