@@ -40,6 +40,8 @@ const collector = ['test/integration/third-party/otel-collector.test.ts'];
 const kafka = ['test/integration/third-party/kafka-{failover,franz-go}.test.ts'];
 const engines = ['test/integration/third-party/kafka-engines.test.ts'];
 const jdbc = ['test/integration/third-party/postgres-jdbc.test.ts'];
+const spark = ['test/integration/third-party/export-spark.test.ts'];
+const exportFaults = ['test/integration/exports/*.long.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
 /** The slowest tests of real clusters, for which the 30 minutes of CI have no room. */
@@ -94,14 +96,20 @@ export default defineConfig({
       project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
       project('mocked', mocked, sameAsInCi),
       project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
-      project('long', long, [...steps, ...agent, ...(isSoak ? sameAsInCi : onlyInSoak)], bundled),
+      project('long', long, [...steps, ...agent, ...exportFaults, ...(isSoak ? sameAsInCi : onlyInSoak)], bundled),
       project('steps', steps, [], bundled),
       project('agent', agent, [], bundled),
-      project('third-party', thirdParty, [...collector, ...kafka, ...engines, ...jdbc, ...sameAsInCi], bundled),
+      project(
+        'third-party',
+        thirdParty,
+        [...collector, ...kafka, ...engines, ...jdbc, ...spark, ...sameAsInCi],
+        bundled,
+      ),
       project('collector', collector, [], bundled),
       project('kafka', kafka, [], bundled),
       project('engines', engines, [], bundled),
       project('jdbc', jdbc, [], bundled),
+      project('exports', [...exportFaults, ...spark], [], bundled),
       project('upgrade', upgrade, [], { globalSetup: ['test/released/support/build-releases.ts'] }),
     ],
   },

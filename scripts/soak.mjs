@@ -115,6 +115,12 @@ const parts = {
     services: ['jdbc'],
     commands: [`${fullRounds} --project jdbc`],
   },
+  exports: {
+    about: 'exports with a kill at every step, deposed leaders and S3 away for minutes; Spark reads the files',
+    lane: 'steps',
+    services: ['s3', 'pyspark', 'sparks3'],
+    commands: [`${fullRounds} --project exports --maxWorkers 1`],
+  },
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',
     lane: 'rest',
@@ -158,10 +164,9 @@ const environment = {
   LOGBOOM_CI_MOUNT: 'required',
   LOGBOOM_CI_OTELCOL: 'required',
   ...Object.fromEntries(
-    [...parts.kafka.services, ...parts.engines.services, ...parts.jdbc.services].map((name) => [
-      `LOGBOOM_CI_${name.toUpperCase()}`,
-      'required',
-    ]),
+    [...parts.kafka.services, ...parts.engines.services, ...parts.jdbc.services, ...parts.exports.services].map(
+      (name) => [`LOGBOOM_CI_${name.toUpperCase()}`, 'required'],
+    ),
   ),
 };
 

@@ -11,7 +11,7 @@ export interface DeadlyStep {
   readonly before: string;
 }
 
-/** The step at which half of an object is on its way to an S3 store: no statement of this build, for the SDK sends it in one call. */
+/** The step at which half of an object is on its way to an S3 store: no statement of this build, for the SDK sends it in one call. Text after it must be in the object's name. */
 export const halfSent = 'half of an object is sent';
 
 export class DeadlySteps {
@@ -33,14 +33,16 @@ export class DeadlySteps {
         if (read() !== name) return;
         // Several processes may come to it at once; whoever takes it away dies. rmSync can succeed for two of them.
         try { unlinkSync(armed); } catch { return; }
-        process.kill(process.pid, 'SIGKILL');
-        for (;;);
+        const signal = readFileSync(armed + '.signal', 'utf8');
+        process.kill(process.pid, signal);
+        while (signal === 'SIGKILL');
       };
       const halfSent = ${JSON.stringify(halfSent)};
       const { end } = ClientRequest.prototype;
       ClientRequest.prototype.end = function (body, ...others) {
-        if (this.method !== 'PUT' || read() !== halfSent) return end.call(this, body, ...others);
-        this.write(body.subarray(0, body.length / 2), () => globalThis.step(halfSent));
+        const name = this.method === 'PUT' ? read() : '';
+        if (!name.startsWith(halfSent) || !this.path.includes(name.slice(halfSent.length))) return end.call(this, body, ...others);
+        this.write(body.subarray(0, body.length / 2), () => globalThis.step(name));
         return this;
       };`,
     );
@@ -52,7 +54,9 @@ export class DeadlySteps {
     this.program = ['--import', module, ...editedBuild([...edits, ...calls])];
   }
 
-  arm(name: string): void {
+  /** @param signal with SIGSTOP the process stands still at the step, and goes on from there after SIGCONT */
+  arm(name: string, signal: 'SIGKILL' | 'SIGSTOP' = 'SIGKILL'): void {
+    writeFileSync(`${this.#armed}.signal`, signal);
     writeFileSync(this.#armed, name);
   }
 }

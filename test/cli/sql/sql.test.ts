@@ -1,0 +1,149 @@
+/** SQL as users meet it, on one real node: the client, `logboom sql` and HTTP. */
+import { PassThrough } from 'node:stream';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { checkedFetch } from '../../protocols/http/openapi.js';
+import { ServedCommands } from '../served-commands.js';
+
+// One statement at a time: the next one runs only if the one before was really cancelled.
+const served = new ServedCommands(['--partitions=2', '--api-enabled', '--api-port=0', '--sql-concurrent=1']);
+const { run } = served;
+
+const hostile = '=1+1\u001b[2J\u009b\n"x"';
+const endless = 'SELECT count(*) FROM range(1000000000000) a(i) WHERE i % 7 = 9';
+const many = 'SELECT i, repeat(chr(120), 100) AS x FROM range(1000000000) a(i)';
+
+beforeAll(async () => {
+  await served.client.topics.create('web');
+  await served.client.append('web', [
+    { value: 'GET /', attributes: { host: '日本' }, timestampNanos: 1_769_860_800_000_000_000n },
+    { value: hostile, timestampNanos: 1_769_860_801_000_000_000n },
+  ]);
+});
+
+describe('the client', () => {
+  test('sends parameters, and gives values their types', async () => {
+    const { columns, rows, stats } = await served.client.sql.query(
+      `SELECT seq, line AS seq, attributes, $2::BIGINT AS big, $3::DOUBLE AS real, $4::BLOB AS bytes, $5::INT AS nothing,
+        $6::BOOLEAN AS __proto__ FROM web WHERE time = $1`,
+      { parameters: [new Date('2026-01-31T12:00:00Z'), 2n ** 60n + 1n, 0.5, Uint8Array.of(255), null, false] },
+    );
+    expect(columns[0]).toEqual({ name: 'seq', type: 'BIGINT' });
+    expect(rows.map((row) => Object.entries(row))).toEqual([
+      [
+        ['seq', 0],
+        ['seq:1', 'GET /'],
+        ['attributes', { host: '日本' }],
+        ['big', 2n ** 60n + 1n],
+        ['real', 0.5],
+        ['bytes', Buffer.of(255)],
+        ['nothing', null],
+        ['__proto__', false],
+      ],
+    ]);
+    expect(stats.rows).toBe(1);
+  });
+
+  test('streams, and cancels when the loop is left', async () => {
+    for await (const { i } of served.client.sql.rows(many)) if (i === 5000) break;
+    expect((await served.client.sql.query('SELECT 1 AS one')).rows).toEqual([{ one: 1 }]);
+  });
+});
+
+describe('logboom sql', () => {
+  const select = "SELECT seq, attributes->>'host' AS host, line FROM web ORDER BY seq";
+
+  test('prints a table in which a record is one line of text', async () => {
+    expect((await run(['sql', select])).text).toBe(
+      'seq  host  line\n  0  日本  GET /\n  1  NULL  =1+1\\x1b[2J\\x9b\\n"x"\n',
+    );
+  });
+
+  test('prints CSV and JSON exactly in a pipe, and harmless in a terminal', async () => {
+    const output = async (flags: string, terminal = false): Promise<string> =>
+      (await run(['sql', 'SELECT line FROM web WHERE seq = $1', '--param', '1', ...flags.split(' ')], { terminal }))
+        .text;
+    const quoted = hostile.replaceAll('"', '""');
+    expect(await output('-o csv')).toBe(`line\r\n"'${quoted}"\r\n`);
+    expect(await output('-o csv --raw-csv')).toBe(`line\r\n"${quoted}"\r\n`);
+    expect(await output('-o csv', true)).toBe(`line\n"'=1+1\\x1b[2J\\x9b\n""x"""\n`);
+    const json = await output('-o json', true);
+    expect(json).toMatch(/^[ -~]*\n$/);
+    expect(JSON.parse(json)).toEqual({ line: hostile });
+  });
+
+  test('runs standard input until a statement fails, and tells why', async () => {
+    const script = await run(['sql', '-o', 'json'], { stdin: "SELECT ';' AS a; FROM wbe; SELECT 3" });
+    expect([script.code, script.text]).toEqual([1, '{"a":";"}\n']);
+    expect(script.errors).toContain('Did you mean web?');
+    const refused = await run(['sql', 'DELETE FROM web']);
+    expect([refused.code, refused.errors]).toEqual([2, expect.stringContaining('(SQL_NOT_ALLOWED)')]);
+  });
+
+  test('fails when it is interrupted', async () => {
+    const interrupt = new AbortController();
+    const { code, errors } = await run(['sql', many], { signal: interrupt.signal, onOutput: () => interrupt.abort() });
+    expect([code, errors]).toEqual([1, 'error: interrupted: the result is not complete (INTERRUPTED)\n']);
+  });
+
+  test('prompts in a terminal, and goes on after an error and after Ctrl-C', async () => {
+    const stdin = Object.assign(new PassThrough(), { isTTY: true });
+    let screen = '';
+    const show = (text: string): void => void (screen += text);
+    const session = run(['sql'], { stdin, onOutput: show, onError: show });
+    const type = async (keys: string, shown: RegExp): Promise<void> => {
+      screen = '';
+      stdin.write(keys);
+      await expect.poll(() => screen).toMatch(shown);
+    };
+    await type('', /logboom> /);
+    await type('\\d\r', /^web\n.*logboom> /ms);
+    await type('SELECT nothing FROM web;\r', /SQL_INVALID.*logboom> /s);
+    await type('SELECT dropped\r', /\.\.\. /);
+    await type('\u0003', /logboom> /);
+    await type(`SELECT 7 AS before; ${endless};\r`, /before\n +7\n/);
+    await type('\u0003', /cancelled\n.*logboom> /s);
+    await type('SELECT count(*) AS n\rFROM web;\r', /n\n2\n.*logboom> /s);
+    stdin.write('\u0004');
+    expect((await session).code).toBe(0);
+  });
+});
+
+describe('POST /v1/sql', () => {
+  const urlOf = (query = ''): string => `${served.node.addresses.api}/v1/sql${query}`;
+
+  test('takes a statement as it is or with parameters, and answers in each format', async () => {
+    const body = JSON.stringify({ statement: 'SELECT seq, line FROM web WHERE seq >= $1 ORDER BY 1', parameters: [0] });
+    expect((await checkedFetch(urlOf(), { method: 'POST', body })).body).toMatchObject({
+      columns: [{ name: 'seq' }, { name: 'line', type: 'VARCHAR' }],
+      rows: [{ line: 'GET /' }, { seq: 1, line: hostile }],
+      gaps: [],
+      stats: { rows: 2 },
+    });
+    const csv = await fetch(urlOf('?format=csv'), { method: 'POST', body: "SELECT '%41+' AS a" });
+    expect([csv.headers.get('content-type'), await csv.text()]).toEqual([
+      expect.stringMatching(/^text\/csv/),
+      'a\r\n%41+\r\n',
+    ]);
+    const large = await fetch(urlOf(), { method: 'POST', body: `${many} LIMIT 20000` });
+    expect(((await large.json()) as { rows: unknown[] }).rows).toHaveLength(20_000);
+  });
+
+  test('has a status for an early failure, and cuts the answer off at a late one', async () => {
+    const failsAt = (row: number): RequestInit => ({
+      method: 'POST',
+      body: `SELECT CASE WHEN i < ${row} THEN i ELSE error('too far') END AS i FROM range(10000000) a(i)`,
+    });
+    expect(await checkedFetch(urlOf(), failsAt(10))).toMatchObject({
+      status: 400,
+      body: { error: { reason: 'SQL_FAILED' } },
+    });
+    const late = await fetch(urlOf('?format=jsonl'), failsAt(500_000));
+    expect(late.status).toBe(200);
+    let end = '';
+    const read = async (): Promise<void> => {
+      for await (const bytes of late.body!) end = (end + Buffer.from(bytes as Uint8Array).toString()).slice(-1000);
+    };
+    await expect(read()).rejects.toThrow();
+    expect(end).toMatch(/^\{"i":\d+\}$/m);
+  });
+});
