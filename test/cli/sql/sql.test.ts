@@ -1,6 +1,10 @@
 /** SQL as users meet it, on one real node: the client, `logboom sql` and HTTP. */
-import { PassThrough } from 'node:stream';
-import { beforeAll, describe, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { request, type IncomingMessage } from 'node:http';
+import { PassThrough, Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
+import { beforeAll, describe, expect, test, vi } from 'vitest';
+import { ExecuteSqlResponse } from '../../../src/proto/generated/logboom/v1/sql.js';
 import { checkedFetch } from '../../protocols/http/openapi.js';
 import { ServedCommands } from '../served-commands.js';
 
@@ -128,22 +132,30 @@ describe('POST /v1/sql', () => {
     expect(((await large.json()) as { rows: unknown[] }).rows).toHaveLength(20_000);
   });
 
-  test('has a status for an early failure, and cuts the answer off at a late one', async () => {
-    const failsAt = (row: number): RequestInit => ({
-      method: 'POST',
-      body: `SELECT CASE WHEN i < ${row} THEN i ELSE error('too far') END AS i FROM range(10000000) a(i)`,
-    });
-    expect(await checkedFetch(urlOf(), failsAt(10))).toMatchObject({
-      status: 400,
-      body: { error: { reason: 'SQL_FAILED' } },
-    });
-    const late = await fetch(urlOf('?format=jsonl'), failsAt(500_000));
-    expect(late.status).toBe(200);
-    let end = '';
-    const read = async (): Promise<void> => {
-      for await (const bytes of late.body!) end = (end + Buffer.from(bytes as Uint8Array).toString()).slice(-1000);
+  test('has a status for a failure within a small result', async () => {
+    const { status, body } = await checkedFetch(urlOf(), { method: 'POST', body: 'SELECT line::INT FROM web' });
+    expect([status, body]).toMatchObject([400, { error: { reason: 'SQL_FAILED' } }]);
+  });
+
+  test('refuses a result with a gap unless that is allowed, and cuts it off if it has begun', async () => {
+    // Retention cannot be made to overtake a real statement at a chosen row.
+    const gap = { topic: 'web', reason: 'RECORD_TRIMMED', message: 'deleted', toSeq: 2 };
+    const ask = (rowCount: number): RequestInit => {
+      const data = Buffer.from('{"i":1}\n'.repeat(rowCount));
+      const messages = [{}, { data }, { done: true, gaps: [gap], stats: {} }];
+      const stream = Readable.from(messages.map((message) => ExecuteSqlResponse.fromPartial(message)));
+      vi.spyOn(served.node.api, 'stream').mockReturnValueOnce(stream[Symbol.asyncIterator]() as never);
+      return { method: 'POST', body: 'FROM web' };
     };
-    await expect(read()).rejects.toThrow();
-    expect(end).toMatch(/^\{"i":\d+\}$/m);
+    expect((await checkedFetch(urlOf(), ask(1))).status).toBe(410);
+    expect((await checkedFetch(urlOf('?allow_partial'), ask(1))).body).toMatchObject({ rows: [{ i: 1 }], gaps: [{ to_seq: 2 }] });
+
+    const late = request(urlOf('?format=jsonl'), { method: 'POST' });
+    late.end(ask(100_000).body);
+    const [response] = (await once(late, 'response')) as [IncomingMessage];
+    let text = '';
+    await expect(finished(response.setEncoding('utf8').on('data', (more: string) => (text += more)))).rejects.toThrow('aborted');
+    expect(response.statusCode).toBe(200);
+    expect(text.slice(-300)).toMatch(/\{"i":1\}\n\n\{"error":\{"reason":"RECORD_TRIMMED".*\n$/);
   });
 });
