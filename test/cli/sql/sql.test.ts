@@ -148,13 +148,18 @@ describe('POST /v1/sql', () => {
       return { method: 'POST', body: 'FROM web' };
     };
     expect((await checkedFetch(urlOf(), ask(1))).status).toBe(410);
-    expect((await checkedFetch(urlOf('?allow_partial'), ask(1))).body).toMatchObject({ rows: [{ i: 1 }], gaps: [{ to_seq: 2 }] });
+    expect((await checkedFetch(urlOf('?allow_partial'), ask(1))).body).toMatchObject({
+      rows: [{ i: 1 }],
+      gaps: [{ to_seq: 2 }],
+    });
 
     const late = request(urlOf('?format=jsonl'), { method: 'POST' });
     late.end(ask(100_000).body);
     const [response] = (await once(late, 'response')) as [IncomingMessage];
     let text = '';
-    await expect(finished(response.setEncoding('utf8').on('data', (more: string) => (text += more)))).rejects.toThrow('aborted');
+    await expect(finished(response.setEncoding('utf8').on('data', (more: string) => (text += more)))).rejects.toThrow(
+      'aborted',
+    );
     expect(response.statusCode).toBe(200);
     expect(text.slice(-300)).toMatch(/\{"i":1\}\n\n\{"error":\{"reason":"RECORD_TRIMMED".*\n$/);
   });
