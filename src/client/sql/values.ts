@@ -1,5 +1,5 @@
 /** Values of SQL as those of JavaScript. */
-import type { Init } from '../../proto/codec.js';
+import { asBuffer, type Init } from '../../proto/codec.js';
 import type * as wire from '../../proto/generated/logboom/v1/sql.js';
 
 /**
@@ -20,7 +20,7 @@ export function parameterMessage(value: SqlParameter): Init<wire.SqlValue> {
   if (typeof value === 'number') return Number.isSafeInteger(value) ? { integer: String(value) } : { real: value };
   if (typeof value === 'bigint')
     return BigInt.asIntN(64, value) === value ? { integer: String(value) } : { text: String(value) };
-  if (value instanceof Uint8Array) return { blob: value };
+  if (value instanceof Uint8Array) return { blob: asBuffer(value) };
   if (value instanceof Date) return { text: value.toISOString() };
   throw new RangeError(`a parameter is null, a boolean, a number, a string, bytes or a Date, not ${typeof value}`);
 }
