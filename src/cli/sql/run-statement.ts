@@ -14,6 +14,7 @@ import {
   plural,
 } from '../common/format.js';
 import { suggestName } from '../common/stream-names.js';
+import { pointAt } from '../search/query-run.js';
 import { printTable } from './table.js';
 
 export interface SqlCommandOptions extends CommonOptions {
@@ -53,7 +54,7 @@ export async function runStatement({ client, context, options }: SqlRun, stateme
     }
   } catch (error) {
     if (!isLogboomError(error)) throw error;
-    const hint = await hintOf(error, client);
+    const hint = await hintOf(error, client, statement);
     if (hint !== undefined) setHint(error, hint);
     throw error;
   }
@@ -86,8 +87,9 @@ function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats |
   context.note(lines.join('\n'));
 }
 
-async function hintOf(error: LogboomError, client: LogboomClient): Promise<string | undefined> {
+async function hintOf(error: LogboomError, client: LogboomClient, statement: string): Promise<string | undefined> {
   const { reason, facts } = error;
+  if ('line' in facts && 'column' in facts) return pointAt(statement, Number(facts['line']), Number(facts['column']));
   if (reason === 'STREAM_NOT_FOUND')
     return (
       (await suggestName(client, error, 'topic')) ??

@@ -101,7 +101,7 @@ describe('logboom sql', () => {
     };
     await type('', /logboom> /);
     await type('\\d\r', /^web\n.*logboom> /ms);
-    await type('SELECT nothing FROM web;\r', /SQL_INVALID.*logboom> /s);
+    await type('SELECT nothing FROM web;\r', /SQL_INVALID.*\n {9}\^\n.*logboom> /s);
     await type('SELECT dropped\r', /\.\.\. /);
     await type('\u0003', /logboom> /);
     await type(`SELECT 7 AS before; ${endless};\r`, /before\n +7\n/);
