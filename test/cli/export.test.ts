@@ -10,7 +10,7 @@ const allowed = mkdtempSync(path.join(tmpdir(), 'logboom-exports-'));
 afterAll(() => rmSync(allowed, { recursive: true, force: true }));
 
 const served = new ServedCommands([
-  ...['--partitions=2', '--api-enabled', '--api-port=0', '--retention-check-interval-ms=50'],
+  ...['--partitions=2', '--api-enabled', '--api-port=0', '--retention-check-interval-ms=100'],
   `--export-allowed-locations=${allowed}`,
 ]);
 
