@@ -20,19 +20,19 @@ const unanswered = 'the coordinator has stored a step, but not answered';
 
 const beforeStatements: readonly DeadlyStep[] = [
   { name: built, file, before: 'const isStored = await this.#save(' },
-  { name: intended, file, before: 'return this.#upload(position, intent, file);\n' },
+  { name: intended, file, before: 'return this.#upload(position, intent, built);' },
+  { name: indexed, file, before: 'await store.putIfAbsent(data.name,' },
+  { name: stored, file, before: 'this.#parts.onObject(file);' },
   { name: advanced, file, before: 'return isAdvanced;' },
 ];
 
 const at = (name: string): string => `globalThis.step(${JSON.stringify(name)})`;
-const put = 'await store.putIfAbsent(name, parts, { signal });';
 const link = 'await this.#disk.link(staging, path);';
 const resume = 'async #resume(position, intent) {';
 const save = 'handle: (step, signal) => {';
 
 /** Steps that depend on which object it is, or that follow a call. */
 const edits: readonly Edit[] = [
-  { file, from: put, to: `${put} name.startsWith('date=') ? ${at(stored)} : ${at(indexed)};` },
   { file, from: resume, to: `${resume} ${at(resumed)};` },
   { file: 'object-store/file.js', from: link, to: `path.includes('date=') && ${at(staged)}; ${link}` },
   {
