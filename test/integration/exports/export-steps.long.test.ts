@@ -29,16 +29,16 @@ const beforeStatements: readonly DeadlyStep[] = [
 const at = (name: string): string => `globalThis.step(${JSON.stringify(name)})`;
 const link = 'await this.#disk.link(staging, path);';
 const resume = 'async #resume(position, intent) {';
-const save = 'handle: (step, signal) => {';
+const save = 'return table.change(signal,';
 
-/** Steps that depend on which object it is, or that follow a call. */
+/** Steps that have no statement of their own. */
 const edits: readonly Edit[] = [
   { file, from: resume, to: `${resume} ${at(resumed)};` },
   { file: 'object-store/file.js', from: link, to: `path.includes('date=') && ${at(staged)}; ${link}` },
   {
     file: 'export/exports.js',
     from: save,
-    to: `async handle(...call) { const isStored = await this.save(...call); if (isStored) ${at(unanswered)}; return isStored; }, save: (step, signal) => {`,
+    to: `return ((...call) => table.change(...call).then((isStored) => (isStored && ${at(unanswered)}, isStored)))(signal,`,
   },
 ];
 
