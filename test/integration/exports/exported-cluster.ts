@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { parquetReadObjects } from 'hyparquet';
-import { expect, onTestFinished } from 'vitest';
+import { expect, onTestFailed, onTestFinished } from 'vitest';
 import type { CreateExportOptions, LogboomClient, ReadOptions } from '../../../src/client/index.js';
 import { eventually } from '../../support/patience.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
@@ -78,6 +78,7 @@ export class ExportedCluster {
       export: { allowedLocations: [place.url] },
     });
     for (const host of cluster.hosts) host.program = program ?? host.program;
+    onTestFailed(() => console.error(cluster.hosts.map((host) => host.process.log.slice(-3000)).join('\n')));
     await cluster.start();
     const running = new ExportedCluster(cluster, place);
     const { client } = running;
@@ -85,7 +86,17 @@ export class ExportedCluster {
     const { shards } = await eventually(() =>
       client.topics.create(topic, { shards: 3, retentionAgeMs, ifNotExists: true }),
     );
-    await client.exports.create(exportName, { topic, location: place.url, ...place.format, fileAgeMs: 1000 });
+    // An election may leave open whether it was created, or only its marker written.
+    await eventually(async () => {
+      if ((await client.exports.list()).length > 0) return;
+      await client.exports.create(exportName, {
+        topic,
+        location: place.url,
+        ...place.format,
+        fileAgeMs: 1000,
+        adopt: true,
+      });
+    });
     running.#appending = Promise.all(shards.map(({ name }, shard) => running.#append(name, shard)));
     running.#appending.catch(() => {});
     onTestFinished(() => running.#stopped.abort());
