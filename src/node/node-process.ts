@@ -11,6 +11,7 @@ import { PromMetrics } from '../platform/prom-metrics.js';
 import { ZstdCompressor } from '../platform/zstd-compressor.js';
 import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
+import { loadS3 } from '../object-store/index.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
 import { ArchiveService } from '../export/archive/archive-service.js';
@@ -192,6 +193,8 @@ class NodeProcess implements RunningNode {
     const security = await NodeSecurity.open(this.#environment, this.#configuration);
     security.run();
     this.#stops.push(() => security.stop());
+    // Loading the SDK blocks this thread for long enough to cost an election later, on a busy machine.
+    if (this.#configuration.export.allowedLocations.some((location) => /^s3:/i.test(location))) await loadS3();
     const server = this.#makeServer(security);
     this.#server = server;
     this.#stops.push(() => server.stop());

@@ -56,6 +56,11 @@ async function openDirectory(
   return { store, probe: (request) => probePutIfAbsent(store, surroundings.random, request, options.probePrefix) };
 }
 
+/** For a caller that knows that it will open a store of S3, and cannot wait for the SDK then. */
+export async function loadS3(): Promise<void> {
+  await import('./s3.js');
+}
+
 /** The SDK is loaded here: a node that uses none does without its 20 MiB. */
 async function makeS3(
   location: S3Location,
