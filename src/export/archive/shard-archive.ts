@@ -11,7 +11,7 @@ import type * as tasks from '../files/tasks.js';
 import type { FileSpec } from '../files/types.js';
 import { damagedObject, isLack, missingObject, notIndexed } from './errors.js';
 import type { Recent } from './recent.js';
-import { ShardIndex, type ShardIndexParts } from './shard-index.js';
+import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { ExportedShard, FeedOptions } from './types.js';
 
 const decodeTask: TaskName<typeof tasks.decodeTask> = { name: 'decode-piece' };
@@ -72,7 +72,7 @@ export class ShardArchive {
       if (first !== undefined && first.fromSeq < toSeq) histories.unshift({ index, fromSeq: first.fromSeq, toSeq });
     };
     await add(end.epoch, end.nextSeq);
-    const forks = end.forks ?? (await forksOf(histories[0]));
+    const forks = end.forks?.[0] === undefined ? await forksOf(histories[0]) : end.forks;
     for (const { epoch } of forks.toReversed()) {
       await add(epoch, Math.min(histories[0]?.fromSeq ?? end.nextSeq, forkSeqOf({ forks }, epoch) ?? 0));
     }
@@ -169,7 +169,7 @@ export class ShardArchive {
     keeps: boolean,
   ): Promise<readonly Batch[]> {
     const { store, place, spec, workers, loads, pieces, signal } = this.#parts;
-    const key = `${store.description} ${object} ${piece.crc32} ${range.fromSeq} ${range.toSeq}`;
+    const key = cacheKey(this.#parts, `${object} ${piece.crc32} ${range.fromSeq} ${range.toSeq}`);
     const known = pieces.get(key);
     if (known !== undefined) return known;
     const release = await loads.acquire(1, signal);

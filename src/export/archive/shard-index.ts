@@ -22,6 +22,10 @@ export interface ShardIndexParts {
   readonly entries: Recent<IndexEntry>;
 }
 
+/** A description leaves out the endpoint, and a name can be used again for another location. */
+export const cacheKey = ({ place, store }: ShardIndexParts, name: string): string =>
+  `${place.archive} ${store.description} ${name}`;
+
 const listLimit = 100;
 /** Entries of one range, by writers that took over from each other, that a listing must show together. */
 const variantsMax = 16;
@@ -37,7 +41,7 @@ export class ShardIndex {
   constructor(parts: ShardIndexParts, history: { readonly shard: number; readonly epoch: number }, nextSeq: number) {
     this.#parts = parts;
     this.#history = history;
-    this.#key = `${parts.store.description} ${indexBefore(history, nextSeq)}`;
+    this.#key = cacheKey(parts, indexBefore(history, nextSeq));
   }
 
   /** The next few entries, from the one that holds `seq` or comes after it. */
@@ -74,7 +78,7 @@ export class ShardIndex {
   async entry(range: IndexedRange): Promise<IndexEntry> {
     const { store, place, signal, entries } = this.#parts;
     const name = indexName(this.#history, range);
-    const key = `${store.description} ${name}`;
+    const key = cacheKey(this.#parts, name);
     const known = entries.get(key);
     if (known !== undefined) return known;
     const bytes = await store.get(name, { bytesMax: entryBytesMax, signal }).catch((error: unknown) => {

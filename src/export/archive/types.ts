@@ -9,7 +9,7 @@ import type { FileSpec } from '../files/types.js';
 export interface ExportedShard {
   readonly epoch: number;
   readonly nextSeq: number;
-  /** Of the stream, where they are known. Otherwise they are taken from the index. */
+  /** Of the stream. Without any they are taken from the index, which outlives the stream. */
   readonly forks?: readonly StreamFork[] | undefined;
 }
 

@@ -247,8 +247,6 @@ test('RECORD_TRIMMED points only to an export that has the record, and rather to
   const some = new Bucket({ filter: '|= "line"' }, { name: 'some' });
   await some.write(batchesOf(0, 90));
   const whole = await bucketOf([20, 30], [40, 60]);
-  // The caches tell stores apart by their descriptions.
-  Object.assign(some.objects, { description: 'memory://some' });
   const service = archiveService([some, whole]);
   const pointer = async (seq: number, epoch = 7, stream = 'web'): Promise<unknown> => {
     const trimmed = new LogboomError('RECORD_TRIMMED', 'Gone.', { facts: { seq, stream_epoch: epoch } });
