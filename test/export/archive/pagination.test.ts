@@ -13,6 +13,7 @@ import type { Batch } from '../../../src/query/common/records.js';
 import { pagesFrom, paginationContract, recordsOfPages, type ReadPage } from '../../contracts/pagination.js';
 import { messageOfBatch, recordOf, recordsOfBatches, storedBatch } from '../../support/records.js';
 import type { ModelRecord, PlacedRecord } from '../../support/records.js';
+import { isSoak } from '../../support/rounds.js';
 import { testFlags } from '../../support/test-node.js';
 import { Bucket } from './bucket.js';
 
@@ -105,7 +106,8 @@ const archived =
 const recordsOf = (topic: string): PlacedRecord[] => records.get(topic)!;
 
 paginationContract('the live store', () => ({ read: live, recordsOf }));
-for (const format of formats)
+// Paging does not depend on the format, and the last test below reads all three.
+for (const format of isSoak ? formats : formats.slice(0, 1))
   paginationContract(`an archive in ${format}`, () => ({ read: archived(format), recordsOf }));
 
 const reads = [{ topic: 'three' }, { topic: 'one' }, { topic: 'three#1', oneShard: true }].flatMap((source) =>
