@@ -1,4 +1,4 @@
-/** Puts exports together on one node. docs/decisions/0040-exports.md */
+/** Puts exports together on one node. docs/decisions/0039-exports.md */
 import { setMaxListeners } from 'node:events';
 import { z } from 'zod';
 import type { ClusterNodes } from '../api/admin/cluster-nodes.js';

@@ -3,6 +3,7 @@ import { expect } from 'vitest';
 import { World } from '../../cluster-sim/engine/world.js';
 import { makePlan } from '../../cluster-sim/faults/make-plan.js';
 import { Cluster } from '../../cluster-sim/nodes/cluster.js';
+import type { Plan } from '../../cluster-sim/plan.js';
 import { Counts } from '../../cluster-sim/report/counts.js';
 import { TimeLine } from '../../cluster-sim/report/time-line.js';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
@@ -83,9 +84,12 @@ export interface Simulation {
 }
 
 /** Three nodes, with the topic `t` of two shards. */
-export async function simulate(work: (simulation: Simulation) => Promise<void>): Promise<void> {
+export async function simulate(
+  work: (simulation: Simulation) => Promise<void>,
+  more: Partial<Plan> = {},
+): Promise<void> {
   const world = new World();
-  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10, maintenanceMs: 1000 };
+  const plan = { ...makePlan(1, 'calm', 0), tickMs: 100, electionTicks: 10, maintenanceMs: 1000, ...more };
   const cluster = new Cluster({ world, plan, counts: new Counts(), timeLine: new TimeLine(false), mutant: undefined });
   const routerOf = (partition: number): Router =>
     new Router(cluster.leaderOf(partition)!.memberProgram!.member!.partitions, nodeEnvironmentParts.crc32);
