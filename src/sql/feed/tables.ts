@@ -18,7 +18,7 @@ import type { TableName } from '../common/sql.js';
 import type { LocalShards } from './local-shards.js';
 
 export interface TableParts extends QueryParts {
-  readonly archives?: () => Archives;
+  readonly archives: () => Archives;
 }
 
 type Table = { readonly shards: readonly PinnedShard[] } | { readonly archive: Archive };
@@ -82,15 +82,12 @@ export class Tables {
       throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'tables', max: tablesMax } });
     }
     const table =
-      schema === 'archive' ? { archive: await this.#archives().open(name, this.#context) } : await this.#pin(name);
+      schema === 'archive'
+        ? { archive: await this.#parts.archives().open(name, this.#context) }
+        : await this.#pin(name);
     this.work.shards += ('archive' in table ? table.archive : table).shards.length;
     this.#numbers.set(key, this.#tables.length);
     return this.#tables.push(table) - 1;
-  }
-
-  #archives(): Archives {
-    if (this.#parts.archives === undefined) throw new LogboomError('EXPORT_NOT_FOUND', 'this node has no exports');
-    return this.#parts.archives();
   }
 
   async #pin(topic: string): Promise<Table> {
@@ -201,7 +198,7 @@ function unreadable({ topic, shard, reason, message }: Gap): LogboomError {
 }
 
 /** Those that the caller may read. */
-export async function listTables({ api, archives }: TableParts, context: CallContext): Promise<TableName[]> {
+export async function listTables({ api }: Pick<QueryParts, 'api'>, context: CallContext): Promise<TableName[]> {
   const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readRight.anyOf);
   const tables: TableName[] = [];
   let pageToken = '';
@@ -211,7 +208,6 @@ export async function listTables({ api, archives }: TableParts, context: CallCon
       if (!deleting && mayRead(name)) tables.push({ schema: 'public', name });
     pageToken = page.nextPageToken;
   } while (pageToken !== '');
-  if (archives === undefined) return tables;
   const { exports } = await api.call('ListExports', {}, context);
   for (const { definition } of exports) {
     if (definition !== undefined && mayRead(definition.topic))
