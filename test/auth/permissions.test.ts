@@ -151,7 +151,8 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ListSources: () => ({}),
   GetSourceContext: (topic) => ({ topic, seqs: [0] }),
   SearchShard: (stream) => ({ stream, query: '{}', hits: {} }),
-  ExecuteSql: () => ({ statement: 'SELECT 1' }),
+  // Refused before a process is started for each token. Rights on tables are tested in test/sql/guard.test.ts.
+  ExecuteSql: () => ({ statement: '\0' }),
   SelectShardRanges: (stream) => ({ stream, query: '{}' }),
   LoadShardRange: (stream) => ({ stream }),
   ApplyPipelines: () => ({
@@ -239,6 +240,7 @@ test('each right lets in to what it is for, on its streams, and to nothing else'
         'REPOSITORY_NOT_CONFIGURED',
         'PIPELINE_NOT_FOUND',
         'GROUP_NOT_FOUND',
+        'SQL_INVALID',
         'EXPORT_NOT_FOUND',
         'EXPORT_LOCATION_NOT_ALLOWED',
         ...alone,
