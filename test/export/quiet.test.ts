@@ -20,13 +20,15 @@ const plan = {
 test('partitions quiesce without exports, and with one that has nothing to do', async () => {
   await simulate(
     async ({ world, cluster, call }) => {
+      // Snapshots and comparisons of states wake partitions now and then, but far less often than exports have rounds.
       const staysQuiet = async (): Promise<void> => {
-        await world.sleep(40_000);
-        for (let look = 0; look < 50; look++) {
+        let quietMs = 0;
+        for (let waitedMs = 0; quietMs < 12_000 && waitedMs < 120_000; waitedMs += 100) {
           const replicas = cluster.nodes.flatMap(({ manager }) => manager?.replicas ?? []);
-          expect(replicas.filter(({ partitionId, isQuiet }) => partitionId !== 0 && isQuiet)).toHaveLength(9);
+          quietMs = replicas.filter(({ isQuiet }) => isQuiet).length === 12 ? quietMs + 100 : 0;
           await world.sleep(100);
         }
+        expect(quietMs).toBe(12_000);
       };
       await staysQuiet();
       const definition = { name: 'e', topic: 't', location: `${exportsLocation}/e`, fileAgeMs: 1000 };
