@@ -51,6 +51,9 @@ function rowsOf(name: keyof typeof methodTable): string[] {
   if (name === 'GroupHeartbeat' || name === 'LeaveGroup' || name === 'CommitCheckpoints') return ['read'];
   if (name === 'GetCheckpoints' || name === 'ListGroups' || name === 'DescribeGroup') return ['read', 'admin'];
   if (name === 'UpdateGroup' || name === 'ResetGroup' || name === 'DeleteGroup') return ['admin'];
+  if (['CreateExport', 'ListExports', 'DescribeExport'].includes(name)) return ['read', 'admin'];
+  if (['PauseExport', 'ResumeExport', 'FlushExport', 'DeleteExport'].includes(name)) return ['admin'];
+  if (name === 'ExecuteSql') return ['read'];
   if (name === 'DescribeCluster') return ['cluster: read', 'any valid token'];
   if (name === 'ListAgents') return ['cluster: read', 'cluster: pipelines'];
   const requirement = methodTable[name].requires as Exclude<Requirement, { on: 'token' }>;
