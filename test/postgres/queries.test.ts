@@ -100,6 +100,8 @@ test('the catalog has the topics that the caller may read now', async () => {
   expect(await reader.rows(tables)).toEqual(['web', 'web-api', 'web2', 'web_api']);
   expect(await reader.rows("SELECT 'public.web'::regclass, to_regclass('audit')")).toEqual([`${oid.join()}|NULL`]);
   expect(await reader.rows('SHOW TABLES')).toContain('public|web2');
+  const escaped = "SELECT relname FROM pg_class WHERE relname OPERATOR(pg_catalog.~~) 'web\\_api'";
+  expect(await reader.rows(escaped)).toEqual(['web_api']);
   const privileges =
     "SELECT has_table_privilege($1, 'select'), has_table_privilege('audit', 'select'), pg_get_userbyid($2)";
   expect(await reader.ask(parse('', privileges), bind('', '', ['web', '10']), execute(''), sync)).toContain(

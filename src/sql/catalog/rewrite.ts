@@ -79,7 +79,10 @@ function inDuckdbDialect(tokens: readonly Token[]): Token[] {
         .every(({ kind }) => kind === 'symbol')
     ) {
       const symbols = kept.splice(Math.max(0, kept.length - 6) + operator).slice(2);
-      kept.push({ ...token, lead: ' ', text: `${symbols.map(({ text }) => text).join('')} `, value: '' });
+      const name = symbols.map(({ text }) => text).join('');
+      // JDBC spells LIKE so, and only the keyword can have an ESCAPE.
+      const value = name === '~~' ? 'like' : name;
+      kept.push({ kind: 'word', lead: ' ', text: `${value} `, value });
     } else if (isLiteral && isKey(before, 'like', 'ilike') && !isKey(tokens[at + 1], 'escape', '|', '::')) {
       kept.push({ ...token, text: `${token.text} ESCAPE '\\'` });
     } else if (/^'\{[\d,]*\}'$/.test(token.text)) kept.push({ ...token, text: `'[${token.value.slice(1, -1)}]'` });
