@@ -98,7 +98,8 @@ export class Exporter {
     local.orderedMs = nowMs;
     this.#exports.set(id, local);
     for (const [otherId, other] of this.#exports) {
-      if (nowMs - other.orderedMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.running)) continue;
+      if (nowMs - other.orderedMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.running !== undefined))
+        continue;
       this.#exports.delete(otherId);
       environment.metrics.forget({ export: other.name });
     }
