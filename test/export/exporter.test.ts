@@ -2,8 +2,12 @@
 import { renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { LogboomError } from '../../src/base/errors.js';
+import { PooledFileWriters } from '../../src/export/files/writer.js';
+import { ShardStep } from '../../src/export/shard/steps.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../src/node/index.js';
+import { FileObjectStore } from '../../src/object-store/file.js';
 import { callsOf, type Call } from '../groups/support.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
@@ -77,6 +81,67 @@ test('retention waits up to the hold while the store is away; the failure and th
   await call('DeleteExport', { name });
   await expect.poll(metrics).not.toContain('logboom_export_lag_records{');
   expect(await findingsOf(call)).toEqual([]);
+});
+
+test('a worker that reaches its time limit is a failure of the export', async () => {
+  const { root, call } = await start();
+  await call('CreateTopic', { name: 't' });
+  await call('CreateExport', { definition: definitionIn(root) });
+  await appendLines(call, 't', 'a', 1);
+  vi.spyOn(PooledFileWriters.prototype, 'open').mockImplementation(() => {
+    throw new LogboomError('DEADLINE_EXCEEDED', 'more than query.timeoutMs');
+  });
+  await expect(call('FlushExport', { name })).rejects.toThrow(/cannot be flushed: more than query.timeoutMs/);
+});
+
+test('the writer of a deleted export adds no object beside those of the one that has adopted them', async () => {
+  const { root, place, call } = await start();
+  await call('CreateTopic', { name: 't' });
+  await call('CreateExport', { definition: definitionIn(root) });
+  const lines = await appendLines(call, 't', 'a', 2);
+  const take = vi.spyOn(ShardStep.prototype, 'take');
+  let goOn: (() => void) | undefined;
+  const put = vi.spyOn(FileObjectStore.prototype, 'putIfAbsent');
+  put.mockImplementationOnce(async function (this: FileObjectStore, ...request) {
+    await new Promise<void>((resolve) => (goOn = resolve));
+    return this.putIfAbsent(...request);
+  });
+  const flushed = reasonOf(call('FlushExport', { name }));
+  await expect.poll(() => goOn).toBeDefined();
+  await call('DeleteExport', { name });
+  expect(await flushed).toBe('EXPORT_NOT_FOUND');
+
+  lines.push(...(await appendLines(call, 't', 'b', 2)));
+  await call('CreateExport', { definition: definitionIn(root), adopt: true });
+  await call('FlushExport', { name });
+  goOn?.();
+  await Promise.all(take.mock.results.map(({ value }) => value as Promise<unknown>));
+  expect(linesIn(place)).toEqual(lines);
+  expect((await call('ReadArchive', { archive: name, topic: 't' })).recordCount).toBe(4);
+});
+
+test('adopted objects are continued at their end, and only what retention has deleted since is a gap', async () => {
+  const { root, place, call } = await start();
+  const adopt = async (): Promise<unknown> => {
+    await call('CreateExport', { definition: definitionIn(root), adopt: true });
+    await call('FlushExport', { name });
+    const { shards } = await call('DescribeExport', { name });
+    await call('DeleteExport', { name });
+    return shards[0]?.gaps;
+  };
+  await call('CreateTopic', { name: 't' });
+  await appendLines(call, 't', 'left out', 2);
+  await call('CreateExport', { definition: definitionIn(root), fromNewest: true });
+  const first = await appendLines(call, 't', 'a', 2);
+  await call('FlushExport', { name });
+  await call('DeleteExport', { name });
+  expect(await adopt()).toEqual([]);
+
+  const second = await appendLines(call, 't', 'b', 4);
+  await call('UpdateTopic', { name: 't', retentionBytes: 200 });
+  await expect.poll(async () => (await call('GetStream', { name: 't' })).stream?.firstSeq).toBe(7);
+  expect(await adopt()).toMatchObject([{ firstSeq: 4, endSeq: 7 }]);
+  expect(linesIn(place)).toEqual([...first, second[3]]);
 });
 
 test('after a restore, and after a second one of the same snapshots, each record is in one object', async () => {

@@ -6,6 +6,7 @@ import { withTimeout } from '../../api/common/timeout.js';
 import { forEachShard } from '../../api/topic-reads/each-shard.js';
 import { queuedPagesMax } from '../../api/topic-reads/merged-page.js';
 import { decodeReadArchiveRequest } from '../../api/wire/requests.js';
+import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
 import type { Environment } from '../../base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../base/shards.js';
@@ -24,7 +25,7 @@ export interface ArchiveServiceParts {
   /** They serve `fileTasks`. */
   readonly workers: Workers;
   readonly environment: Pick<Environment, 'clock' | 'compressor' | 'crc32'>;
-  readonly configuration: Pick<Configuration, 'read' | 'limits'>;
+  readonly configuration: Pick<Configuration, 'read' | 'limits' | 'export'>;
   readonly readBudget: Budget;
 }
 
@@ -105,12 +106,14 @@ export class ArchiveService implements ArchiveMethods, Archives {
   }
 
   async pointToExport(trimmed: LogboomError, stream: string, context: CallContext): Promise<LogboomError> {
+    // Such a node can open no archive, so it does not wait for the coordinator.
+    if (this.#parts.configuration.export.allowedLocations.length === 0) return trimmed;
     const { facts } = trimmed;
     const search = (signal: AbortSignal): Promise<ExportedTopic | undefined> => {
       // Facts that came from another node are text.
       const record = { seq: Number(facts['seq']), epoch: Number(facts['stream_epoch']) };
       const shard = Number(facts['shard'] ?? shardIndexOf(stream));
-      return this.#exportWith(topicOfStream(stream), shard, record, { ...context, signal });
+      return orAborted(this.#exportWith(topicOfStream(stream), shard, record, { ...context, signal }), signal);
     };
     // The hint is not worth a long wait, or another error.
     const found = await withTimeout(this.#parts.environment.clock, context, () => trimmed, search).catch(

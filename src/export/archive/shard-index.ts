@@ -1,7 +1,7 @@
 /** The index entries of one history of one shard, found by listing their names. */
 import { LogboomError } from '../../base/errors.js';
 import { isObjectStoreError, type ObjectStore } from '../../object-store/index.js';
-import { decodeIndexEntry, indexVersion, type IndexEntry } from '../files/index-entry.js';
+import { decodeIndexEntry, entryBytesMax, indexVersion, type IndexEntry } from '../files/index-entry.js';
 import { indexBefore, indexName, indexPrefix, parseIndexName, type IndexedRange } from '../files/names.js';
 import { damagedObject, missingObject, type ArchivePlace } from './errors.js';
 import type { Recent } from './recent.js';
@@ -30,7 +30,6 @@ const listLimit = 100;
 /** Entries of one range, by writers that took over from each other, that a listing must show together. */
 const variantsMax = 16;
 const listedBytes = 128;
-const entryBytesMax = 64 * 1024 * 1024;
 
 export class ShardIndex {
   readonly #parts: ShardIndexParts;

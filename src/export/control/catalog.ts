@@ -6,6 +6,7 @@ import { asSeq, type PartitionId } from '../../base/ids.js';
 import { rightsToSee } from '../../groups/access.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../../groups/shards/leader-call.js';
 import type { GroupTable } from '../../groups/table/draft.js';
+import type { ObjectStore } from '../../object-store/index.js';
 import type { ExportCatalog, ExportedTopic } from '../archive/types.js';
 import { definitionSchema } from '../common/state.js';
 import type { Places } from '../places/places.js';
@@ -69,7 +70,9 @@ export class Catalog implements ExportCatalog {
       .filter(({ definition }) => caller.mayOn(definition.topic, rightsToSee))
       .map(({ definition, shards }) => {
         const { name, topic, spec } = definition;
-        return { name, topic, spec, shards, store: () => places.open(definition, 'read', signal) };
+        // The marker is read once, not for each shard.
+        let opened: Promise<ObjectStore> | undefined;
+        return { name, topic, spec, shards, store: () => (opened ??= places.open(definition, 'read', signal)) };
       });
   }
 }

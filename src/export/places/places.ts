@@ -6,8 +6,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
+import { Slots } from '../../base/slots.js';
 import type { Configuration } from '../../config/index.js';
-import { isObjectStoreError, parseObjectStoreLocation, type ObjectStore } from '../../object-store/index.js';
+import {
+  isObjectStoreError,
+  parseObjectStoreLocation,
+  type ObjectOptions,
+  type ObjectStore,
+} from '../../object-store/index.js';
 import type { ObjectStoreLocation } from '../../object-store/location.js';
 import type { ExportPorts } from '../common/ports.js';
 import { specSchema, type Definition } from '../common/state.js';
@@ -19,6 +25,7 @@ export interface PlacesParts extends Pick<ExportPorts, 'openStore' | 'isLink'> {
   readonly dataDirectory: string;
 }
 
+type Check = (name: string, options?: ObjectOptions) => Promise<void>;
 type Access = 'read' | 'write';
 type Claimant = Pick<Definition, 'id' | 'name' | 'topic' | 'location' | 'spec'>;
 
@@ -36,6 +43,8 @@ type Marker = z.infer<typeof markerSchema>;
 
 /** More than two for each export that there can be. The one that was used longest ago is closed. */
 const openStoresMax = 256;
+/** Below one entry of the setting. A call to a file server that hangs keeps one of the threads that the log needs too. */
+const linkChecksMax = 2;
 
 export const unusable = (message: string): LogboomError => new LogboomError('EXPORT_LOCATION_UNUSABLE', message);
 
@@ -45,6 +54,8 @@ export class Places {
   /** Where the node keeps its own files. */
   readonly #own: readonly ObjectStoreLocation[];
   readonly #stores = new Map<string, Promise<ObjectStore>>();
+  /** By the entry's directory. */
+  readonly #linkChecks = new Map<string, Slots>();
   readonly #stopping: AbortSignal;
 
   constructor(parts: PlacesParts, stopping: AbortSignal) {
@@ -147,8 +158,13 @@ export class Places {
     const open = (): Promise<ObjectStore> =>
       this.#parts.openStore(location, { withoutProbe: access === 'read', probePrefix, signal });
     if (location.kind !== 'file' || entry.kind !== 'file') return open();
-    const check = (name: string): Promise<void> =>
-      orAborted(this.#requireNoLink(entry.directory, `${location.directory}/${name}`), signal);
+    const slots = this.#linkChecks.get(entry.directory) ?? new Slots(linkChecksMax);
+    this.#linkChecks.set(entry.directory, slots);
+    const check: Check = async (name, options) => {
+      const until = options?.signal ?? signal;
+      const release = await slots.take(until);
+      await orAborted(this.#requireNoLink(entry.directory, `${location.directory}/${name}`).finally(release), until);
+    };
     await check('.staging');
     await check(probePrefix);
     return checked(await open(), check);
@@ -167,17 +183,18 @@ export class Places {
 }
 
 /** A link may be made at any time, so every name is checked when it is used. */
-function checked(store: ObjectStore, check: (name: string) => Promise<void>): ObjectStore {
+function checked(store: ObjectStore, check: Check): ObjectStore {
   return {
     description: store.description,
     ...(store.pageObjects === undefined ? {} : { pageObjects: store.pageObjects }),
-    putIfAbsent: async (name, ...rest) => {
-      await Promise.all([check('.staging'), check(name)]);
-      return store.putIfAbsent(name, ...rest);
+    putIfAbsent: async (name, parts, options) => {
+      await Promise.all([check('.staging', options), check(name, options)]);
+      return store.putIfAbsent(name, parts, options);
     },
-    get: (name, options) => check(name).then(() => store.get(name, options)),
-    list: (prefix, options) => check(prefix).then(() => store.list(prefix, options)),
-    delete: (names, options) => Promise.all(names.map(check)).then(() => store.delete(names, options)),
+    get: (name, options) => check(name, options).then(() => store.get(name, options)),
+    list: (prefix, options) => check(prefix, options).then(() => store.list(prefix, options)),
+    delete: (names, options) =>
+      Promise.all(names.map((name) => check(name, options))).then(() => store.delete(names, options)),
     close: () => store.close(),
   };
 }

@@ -168,7 +168,12 @@ export class Exporter {
       writers,
       signal,
       nowMs: () => environment.clock.wallMs(),
-      save: (state) => save({ name, id, stream, state }),
+      save: (state) =>
+        save({ name, id, stream, state }).catch((error: unknown) => {
+          // The coordinator is gone. The next one's order tells whether the step was stored.
+          if (isLogboomError(error, 'DEADLINE_EXCEEDED')) return false;
+          throw error;
+        }),
       onObject: ({ bytes, rows }) => {
         this.#counters.objects.add(1, labels);
         this.#counters.bytes.add(bytes, labels);
@@ -198,7 +203,11 @@ export class Exporter {
   }
 }
 
+/** Retryable, but they can last: a worker's time limit, and no room for the positions. */
+const lastingReasons: readonly string[] = ['DEADLINE_EXCEEDED', 'DISK_FULL'];
+
 /** An election, retention or a deletion came between. The next order finds things as they are then. */
 const isRace = (error: unknown): boolean =>
   isLogboomError(error) &&
+  !lastingReasons.includes(error.reason) &&
   (error.retryable || error.reason === 'RECORD_TRIMMED' || error.reason === 'STREAM_NOT_FOUND');

@@ -1,11 +1,12 @@
 /**
- * Finds where a shard's objects end, when the table cannot know: a restore has set it back, or the export has adopted them. Ranges
- * are written in order, each with its index entry first, so only the last entry can lack its data object.
+ * Finds where a shard's objects end, when the table cannot know: a restore has set it back, or the export has adopted them. Every
+ * data object has an index entry, which was stored before it. An entry without its object was begun, or given up.
  */
 import type { ObjectStore } from '../../object-store/index.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { Intent } from '../common/state.js';
-import { indexBefore, indexPrefix, objectName, parseIndexName, type IndexedRange } from '../files/names.js';
+import { decodeIndexEntry, entryBytesMax } from '../files/index-entry.js';
+import { indexBefore, indexName, indexPrefix, objectName, parseIndexName, type IndexedRange } from '../files/names.js';
 import type { FileSpec } from '../files/types.js';
 import type { History } from './histories.js';
 
@@ -31,34 +32,49 @@ export async function recover(
   signal: AbortSignal,
 ): Promise<Recovered> {
   let seq = fromSeq;
+  let intent: Intent | undefined;
   const holes: SeqRange[] = [];
-  const pass = (range: SeqRange, { endSeq }: History): void => {
-    const start = Math.min(range.fromSeq, endSeq);
-    if (start > seq) holes.push({ fromSeq: seq, toSeq: start });
-    seq = Math.max(seq, Math.min(range.toSeq, endSeq));
-  };
-  let begun: { readonly entry: IndexedRange; readonly name: string; readonly history: History } | undefined;
   for (const history of histories) {
     if (seq >= history.endSeq) continue;
-    let last: IndexedRange | undefined;
     for await (const entry of entriesFrom(store, history, seq, signal)) {
-      // An entry that reaches back into the one before it is a second writer's for the same range, or was given up at a restore.
-      if (last !== undefined && entry.fromSeq < last.toSeq) continue;
-      if (begun !== undefined) pass(begun.entry, begun.history);
-      begun = undefined;
-      if (last !== undefined) pass(last, history);
-      last = entry;
-    }
-    if (last === undefined) continue;
-    const name = objectName(spec, history, last, last.lastAppendMs);
-    if (await hasObject(store, name, signal)) pass(last, history);
-    else {
-      pass({ fromSeq: last.fromSeq, toSeq: last.fromSeq }, history);
+      const name = objectName(spec, history, entry, entry.lastAppendMs);
+      const isStored = (await hasObject(store, name, signal)) || (await hasNoRows(store, spec, history, entry, signal));
+      const start = Math.min(entry.fromSeq, history.endSeq);
+      const end = isStored ? Math.min(entry.toSeq, history.endSeq) : start;
+      if (start > seq) holes.push({ fromSeq: seq, toSeq: start });
+      if (end > seq) [seq, intent] = [end, undefined];
       // If the restore has cut its records off, those before the fork go into another object.
-      if (last.fromSeq === seq && last.toSeq <= history.endSeq) begun = { entry: last, name, history };
+      if (!isStored && entry.fromSeq === seq && entry.toSeq <= history.endSeq) intent ??= { toSeq: entry.toSeq, name };
     }
   }
-  return { seq, holes, intent: begun && { toSeq: begun.entry.toSeq, name: begun.name } };
+  return { seq, holes, intent };
+}
+
+/** Where the newest range of the index begins; undefined if there is none. */
+export async function startOfLastRange(
+  store: ObjectStore,
+  histories: readonly History[],
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  for (const history of histories.toReversed()) {
+    let seq: number | undefined;
+    for await (const { fromSeq } of entriesFrom(store, history, 0, signal)) if (fromSeq < history.endSeq) seq = fromSeq;
+    if (seq !== undefined) return seq;
+  }
+  return undefined;
+}
+
+/** Such a range is complete without a data object. */
+async function hasNoRows(
+  store: ObjectStore,
+  { filter }: FileSpec,
+  history: History,
+  range: IndexedRange,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (filter === '') return false;
+  const bytes = await store.get(indexName(history, range), { bytesMax: entryBytesMax, signal });
+  return decodeIndexEntry(bytes, range.checksum)?.pieces.every(({ rows }) => rows === 0) ?? false;
 }
 
 /** Those that end above `seq`, ascending by their ends. */

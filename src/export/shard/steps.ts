@@ -16,7 +16,7 @@ import type { Gap, Intent, Progress, ShardState } from '../common/state.js';
 import type { FileWriters, FinishedFile } from '../files/types.js';
 import { buildFile, rebuildFile, type Source, type Task } from './cutting.js';
 import { historiesOf } from './histories.js';
-import { hasObject, recover } from './recovery.js';
+import { hasObject, recover, startOfLastRange } from './recovery.js';
 
 export interface StepParts {
   readonly replica: StreamsReplica;
@@ -90,6 +90,8 @@ export class ShardStep {
     const [entry, data] = file.objects;
     if (entry !== undefined) await store.putIfAbsent(entry.name, entry.parts, { signal });
     if (data !== undefined) {
+      // An export that adopts these objects knows of this one only if the entry was there when this export was deleted.
+      if (!(await this.#save(position, this.#state.progress, [], intent))) return false;
       await store.putIfAbsent(data.name, data.parts, { signal });
       this.#parts.onObject(file);
     }
@@ -111,11 +113,17 @@ export class ShardStep {
     return this.#save({ epoch, seq: toSeq }, this.#state.progress, [{ epoch, fromSeq: seq, toSeq }]);
   }
 
-  async #recover(stream: StreamView, fromSeq: number): Promise<boolean> {
+  async #recover(stream: StreamView, storedSeq: number): Promise<boolean> {
     const { store, signal } = this.#parts;
     const { definition, tableEpoch } = this.#task;
     const { epoch } = stream;
-    const { seq, holes, intent } = await recover(store, definition.spec, historiesOf(stream), fromSeq, signal);
+    const histories = historiesOf(stream);
+    // Adopted objects are continued where they end, unless records were to be left out. What retention has deleted since is a gap.
+    const lastSeq =
+      this.#state.progress.tableEpoch === 0 ? await startOfLastRange(store, histories, signal) : undefined;
+    const fromSeq =
+      lastSeq !== undefined && (lastSeq > storedSeq || storedSeq <= stream.firstSeq) ? lastSeq : storedSeq;
+    const { seq, holes, intent } = await recover(store, definition.spec, histories, fromSeq, signal);
     const gaps = holes.map((hole) => ({ epoch, ...hole }));
     return this.#save({ epoch, seq }, { ...this.#state.progress, tableEpoch }, gaps, intent);
   }

@@ -3,7 +3,7 @@ import { Budget } from '../../../src/api/common/budget.js';
 import type { CallContext } from '../../../src/api/common/context.js';
 import type { Caller } from '../../../src/auth/authenticator.js';
 import { LogboomError } from '../../../src/base/errors.js';
-import { ArchiveService } from '../../../src/export/archive/archive-service.js';
+import { ArchiveService, type ArchiveServiceParts } from '../../../src/export/archive/archive-service.js';
 import type { ExportedShard, ExportedTopic } from '../../../src/export/archive/types.js';
 import { objectName } from '../../../src/export/files/names.js';
 import { fileTasks } from '../../../src/export/files/tasks.js';
@@ -20,7 +20,7 @@ import { MemoryObjectStore } from '../../support/memory-object-store.js';
 import { inlineWorkers } from '../../support/query.js';
 
 export const workers = inlineWorkers(fileTasks);
-const { configuration } = loadConfiguration({ flags: [] });
+const { configuration } = loadConfiguration({ flags: ['--export-allowed-locations=/exports'] });
 
 export function specOf(more: Partial<FileSpec> = {}): FileSpec {
   return {
@@ -99,7 +99,11 @@ export class Bucket implements ExportedTopic {
   }
 }
 
-export function archiveService(exports: readonly ExportedTopic[], clock = new ManualClock()): ArchiveService {
+export function archiveService(
+  exports: readonly ExportedTopic[],
+  clock = new ManualClock(),
+  more: Partial<ArchiveServiceParts> = {},
+): ArchiveService {
   return new ArchiveService({
     catalog: {
       async get(name) {
@@ -120,5 +124,6 @@ export function archiveService(exports: readonly ExportedTopic[], clock = new Ma
     },
     configuration,
     readBudget: new Budget(configuration.read.inFlightBytes),
+    ...more,
   });
 }

@@ -1,11 +1,16 @@
 /** A node whose retention has deleted records that an export has. */
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { LogboomError } from '../../../src/base/errors.js';
 import { shardName } from '../../../src/base/shards.js';
+import { Places } from '../../../src/export/places/places.js';
+import { loadConfiguration } from '../../../src/node/index.js';
 import { pagesFrom, recordsOfPages } from '../../contracts/pagination.js';
+import { ManualClock } from '../../support/manual-clock.js';
 import { messageOfBatch, recordOf, storedBatch } from '../../support/records.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
+import { archiveService, contextOf } from './bucket.js';
 
 test('every way to read names the export, in which the token of a topic goes on', async () => {
   const allowed = await temporaryDirectory();
@@ -41,11 +46,13 @@ test('every way to read names the export, in which the token of a topic goes on'
       message: expect.stringContaining('--archive cold') as string,
     });
   }
+  const open = vi.spyOn(Places.prototype, 'open');
   const pages = await pagesFrom((request) => api.call('ReadArchive', { ...request, archive: 'cold' }, context), {
     topic: 'web',
     pageToken,
     limit: 2,
   });
+  expect(open, 'the marker is read once for a page').toHaveBeenCalledTimes(pages.length);
   expect(rest).toHaveLength(9);
   expect(recordsOfPages(pages)).toEqual(rest);
 
@@ -54,4 +61,18 @@ test('every way to read names the export, in which the token of a topic goes on'
   await api.call('Append', { stream: 'web#1', batch: messageOfBatch(storedBatch(0, 0, [recordOf('new')])) }, context);
   const next = await api.call('ReadTopic', { topic: 'web', pageToken: pages.at(-1)!.nextPageToken }, context);
   expect(recordsOfPages([next])).toMatchObject([{ shard: 1, seq: 6, latin1: 'new' }]);
+});
+
+test('a coordinator that is silent holds the error up for a limited time, and not at all without locations', async () => {
+  const trimmed = new LogboomError('RECORD_TRIMMED', 'gone');
+  const silence = (): Promise<never> => new Promise(() => {});
+  const catalog = { get: silence, ofTopic: silence };
+  const clock = new ManualClock();
+  const { configuration } = loadConfiguration({ flags: [] });
+  const without = archiveService([], clock, { catalog, configuration });
+  expect(await without.pointToExport(trimmed, 'web', contextOf())).toBe(trimmed);
+
+  const pointing = archiveService([], clock, { catalog }).pointToExport(trimmed, 'web', contextOf());
+  await clock.advance(3000);
+  expect(await pointing).toBe(trimmed);
 });
