@@ -88,6 +88,13 @@ test('a statement ends by its key, by statement_timeout, and when its client lea
   await running();
   client.socket.destroy();
   expect(await other.rows('SELECT 1')).toEqual(['1']);
+
+  // Drivers say goodbye first.
+  await expect.poll(metrics).toMatch(/^logboom_sql_running 0$/m);
+  other.socket.write(message('Q', endless));
+  await running();
+  other.socket.end(message('X'));
+  await expect.poll(metrics).toMatch(/^logboom_sql_running 0$/m);
 });
 
 test('the catalog has the topics that the caller may read now', async () => {

@@ -150,6 +150,9 @@ export class PostgresListener implements Listener {
     };
     const caller = authenticator.enter('PostgreSQL', authorization, end);
     for (const event of ['end', 'close']) connection.socket.once(event, () => end(clientLeft));
+    connection.socket.on('readable', () => {
+      if (!this.#draining.signal.aborted) channel.readAhead();
+    });
     try {
       const user = caller.name ?? startup.parameters.get('user')?.slice(0, 63) ?? '';
       const [id, secret] = [this.#freeId(), randomInt(keyMax)];

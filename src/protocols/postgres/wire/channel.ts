@@ -15,12 +15,15 @@ export interface Frame {
 const greetingBytesMax = 16 * 1024;
 /** Answers are collected up to this size, so that those of one round trip share a packet. */
 const collectedBytesMax = 16 * 1024;
+/** A client that has sent more than this ahead of its answers is held back by TCP. */
+const aheadBytesMax = 64 * 1024;
 
 export class Channel {
   readonly connection: Connection;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   #unread: Buffer = Buffer.alloc(0);
+  #isFilling = false;
   #unsent: Uint8Array[] = [];
   #unsentBytes = 0;
 
@@ -58,6 +61,13 @@ export class Channel {
     if (bytes < 0) throw protocolViolation('a message has an invalid length');
     const body = bytes > bytesMax ? undefined : Buffer.allocUnsafe(bytes);
     return (await this.#consume(bytes, body)) ? { type, body, bytes } : undefined;
+  }
+
+  /** Takes what has arrived. A socket tells of its end only when all before it is read, and a client that leaves sends Terminate. */
+  readAhead(): void {
+    if (this.#isFilling || this.#unread.length >= aheadBytesMax) return;
+    const chunk = this.connection.socket.read() as Buffer | null;
+    if (chunk !== null) this.#unread = Buffer.concat([this.#unread, chunk]);
   }
 
   send(...messages: readonly Uint8Array[]): void {
@@ -117,8 +127,13 @@ export class Channel {
   }
 
   async #fill(isAwaited: boolean): Promise<boolean> {
-    const chunk = await this.connection.read(isAwaited);
-    if (chunk !== undefined) this.#unread = chunk;
-    return chunk !== undefined;
+    this.#isFilling = true;
+    try {
+      const chunk = await this.connection.read(isAwaited);
+      if (chunk !== undefined) this.#unread = chunk;
+      return chunk !== undefined;
+    } finally {
+      this.#isFilling = false;
+    }
   }
 }
