@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
+import type { Page } from '../../src/sql/common/messages.js';
 import type { SqlEvent } from '../../src/sql/common/sql.js';
+import { Scans } from '../../src/sql/feed/scans.js';
 import { SeededRandom, testSeed } from '../integration/support/random.js';
 import { startTestNode } from '../support/test-node.js';
 import { ask, clientOf, failureOf, metricOf, rowsOf } from './support.js';
@@ -74,4 +76,16 @@ test('a statement sees the records of its start, and reports those that retentio
   expect(last.gaps).toMatchObject([{ topic: 'web', reason: 'RECORD_TRIMMED', toSeq: await firstSeq() }]);
   expect(last.stats.rows).toBe((last.gaps[0]?.fromSeq ?? 0) + batches * batchRecords - (await firstSeq()));
   expect(await rowsOf(node, 'SELECT count(*) FROM web')).toEqual([[batches * batchRecords + 1 - (await firstSeq())]]);
+});
+
+test('the scans that a statement leaves unfinished may keep only so many bytes in the node', async () => {
+  const page = { shard: 0, fromSeq: 0, toSeq: 1, batches: new Uint8Array(2 ** 20), uncompressedBytes: 0 };
+  async function* pages(): AsyncGenerator<Page, void, void> {
+    for (let count = 0; count < 200; count++) yield await Promise.resolve(page);
+  }
+  const scans = new Scans();
+  const whole = scans.open(pages());
+  while ((await scans.next(whole)) !== undefined);
+  for (let count = 0; count < 128; count++) await scans.next(scans.open(pages()));
+  expect(await failureOf(scans.next(scans.open(pages())))).toMatchObject({ facts: { limit: 'scanBytes' } });
 });
