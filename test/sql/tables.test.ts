@@ -18,6 +18,11 @@ test('topics are tables', async () => {
   await formats(node);
   expect(await metricOf(node, 'logboom_sql_process_starts_total')).toBe(1);
   expect(await metricOf(node, 'logboom_sql_statements_total', 'outcome="SQL_INVALID"')).toBeGreaterThan(0);
+
+  // Last, because it ends the process: a record that looks like an error of DuckDB.
+  const line = `{"exception_type": None, "trace": "${'x'.repeat(9000)}"}`;
+  const { reason, message } = await failureOf(ask(node, 'SELECT error($1)', { parameters: [{ text: line }] }));
+  expect({ reason, message }).toEqual({ reason: 'SQL_FAILED', message: `${line.slice(0, 1500)}...` });
 });
 
 async function columnsAndNames(node: TestNode): Promise<void> {
@@ -115,6 +120,13 @@ async function parameters(node: TestNode): Promise<void> {
   for await (const message of node.node.api.stream('ExecuteSql', request, {})) rows.push(...message.rows);
   expect(rows).toEqual([{ values: [{ text: 'é' }, ...values] }]);
   expect((await failureOf(ask(node, 'SELECT $1'))).message).toBe('The statement has 1 parameters, and 0 were given.');
+  const named = ask(node, 'SELECT $a < $b', { parameters: [{ integer: '9' }, { integer: '10' }] });
+  expect((await failureOf(named)).message).toMatch(/Write \$1/);
+  // DuckDB's parser takes these for spaces of one byte.
+  const pasted = "SELECT\u00A0\u2003'\u00A0?' AS a,\u00A0? + 10 AS b, ? AS c";
+  expect(await rowsOf(node, pasted, { parameters: [{ integer: '5' }, { boolean: true }] })).toEqual([
+    ['\u00A0?', 15, true],
+  ]);
 
   const { sql } = node.node;
   expect(await sql.describe({ text: 'SELECT seq FROM web WHERE time > $1 LIMIT $2', parameters: [] }, {})).toEqual({

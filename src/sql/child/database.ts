@@ -91,6 +91,9 @@ export class Database {
 
 /** Undefined for an error that is not DuckDB's. */
 export function explained(error: unknown, text: string, memoryBytes: number): LogboomError | undefined {
+  // DuckDB takes a message that begins with a brace for JSON already, as it does with `error(line)` of a JSON line.
+  const raw = /^Error: Invalid Input Error: (\{.*)/s.exec(String(error))?.[1];
+  if (raw !== undefined) return errorOf({ exception_type: 'Invalid Input', exception_message: raw }, text);
   const json = /\{"exception_type".*\}/s.exec(String(error))?.[0];
   if (json === undefined) return undefined;
   const parsed = JSON.parse(json) as DuckDbError;

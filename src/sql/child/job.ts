@@ -9,7 +9,7 @@ import { encoderOf } from '../encoding/encoders.js';
 import { either, filterOf, unbounded } from '../syntax/bounds.js';
 import { constantsOf, selectionOf, type Constant } from '../syntax/constants.js';
 import { isShowTables, requireReadOnly } from '../syntax/guard.js';
-import { withParameterTypes } from '../syntax/parameters.js';
+import { withParameterTypes, withPlainSpaces } from '../syntax/parameters.js';
 import { boundsOfTables } from '../syntax/pushdown.js';
 import { tablesOf, type TableUse } from '../syntax/tables.js';
 import type { Node } from '../syntax/tree.js';
@@ -65,9 +65,11 @@ class Run {
   async plan(): Promise<void> {
     const database = this.#database;
     const written = await database.parse(this.text);
+    const plain = this.#parameters.length === 0 ? this.text : withPlainSpaces(this.text);
+    const placed = plain === this.text ? written : await database.parse(plain);
     const text = isShowTables(written)
       ? tableList()
-      : withParameterTypes({ text: this.text, parameters: this.#parameters }, written);
+      : withParameterTypes({ text: this.text, parameters: this.#parameters }, placed);
     this.#root = text === this.text ? written : await database.parse(text);
     this.text = text;
     requireReadOnly(this.#root);

@@ -5,15 +5,24 @@ import { nodesOf, type Node } from './tree.js';
 /** Such as `TIMESTAMP WITH TIME ZONE`, `DECIMAL(18,3)` or `VARCHAR[]`. */
 const typeName = /^\w[\w ]*(?:\(\d+(?:, ?\d+)?\))?(?:\[\])*$/;
 
+/** DuckDB's parser counts each of these as one byte. In the tree of this text, places are right for the given one. */
+export const withPlainSpaces = (text: string): string =>
+  text.replaceAll(/[\u00A0\u2000-\u200F\u202F\u205F\u2060\u3000\uFEFF]/g, (space) =>
+    ' '.repeat(Buffer.byteLength(space)),
+  );
+
 /**
  * The text with a cast around each parameter that has a type. A statement is prepared before it has values, so this is the only way
  * to give it the same types when it is described and when it is executed.
  *
+ * @param root of `withPlainSpaces(text)`
  * @throws LogboomError SQL_INVALID
  */
 export function withParameterTypes({ text, parameters }: Statement, root: Node): string {
   const bytes = Buffer.from(text);
   const placed = nodesOf(root).filter((node) => node.class === 'PARAMETER');
+  if (placed.some(({ identifier = '' }) => !/^\d+$/.test(identifier)))
+    throw invalidStatement('Parameters have no names. Write $1, $2 and so on.', 'Parser');
   // The parser copies some expressions.
   const byStart = new Map(placed.map((node) => [node.query_location ?? Infinity, node]));
   let result = '';
