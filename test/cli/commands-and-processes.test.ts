@@ -169,7 +169,7 @@ describe('commands', () => {
     [['logs', 's'], 'unknown command logs; did you mean read?\n'],
     [
       ['describe', 's'],
-      'unknown command describe; did you mean stream describe or topic describe or group describe?\n',
+      'unknown command describe; did you mean stream describe or topic describe or group describe or export describe?\n',
     ],
     [['read', 's', '-o', 'json', '-f', '-r'], '"reason":"USAGE"'],
     [['reed', 's'], 'unknown command reed; did you mean read?\nSee `logboom --help`.\n'],
