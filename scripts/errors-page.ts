@@ -3,7 +3,7 @@ import { GrpcStatus, errorRegistry } from '../src/base/errors.js';
 
 const introduction = `# Errors
 
-<!-- Made by scripts/generate-docs.ts from src/base/errors.ts; do not edit. -->
+<!-- Made by scripts/generate-docs.ts from src/base/reasons; do not edit. -->
 
 Every failed call carries a \`google.rpc.Status\` in the trailer \`grpc-status-details-bin\`, with
 

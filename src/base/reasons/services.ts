@@ -1,0 +1,133 @@
+/** The reasons of the services around the log: search, pipelines, groups, SQL and exports. */
+import { GrpcStatus, type ErrorClass } from './error-class.js';
+
+export const serviceReasons = {
+  QUERY_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The query is not valid LogQL. The error says where and why.',
+  },
+  QUERY_NOT_SUPPORTED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The query uses a part of LogQL that Logboom does not have. The error names it.',
+  },
+  QUERY_LIMIT_EXCEEDED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The query needs more than the setting that the error names allows; narrow it, or raise the setting.',
+  },
+  QUERY_FAILED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'In a metric query, a pipeline stage failed on a record, or an operator could not match its series.',
+  },
+  SQL_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The SQL statement has a syntax error, names an unknown column or function, or lacks a parameter.',
+  },
+  SQL_NOT_ALLOWED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The SQL statement does more than read topics: it writes, or uses files, extensions or settings.',
+  },
+  SQL_FAILED: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: 'The SQL statement failed while it ran, for example on a value that cannot be converted.',
+  },
+  SQL_UNAVAILABLE: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The node cannot start DuckDB, an optional dependency, and so answers no SQL.',
+  },
+  PIPELINE_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no central pipeline of this name, or the version of it is not kept.',
+  },
+  PIPELINE_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'The cluster has as many central pipelines as it can have.',
+  },
+  GROUP_NAME_INVALID: {
+    status: GrpcStatus.invalidArgument,
+    retryable: false,
+    explanation: "A consumer group's name is empty, longer than 255 bytes, or has a control character.",
+  },
+  GROUP_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no consumer group of this name, or the token may read none of its topics.',
+  },
+  GROUP_IN_USE: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      'The consumer group has members, and the request needs a group without members, or with members of the other protocol.',
+  },
+  GROUP_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation:
+      'There are as many consumer groups, members or checkpoints as there can be. The error names the limit; delete groups that are no longer used.',
+  },
+  EXPORT_NOT_FOUND: {
+    status: GrpcStatus.notFound,
+    retryable: false,
+    explanation: 'There is no export of this name, or the token may not see its topic.',
+  },
+  EXPORT_ALREADY_EXISTS: {
+    status: GrpcStatus.alreadyExists,
+    retryable: false,
+    explanation: 'There is an export of this name already.',
+  },
+  EXPORT_LIMIT_REACHED: {
+    status: GrpcStatus.resourceExhausted,
+    retryable: false,
+    explanation: 'There are as many exports as there can be. Delete those that are no longer used.',
+  },
+  EXPORT_LOCATION_NOT_ALLOWED: {
+    status: GrpcStatus.permissionDenied,
+    retryable: false,
+    explanation: 'The location is not at or below an entry of export.allowedLocations.',
+  },
+  EXPORT_LOCATION_UNUSABLE: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The location is not empty, belongs to another export, cannot be written, or differs between nodes.',
+  },
+  EXPORT_FAILED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'An export cannot be flushed now: it is paused, or an attempt has failed. The message has the cause.',
+  },
+  MEMBER_FENCED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation:
+      "The member's lease of the shard has ended: the shard has another owner, or was reset. The checkpoint is not stored.",
+  },
+  ARCHIVE_INCOMPLETE: {
+    status: GrpcStatus.dataLoss,
+    retryable: false,
+    explanation: 'An export lacks these records: their object was deleted, or retention was faster than the export.',
+  },
+  ARCHIVE_CORRUPT: {
+    status: GrpcStatus.dataLoss,
+    retryable: false,
+    explanation: 'An object of an export fails its checksum; it is not served.',
+  },
+  ARCHIVE_UNAVAILABLE: {
+    status: GrpcStatus.unavailable,
+    retryable: true,
+    explanation: 'The location of an export is unreachable or timed out.',
+  },
+  ARCHIVE_REFUSED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'The location of an export denies access or is misconfigured. An operator must fix it.',
+  },
+} as const satisfies Record<string, ErrorClass>;
