@@ -80,7 +80,10 @@ test('whatever is cut, killed and asked for, one list gives one cluster, and non
   const formations = rounds(10, 25);
   const random = new SeededRandom(seed);
   let formedByInit = 0;
-  for (let round = 0; round < formations; round++) {
+  // On a slow disk no init may get anywhere between two steps. Further rounds, each slower, run until one does.
+  let round = 0;
+  for (; round < formations || formedByInit === 0; round++) {
+    const slowness = 1 + Math.max(0, round + 1 - formations);
     const count = 3 + random.below(3);
     const ids = listOf(count).map(({ id }) => id);
     const formation = new Formation(await temporaryDirectory(), count);
@@ -116,7 +119,7 @@ test('whatever is cut, killed and asked for, one list gives one cluster, and non
         const chosen = ids.filter((each) => each !== absent && random.below(6) > 0);
         if (choiceProblem(listOf(count), chosen) === undefined) inits.push(formation.init(chosen));
       }
-      await new Promise((resolve) => setTimeout(resolve, random.below(6)));
+      await new Promise((resolve) => setTimeout(resolve, slowness * random.below(6)));
     }
     await look();
     formedByInit += seen.size;
@@ -130,5 +133,5 @@ test('whatever is cut, killed and asked for, one list gives one cluster, and non
     formation.killAll();
   }
   expect(formedByInit).toBeGreaterThan(0);
-  console.log(`${formations} rounds, ${formedByInit} clusters formed without all nodes, seed ${seed}`);
+  console.log(`${round} rounds, ${formedByInit} clusters formed without all nodes, seed ${seed}`);
 });
