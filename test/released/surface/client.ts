@@ -75,8 +75,11 @@ class Declarations {
     const symbol = type.getSymbol();
     const exported = this.#exports.find(([, one]) => one === symbol && one.flags & ts.SymbolFlags.Class);
     if (exported) return this.#is(place, exported[0]);
+    if (this.#open.has(type)) return this.#is(place, 'as above');
     if (type.isUnion()) {
+      this.#open.add(type);
       for (const one of type.types) if (!(one.flags & ts.TypeFlags.Undefined)) this.#type(place, one, maker);
+      this.#open.delete(type);
       return;
     }
     if (type.flags & ts.TypeFlags.BooleanLiteral) return this.#is(place, 'boolean');
@@ -89,7 +92,6 @@ class Declarations {
         return this.#is(place, name);
       return this.#type(`${place}<${name}>`, checker.getTypeArguments(type as ts.TypeReference)[0]!, maker);
     }
-    if (this.#open.has(type)) return this.#is(place, 'as above');
     this.#open.add(type);
     for (const signature of type.getCallSignatures()) {
       this.#parameters(place, signature.parameters, opposite[maker]);
