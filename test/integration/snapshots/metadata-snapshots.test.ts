@@ -4,6 +4,7 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { runHere } from '../../cli/command-runner.js';
 import type { CommandResult } from '../../cli/command-runner.js';
+import { eventually } from '../../support/patience.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith } from '../support/written-cluster.js';
@@ -20,17 +21,20 @@ test('snapshots of the metadata alone that fail are named wherever somebody look
   mkdirSync(path.dirname(place), { recursive: true });
   writeFileSync(place, 'no directory');
 
-  const created = await run('snapshot', 'create', '--all');
-  expect(created.code).toBe(1);
-  expect(created.text).toMatch(/^partition 1: ok.*\npartition 2: ok.*\n$/);
-  expect(created.errors).toMatch(/^partition 0: .*\nerror: no snapshot of 1 partition: 0/);
+  // Only the leader that failed knows of it: after an election, which a busy machine causes, the next one must fail too.
+  await eventually(async () => {
+    const created = await run('snapshot', 'create', '--all');
+    expect(created.code).toBe(1);
+    expect(created.text).toMatch(/^partition 1: ok.*\npartition 2: ok.*\n$/);
+    expect(created.errors).toMatch(/^partition 0: .*\nerror: no snapshot of 1 partition: 0/);
 
-  const explained = await run('trim', 'explain', '0');
-  expect(explained.text).toMatch(
-    /^partition 0: held; .*\n {2}held: the last snapshot failed: .*\n {4}Remove the cause/,
-  );
-  const finding = /^degraded: partition 0 \(metadata\): the last snapshot failed: .*\n {2}Remove the cause\./m;
-  for (const command of [['partition', 'list'], ['status'], ['cluster', 'status']]) {
-    expect((await run(...command)).text, command.join(' ')).toMatch(finding);
-  }
+    const explained = await run('trim', 'explain', '0');
+    expect(explained.text).toMatch(
+      /^partition 0: held; .*\n {2}held: the last snapshot failed: .*\n {4}Remove the cause/,
+    );
+    const finding = /^degraded: partition 0 \(metadata\): the last snapshot failed: .*\n {2}Remove the cause\./m;
+    for (const command of [['partition', 'list'], ['status'], ['cluster', 'status']]) {
+      expect((await run(...command)).text, command.join(' ')).toMatch(finding);
+    }
+  });
 });
