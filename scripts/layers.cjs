@@ -83,6 +83,7 @@ const layers = {
     'api',
     'ingest',
     'groups/external-groups.ts',
+    'groups/table/limits.ts',
     'query',
     'sql',
     'parsers',
