@@ -148,7 +148,7 @@ const layers = {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
-  base: ['ports'],
+  base: ['reasons', 'ports'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],

@@ -33,8 +33,7 @@ const isInstalled = await import('@duckdb/node-api').then(
       String(error)
         .split('\n')[0]
         ?.replace(/ imported from .*/, '') ?? '';
-    const advice =
-      'Install Logboom with its optional dependencies, on a platform that DuckDB has a binary for.';
+    const advice = 'Install Logboom with its optional dependencies, on a platform that DuckDB has a binary for.';
     nextJob();
     const message = `This node answers no SQL, because DuckDB cannot be loaded (${cause}). ${advice}`;
     send({ type: 'failed', reason: 'SQL_UNAVAILABLE', message, facts: {}, isReusable: false });
