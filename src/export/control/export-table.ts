@@ -1,6 +1,6 @@
 /**
- * Exports as entries of `@groups`. Each is a group that no request can name: its positions are that group's checkpoints, and its
- * hold that group's hold, so retention treats it as any other.
+ * Exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the group's checkpoints,
+ * so retention waits for an export just as it does for a group.
  */
 import type { Edits } from '../../api/streams/system-table.js';
 import { LogboomError } from '../../base/errors.js';
