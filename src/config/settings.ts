@@ -5,6 +5,7 @@
 import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decision.js';
 import { listenerSettings } from './listener-settings.js';
 import { exportSettings } from './export-settings.js';
+import { logSettings } from './log-settings.js';
 import { querySettings } from './query-settings.js';
 import { sqlSettings } from './sql-settings.js';
 import {
@@ -501,17 +502,7 @@ export const settings = {
       description: 'How long a stopping node waits for the calls in flight before it cancels them.',
     }),
   },
-  log: {
-    level: oneOf(['debug', 'info', 'warn', 'error'], {
-      default: 'info',
-      synonyms: { trace: 'debug', information: 'info', warning: 'warn', err: 'error' },
-      description: "Minimum level of the node's own log messages.",
-    }),
-    format: oneOf(['json', 'text'], {
-      default: 'json',
-      description: "Format of the node's own log: one JSON object per line, or human-readable text.",
-    }),
-  },
+  ...logSettings,
 } as const satisfies SettingTree;
 
 interface SettingTree {

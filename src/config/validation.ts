@@ -1,6 +1,7 @@
 /** Settings that are right by themselves and wrong together. */
 import { formatBytes } from '../base/units.js';
 import { parseObjectStoreLocation } from '../object-store/index.js';
+import { filesInTotalMin } from '../own-logs/limits.js';
 import { listenerViolations } from './listener-validation.js';
 import type { Violation } from './listener-validation.js';
 import type { Configuration } from './settings.js';
@@ -53,6 +54,12 @@ const quantityRules: readonly {
     smaller: ['stateStore.flushBytes', (c) => c.stateStore.flushBytes],
     larger: ['stateStore.dirtyBudgetBytes', (c) => c.stateStore.dirtyBudgetBytes],
     because: 'a single store must be able to reach its threshold within the budget',
+  },
+  {
+    smaller: ['log.fileBytes', (c) => c.log.fileBytes],
+    larger: ['log.totalBytes', (c) => c.log.totalBytes],
+    share: filesInTotalMin,
+    because: 'it must hold three files: the current one, its compressed copy and a rotated one',
   },
 ];
 

@@ -158,6 +158,12 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'shutdown.drainMs': ['0', 0],
   'log.level': ['debug', 'debug'],
   'log.format': ['text', 'text'],
+  'log.file': ['/var/log/logboom/{name}.log', '/var/log/logboom/{name}.log'],
+  'log.fileBytes': ['1MiB', 2 ** 20],
+  'log.fileAgeMs': ['6h', 21_600_000],
+  'log.totalBytes': ['1GiB', 2 ** 30],
+  'log.topic': ['true', true],
+  'log.tokenFile': ['/etc/log.token', '/etc/log.token'],
 };
 
 function valueAt(configuration: object, key: string): unknown {

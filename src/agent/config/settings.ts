@@ -1,4 +1,6 @@
 /** The agent's settings (docs/agent.md). A file and the flags both give them as plain data. */
+import { formatBytes } from '../../base/units.js';
+import { filesInTotalMin, logFileLimits, rotationInterval, rotationIntervalRule } from '../../own-logs/limits.js';
 import type { Field } from '../../pipelines/field.js';
 import type { Pipeline } from '../../pipelines/pipeline.js';
 import { readPipelines } from '../../pipelines/schema.js';
@@ -23,7 +25,7 @@ export interface GivenSettings {
   readonly limits: { readonly openFiles?: number; readonly cpu?: number; readonly bandwidth?: number };
   readonly containers: Readonly<Partial<Record<ContainerSetting, string>>>;
   readonly listeners: ListenerSettings;
-  readonly log: { readonly level?: 'debug' | 'info' | 'warn' | 'error'; readonly format?: 'text' | 'json' };
+  readonly log: LogSettings;
   readonly pipelines: readonly Pipeline[];
 }
 
@@ -41,6 +43,16 @@ interface ListenerSettings {
   readonly allowInsecure?: boolean;
   readonly messageBytes?: number;
   readonly queueBytes?: number;
+}
+
+interface LogSettings {
+  readonly level?: 'debug' | 'info' | 'warn' | 'error';
+  readonly format?: 'text' | 'json';
+  readonly file?: string;
+  readonly fileBytes?: number;
+  readonly fileAgeMs?: number;
+  readonly totalBytes?: number;
+  readonly topic?: boolean;
 }
 
 type Readers = Readonly<Record<string, (field: Field) => unknown>>;
@@ -121,12 +133,7 @@ export function readSettings(root: Field, place: LocalPlace, isDryRun = false): 
           field.refuse('TLS needs both "certificateFile" and "keyFile"');
         return listeners;
       },
-      log: (field) =>
-        readSection(field, {
-          level: (level) =>
-            level.word(['debug', 'info', 'warn', 'error'], { warning: 'warn', err: 'error', trace: 'debug' }),
-          format: (format) => format.word(['text', 'json']),
-        }),
+      log: (field) => readLog(field, place),
       pipelines: (field) => readPipelines(isDryRun ? list(field).map(withoutGroups) : list(field), place),
     },
     hints,
@@ -141,6 +148,26 @@ export function readSettings(root: Field, place: LocalPlace, isDryRun = false): 
     pipelines: [],
     ...settings,
   };
+}
+
+function readLog(section: Field, place: LocalPlace): LogSettings {
+  const { fileBytes, fileAgeMs, totalBytes } = logFileLimits;
+  const log = readSection(section, {
+    level: (level) => level.word(['debug', 'info', 'warn', 'error'], { warning: 'warn', err: 'error', trace: 'debug' }),
+    format: (format) => format.word(['text', 'json']),
+    file: (file) => readPath(file, place),
+    fileBytes: (size) => size.bytes(fileBytes.min, fileBytes.max),
+    fileAgeMs: (age) => {
+      const ageMs = age.durationMs(fileAgeMs.min, fileAgeMs.max);
+      return rotationInterval(ageMs) === undefined ? age.refuseValue(rotationIntervalRule) : ageMs;
+    },
+    totalBytes: (size) => size.bytes(totalBytes.min, totalBytes.max),
+    topic: (topic) => topic.flag(),
+  });
+  const oneFile = log.fileBytes ?? fileBytes.default;
+  if ((log.totalBytes ?? totalBytes.default) < filesInTotalMin * oneFile)
+    section.refuse(`"totalBytes" must be at least three times "fileBytes" (${formatBytes(oneFile)})`);
+  return log;
 }
 
 function withoutGroups(pipeline: Field): Field {

@@ -33,6 +33,7 @@ export interface AgentFlags extends CommonOptions {
   readonly maxBandwidth?: string;
   readonly metrics?: string;
   readonly logLevel?: string;
+  readonly logFile?: string;
   readonly dryRun?: boolean;
   readonly pipeline?: string;
 }
@@ -45,6 +46,7 @@ const flagNames: Readonly<Record<string, string>> = {
   cpu: '--max-cpu',
   bandwidth: '--max-bandwidth',
   level: '--log-level',
+  file: '--log-file',
   paths: 'a glob',
   tls: '--tls-cert, --tls-key',
 };
@@ -73,7 +75,7 @@ export function configurationOf(
     allowedPaths: flags.allowPath,
     limits: { openFiles: flags.maxOpenFiles, cpu: flags.maxCpu, bandwidth: flags.maxBandwidth },
     containers: { dockerSocket: flags.dockerSocket },
-    log: { level: flags.logLevel, format: flags.output === 'json' ? 'json' : undefined },
+    log: { level: flags.logLevel, file: flags.logFile, format: flags.output === 'json' ? 'json' : undefined },
     pipelines: pipelinesOf(flags, globs, flags.topic ?? topic),
   };
   const place = { directory: process.cwd(), home: homeOf(env) };

@@ -63,6 +63,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--max-bandwidth <size>', 'limit on the bytes sent per second')
     .option('--metrics <host:port>', 'serve Prometheus metrics and health checks there')
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
+    .option('--log-file <file>', "also write the agent's own log there, with rotation")
     .option('--dry-run', 'print the records and end, without server or state')
     .option('--pipeline <name>', 'with --dry-run: only this pipeline')
     .addOption(jsonOption())

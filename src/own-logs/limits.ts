@@ -1,0 +1,30 @@
+/** The limits of a log file, the same for a node and an agent. */
+
+const kib = 2 ** 10;
+const mib = 2 ** 20;
+const dayMs = 86_400_000;
+
+export const logFileLimits = {
+  fileBytes: { default: 16 * mib, min: 128 * kib, max: 2 ** 30 },
+  fileAgeMs: { default: dayMs, min: 1000, max: 365 * dayMs },
+  totalBytes: { default: 512 * mib, min: 384 * kib, max: 2 ** 40 },
+} as const;
+
+/** `totalBytes` holds the current file, its compressed copy while that is written, and a rotated file. */
+export const filesInTotalMin = 3;
+
+export const rotationIntervalRule = 'must divide a minute, an hour or a day, such as 15min or 6h, or be whole days';
+
+type RotationInterval = `${number}${'s' | 'm' | 'h' | 'd'}`;
+
+/** As rotating-file-stream writes it; undefined if rotations could not fall on the same times of every day. */
+export function rotationInterval(ageMs: number): RotationInterval | undefined {
+  if (ageMs % dayMs === 0) return `${ageMs / dayMs}d`;
+  const units = [
+    ['h', 3_600_000, dayMs],
+    ['m', 60_000, 3_600_000],
+    ['s', 1000, 60_000],
+  ] as const;
+  const unit = units.find(([, unitMs, nextMs]) => ageMs % unitMs === 0 && nextMs % ageMs === 0);
+  return unit && `${ageMs / unit[1]}${unit[0]}`;
+}
