@@ -191,7 +191,7 @@ const rooms = {
     'central',
     'status',
   ],
-  cli: ['common', 'input', 'output', 'search', 'sql', 'agent', 'local-cluster', 'commands'],
+  cli: ['common', 'input', 'output', 'search', 'sql', 'agent', 'demo', 'local-cluster', 'commands'],
 };
 
 /**

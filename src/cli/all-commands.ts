@@ -4,6 +4,7 @@ import { addAppendCommand } from './commands/append.js';
 import { addClusterCommands } from './commands/cluster.js';
 import { addCompletionCommands } from './commands/completion.js';
 import { addContextCommand } from './commands/context.js';
+import { addDemoCommand } from './commands/demo/demo.js';
 import { addExportCommands } from './commands/exports/export.js';
 import { addConsumeCommand } from './commands/groups/consume.js';
 import { addGroupCommands } from './commands/groups/group.js';
@@ -27,6 +28,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   // Loaded for the list in its help alone: client commands are to start without the server.
   const settings = chosen === 'server' ? (await import('../config/index.js')).settingEntries : undefined;
   addNodeCommands(program, io, settings);
+  addDemoCommand(program, io);
   addStreamCommands(program, io);
   addTopicCommands(program, io);
   addAppendCommand(program, io);

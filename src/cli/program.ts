@@ -19,6 +19,7 @@ const examples = `
 Examples:
   logboom dev                            run a node
   logboom cluster local -n 3             run a cluster of three on this machine
+  logboom demo                           fill the node with made-up logs
   logboom append web access.log          append a file, one record per line
   logboom agent --topic web '*.log'      follow files, and store each line once
   logboom read web --last 20             print the newest records
