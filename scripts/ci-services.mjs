@@ -8,7 +8,7 @@
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
 //                   nginx, ripgrep, victoria-logs, kcat, confluent, kafkajava, franzgo, franztests, flink, pyspark, sparkkafka,
-//                   pyarrow, sparks3, psql, psycopg, jdbc, containers or faults
+//                   pyarrow, sparks3, psql, psycopg, jdbc, helm, apiserver, kubenode, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as containerEngine from './services/container-engine.mjs';
 import { kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
@@ -18,6 +18,7 @@ import * as goLumber from './services/go-lumber.mjs';
 import * as grpcurl from './services/grpcurl.mjs';
 import * as promtool from './services/promtool.mjs';
 import * as kafka from './services/kafka-programs.mjs';
+import * as kubernetes from './services/kubernetes.mjs';
 import * as logrotate from './services/logrotate.mjs';
 import * as npmSenders from './services/npm-senders.mjs';
 import * as otelCollector from './services/otel-collector.mjs';
@@ -56,6 +57,9 @@ const services = new Map([
   ['psql', psql],
   ['psycopg', postgres.psycopg],
   ['jdbc', postgres.jdbc],
+  ['helm', kubernetes.helm],
+  ['apiserver', kubernetes.apiServer],
+  ['kubenode', kubernetes.node],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

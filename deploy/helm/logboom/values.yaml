@@ -1,0 +1,142 @@
+# docs/kubernetes.md explains these values. values.schema.json refuses those that are unknown or malformed.
+
+image:
+  # No image is published. Build the Dockerfile, and push it to a registry of yours.
+  repository: logboom
+  # Empty: the chart's appVersion.
+  tag: ''
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# The start of every object's name. Empty: the release's name, followed by -logboom unless it has that word.
+fullnameOverride: ''
+clusterDomain: cluster.local
+
+# false turns off TLS and tokens: whoever reaches a pod can then read, change and delete everything.
+secure: true
+
+# Without existingSecret and certManager, the chart makes a CA and a certificate, and keeps them over upgrades.
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt.
+  existingSecret: ''
+  # A Secret with only ca.crt, for the agents and the operator. Empty: they get ca.crt from the servers' Secret.
+  existingCaSecret: ''
+  # More host names for the certificate, such as that of a load balancer.
+  extraNames: []
+  certManager:
+    enabled: false
+    # The issuer must fill in ca.crt. Empty: a CA of this release alone.
+    issuerRef: {}
+
+# Without existingSecret, the chart makes tokens, and keeps them over upgrades.
+tokens:
+  # A Secret with tokens.yaml. The Secrets NAME-admin, NAME-agent and NAME-operator must then exist too, each with the key token.
+  existingSecret: ''
+  # More entries for the tokens file, as `logboom token create` writes them. They hold digests, not tokens.
+  extra: []
+
+# Without a repository, a cluster never trims its Raft log.
+snapshots:
+  # s3://bucket/prefix?region=...
+  repository: ''
+  # A Secret whose keys become variables, such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  credentialsSecret: ''
+  # A ReadWriteMany claim, instead of a bucket.
+  existingClaim: ''
+
+server:
+  # 1, or 3 to 16. Change it with `helm upgrade`, which drains the nodes that leave. `kubectl scale` does not.
+  replicas: 3
+  # Settings of docs/configuration.md. They win over the chart's own.
+  config:
+    newTopics:
+      # The agents' token may only append, and their topics do not exist at first.
+      right: append
+      retentionAgeMs: 7d
+  data:
+    size: 50Gi
+    # Empty: the default class.
+    storageClass: ''
+  # The servers' own logs, as files.
+  logs:
+    # perPod, shared (one ReadWriteMany claim) or none.
+    claim: perPod
+    size: 2Gi
+    storageClass: ''
+    # For shared: a claim of yours.
+    existingClaim: ''
+  resources:
+    requests:
+      cpu: 500m
+      memory: 2Gi
+    # The server's memory budgets follow this limit. At least 1Gi.
+    limits:
+      memory: 2Gi
+  zones:
+    # Tells each server its node's zone, so that a partition's replicas are in different zones. Needs a ClusterRole to get nodes.
+    fromNodes: true
+    label: topology.kubernetes.io/zone
+  # preferred or required: whether pods must be spread evenly over zones, and be on different nodes.
+  spread: preferred
+  # How long a restarted pod must be ready before an upgrade goes on to the next.
+  minReadySeconds: 10
+  service:
+    type: ClusterIP
+    annotations: {}
+  serviceAccountAnnotations: {}
+  podAnnotations: {}
+  podLabels: {}
+  # On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+  podSecurityContext:
+    runAsNonRoot: true
+    runAsUser: 1000
+    runAsGroup: 1000
+    fsGroup: 1000
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile:
+      type: RuntimeDefault
+  priorityClassName: ''
+  nodeSelector: {}
+  tolerations: []
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+agent:
+  enabled: true
+  # Gets the output of all pods that no entry of `pipelines` selects. Empty: they are not collected.
+  # Not used with the operator: a container belongs to one pipeline, and this one would leave none for LogPipelines.
+  topic: pods
+  # Pipelines of docs/agent.md.
+  pipelines: []
+  # The agents also run the central pipelines of this group.
+  group: kubernetes
+  # What central pipelines may read.
+  allowedPaths: ['container:stdout']
+  # The topics that the agents' token may append to.
+  allowedTopics: ['*']
+  # Other keys of the agent's configuration file. They win over the chart's own.
+  config: {}
+  # On the node.
+  podLogDirectory: /var/log/pods
+  stateDirectory: /var/lib/logboom-agent
+  resources:
+    requests:
+      cpu: 50m
+      memory: 128Mi
+    limits:
+      memory: 512Mi
+  podAnnotations: {}
+  podLabels: {}
+  priorityClassName: ''
+  nodeSelector:
+    kubernetes.io/os: linux
+  tolerations:
+    - operator: Exists
+  extraEnv: []
+  extraVolumes: []
+  extraVolumeMounts: []
+
+# Turns LogPipeline resources into topics and central pipelines.
+operator:
+  enabled: false
