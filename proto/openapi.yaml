@@ -4,8 +4,8 @@ info:
   version: '1'
   license: { name: Apache-2.0, identifier: Apache-2.0 }
   description: >-
-    Records, search, SQL, topics, exports and the status of a Logboom cluster. Any node takes any request. Later versions may add fields to answers. The
-    same port serves OTLP and Loki's API, which their own specifications describe.
+    Records, search, SQL, topics, groups, exports, agents and the status of a Logboom cluster. Any node takes any request. Later versions
+    may add fields to answers. The same port serves OTLP and Loki's API, which their own specifications describe.
 servers:
   - url: /
 security:
@@ -489,6 +489,47 @@ paths:
         '204': { description: The topic is deleted. }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/groups:
+    get:
+      operationId: listGroups
+      summary: List the consumer groups of the topics that the token may see, by name
+      parameters:
+        - { name: topic, in: query, description: Only those of this topic., schema: { type: string } }
+        - {
+            name: with_lag,
+            in: query,
+            description: Asks the shards for their ends.,
+            schema: { type: boolean, default: false },
+          }
+        - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
+        - { name: page_token, in: query, schema: { type: string } }
+      responses:
+        '200':
+          description: A page of groups.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [groups, next_page_token]
+                properties:
+                  groups: { type: array, items: { $ref: '#/components/schemas/Group' } }
+                  next_page_token: { type: string, description: Empty after the last page. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/groups/{name}:
+    parameters:
+      - { name: name, in: path, required: true, schema: { type: string } }
+    get:
+      operationId: describeGroup
+      summary: Describe a consumer group, with its members and the lag of each shard
+      responses:
+        '200':
+          description: The group.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Group' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
   /v1/exports:
     get:
       operationId: listExports
@@ -582,6 +623,147 @@ paths:
       summary: Write all records now, and answer when that is done
       responses:
         '200': { $ref: '#/components/responses/Export' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/agents:
+    get:
+      operationId: listAgents
+      summary: List the agents that name a group, by group and id
+      parameters:
+        - { name: group, in: query, description: Only those of this group., schema: { type: string } }
+        - { name: page_token, in: query, schema: { type: string } }
+      responses:
+        '200':
+          description: A page of agents.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [agents, next_page_token]
+                properties:
+                  agents: { type: array, items: { $ref: '#/components/schemas/Agent' } }
+                  next_page_token: { type: string, description: Empty after the last page. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/pipelines:
+    get:
+      operationId: listPipelines
+      summary: List the newest version of each central pipeline, by name
+      parameters:
+        - { name: group, in: query, description: Only those of this group of agents., schema: { type: string } }
+      responses:
+        '200':
+          description: The pipelines that are not deleted.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [pipelines]
+                properties:
+                  pipelines: { type: array, items: { $ref: '#/components/schemas/Pipeline' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    post:
+      operationId: applyPipelines
+      summary: Create or change pipelines, all or none
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              required: [pipelines]
+              properties:
+                pipelines:
+                  type: array
+                  minItems: 1
+                  maxItems: 100
+                  items:
+                    type: object
+                    description: A pipeline as in an agent's configuration, with the groups whose agents are to run it.
+                    required: [name, topic, groups]
+                    additionalProperties: true
+                    properties:
+                      name: { type: string }
+                      topic: { type: string }
+                      groups: { type: array, items: { type: string } }
+                dry_run: { type: boolean, default: false, description: 'Checks and answers, but stores nothing.' }
+      responses:
+        '200':
+          description: The newest version of each, in the order of the request.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [pipelines]
+                properties:
+                  pipelines: { type: array, items: { $ref: '#/components/schemas/Pipeline' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/pipelines/{name}:
+    parameters:
+      - { name: name, in: path, required: true, schema: { type: string } }
+    get:
+      operationId: getPipeline
+      summary: List the versions of a pipeline
+      responses:
+        '200':
+          description: Those that are kept, the newest first.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [versions]
+                properties:
+                  versions: { type: array, items: { $ref: '#/components/schemas/Pipeline' } }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+    delete:
+      operationId: deletePipeline
+      summary: Stop a pipeline on all agents; a rollback brings it back
+      responses:
+        '204': { description: The pipeline is deleted. }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/pipelines/{name}/rollback:
+    parameters:
+      - { name: name, in: path, required: true, schema: { type: string } }
+    post:
+      operationId: rollbackPipeline
+      summary: Store an earlier version again, as the newest
+      parameters:
+        - { name: version, in: query, description: By default the one before the newest., schema: { type: integer } }
+      responses:
+        '200':
+          description: The newest version.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pipeline' }
+        '503': { $ref: '#/components/responses/Retry' }
+        4XX: { $ref: '#/components/responses/Refusal' }
+  /v1/parse:
+    post:
+      operationId: parseSample
+      summary: Show the records that an agent would make of sample lines; nothing is stored
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              description: At most 256 KiB.
+              required: [sample]
+              properties:
+                sample: { type: string }
+                multiline: { type: [string, object], description: As in a pipeline. }
+                parser: { type: [string, object], description: 'As in a pipeline, but no module.' }
+                time: { type: [string, object], description: As in a pipeline. }
+      responses:
+        '200':
+          description: The first 200 records, or about 1 MiB of them.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/ParsedSample' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
   /v1/cluster:
@@ -913,6 +1095,115 @@ components:
               first_seq: { type: integer, format: int64 }
               end_seq: { type: integer, format: int64 }
               time_unix_ms: { type: integer, format: int64 }
+    Group:
+      type: object
+      description: The messages of groups.proto, which explains their fields. Only describeGroup has members, shards and holds.
+      required: [name, protocol, member_count, topics]
+      properties:
+        name: { type: string }
+        protocol: { type: string, enum: [none, native, kafka] }
+        member_count: { type: integer }
+        topics: { type: array, items: { type: string } }
+        lag_records: { type: integer, format: int64, description: Missing if not asked for or not known. }
+        lag_ms: { type: integer, format: int64 }
+        members:
+          type: array
+          items:
+            type: object
+            properties:
+              member_id: { type: string }
+              client_id: { type: string }
+              topics: { type: array, items: { type: string } }
+              last_heartbeat_unix_ms: { type: integer, format: int64 }
+        shards:
+          type: array
+          items:
+            type: object
+            properties:
+              topic: { type: string }
+              shard: { type: integer }
+              checkpoint:
+                type: object
+                additionalProperties: true
+                properties:
+                  next_seq: { type: integer, format: int64 }
+                  commit_time_unix_ms: { type: integer, format: int64 }
+              member_id: { type: string }
+              first_seq: { type: integer, format: int64 }
+              end_seq: { type: integer, format: int64 }
+              lag_records: { type: integer, format: int64 }
+              lag_ms: { type: integer, format: int64 }
+              lost_records: { type: integer, format: int64 }
+              error: { type: string }
+        holds:
+          type: array
+          items:
+            type: object
+            properties:
+              topic: { type: string }
+              bytes: { type: integer, format: int64 }
+    Agent:
+      type: object
+      description: The message Agent of agents.proto, which explains its fields. All text is as the agent sent it.
+      required: [group, id, host, silent, pipelines]
+      properties:
+        group: { type: string }
+        id: { type: string }
+        host: { type: string }
+        program_version: { type: string }
+        last_heartbeat_unix_ms: { type: integer, format: int64 }
+        silent: { type: boolean }
+        progress:
+          type: object
+          properties:
+            source_count: { type: integer }
+            lag_bytes: { type: integer, format: int64 }
+            problem: { type: string }
+        pipelines:
+          type: array
+          items:
+            type: object
+            properties:
+              name: { type: string }
+              version: { type: integer }
+              failed_version: { type: integer }
+              error: { type: string }
+              wanted_version: { type: integer }
+    Pipeline:
+      type: object
+      description: The message PipelineVersion of agents.proto, which explains its fields.
+      required: [name, version, groups, deleted]
+      properties:
+        name: { type: string }
+        version: { type: integer }
+        groups: { type: array, items: { type: string } }
+        definition: { type: object, description: 'As it was applied, without the groups. Missing in a deletion.' }
+        deleted: { type: boolean }
+        time_unix_ms: { type: integer, format: int64 }
+        author: { type: string }
+        copy_of: { type: integer }
+        changed: { type: boolean, description: Whether this apply or rollback made the version. }
+    ParsedSample:
+      type: object
+      required: [records, truncated]
+      properties:
+        truncated: { type: boolean, description: The sample has more records. }
+        records:
+          type: array
+          items:
+            type: object
+            required: [value, fields]
+            properties:
+              value: { type: string }
+              time_unix_nanos: { type: string, description: 'The event time, if one was found.' }
+              parse_error: { type: string }
+              fields:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    name: { type: string }
+                    value: { type: string }
     Cluster:
       type: object
       description: The messages of cluster.proto, which explains all of their fields.
@@ -952,6 +1243,32 @@ components:
               id: { type: integer }
               stream_count: { type: integer }
               replicas: { type: array, items: { type: object } }
+              trim:
+                type: object
+                description: What `logboom trim explain` says of the partition.
+                additionalProperties: true
+                properties:
+                  mode: { type: string }
+                  trim_point: { type: integer, format: int64 }
+                  held:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        kind: { type: string }
+                        reason: { type: string }
+                        action: { type: string }
+                        details: { type: object, additionalProperties: { type: string } }
+                  behind:
+                    type: array
+                    description: Replicas whose own log begins before the group's trim point.
+                    items:
+                      type: object
+                      properties:
+                        node: { type: integer }
+                        trim_point: { type: integer, format: int64 }
+                        why: { type: string }
+        membership: { type: object, description: DescribeMembershipResponse. Missing while the metadata has no leader. }
         findings:
           type: array
           items:

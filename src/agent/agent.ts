@@ -16,6 +16,7 @@ import type { DeliveryStatus } from './delivery/status.js';
 import { keepIdentity, loadIdentity } from './identity.js';
 import { RunningPipelines } from './running-pipelines.js';
 import { StatusSocket } from './status/status-socket.js';
+import { progressOf } from './status/status.js';
 import type { AgentStatus, StatusReport } from './status/status.js';
 
 export interface AgentOptions {
@@ -150,6 +151,8 @@ class Agent {
         agent: { id: identity, host: name, version },
         run: (pipeline) => pipelines.runCentral(pipeline),
         stop: (pipeline) => pipelines.stopCentral(pipeline),
+        // Without the agent's own problems: a heartbeat that arrives must not say that heartbeats fail.
+        progress: () => progressOf({ ...status(), problems: collectors.problems() }),
       });
       this.#central = central;
       this.#closers.push(() => central.close());

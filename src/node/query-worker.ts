@@ -22,4 +22,8 @@ serveTasks([
     // Loaded late: most threads only search.
     run: async (given) => (await import('../pipelines/central.js')).checkPipelines(given),
   },
+  {
+    name: 'preview-parsing',
+    run: async (body) => (await import('../agent/processing/preview.js')).previewParsing(body),
+  },
 ]);

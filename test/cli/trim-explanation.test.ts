@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { asLsn, asReplicaId } from '../../src/base/ids.js';
-import { explainTrim } from '../../src/cli/output/trim-explanation.js';
+import { explainTrim } from '../../src/api/diagnosis/trim-explanation.js';
 import { explainHolds } from '../../src/api/diagnosis/trim-advice.js';
 import type { PartitionInfo, ReplicaInfo } from '../../src/client/index.js';
 import { nothingArchived } from '../../src/partition/common/archive-state.js';

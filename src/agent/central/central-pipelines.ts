@@ -17,6 +17,8 @@ export interface CentralParts {
   /** Starts a pipeline, or replaces the one of its name. If it throws, what ran before still runs. One call at a time. */
   run(pipeline: Pipeline): Promise<void>;
   stop(name: string): Promise<void>;
+  /** For the next heartbeat. */
+  progress?(): { readonly sourceCount: number; readonly lagBytes: number; readonly problem: string };
   /** How long a heartbeat waits for a change. A version that failed is tried again as often. */
   readonly waitMs?: number;
 }
@@ -127,7 +129,9 @@ export class CentralPipelines {
       try {
         // After a failure the answer comes at once, so that the problem is not shown for longer than it lasts.
         const heartbeat = { ...sender, tag, pipelines: this.status().pipelines, waitMs: failures > 0 ? 0 : waitMs };
-        const answer = await client.agents.heartbeat(heartbeat, { signal });
+        const told = this.#parts.progress?.();
+        const progress = told && { ...told, problem: told.problem.slice(0, errorLengthMax) };
+        const answer = await client.agents.heartbeat({ ...heartbeat, progress }, { signal });
         await this.#change(() => (answer.tag === tag ? undefined : this.#accept(answer)));
         failures = 0;
         this.#problems.server.clear();

@@ -45,3 +45,9 @@ export function problemsOf({ problems, pipelines, lanes, ledger, sources }: Agen
     ...sources.flatMap(({ id, problem }) => about(id, problem)),
   ];
 }
+
+/** What a heartbeat tells of it. */
+export function progressOf(status: AgentStatus): { sourceCount: number; lagBytes: number; problem: string } {
+  const lagBytes = status.sources.reduce((sum, source) => sum + source.lagBytes, 0);
+  return { sourceCount: status.sources.length, lagBytes, problem: problemsOf(status)[0] ?? '' };
+}

@@ -59,7 +59,7 @@ export class AgentRegistry {
   }
 
   #describe({ request, wallMs, monotonicMs }: Heard, history: PipelineHistory): messages.Agent {
-    const { group, id, host, programVersion } = request;
+    const { group, id, host, programVersion, progress } = request;
     const pipelines = new Map(request.pipelines.map((report) => [report.name, { ...report, wantedVersion: 0 }]));
     for (const { name, version: wantedVersion } of history.ofGroup(group).pipelines)
       pipelines.set(name, { name, version: 0, failedVersion: 0, error: '', ...pipelines.get(name), wantedVersion });
@@ -68,6 +68,7 @@ export class AgentRegistry {
       id,
       host,
       programVersion,
+      progress,
       lastHeartbeatUnixMs: Math.floor(wallMs),
       silent: this.#clock.monotonicMs() - monotonicMs >= silentMs,
       pipelines: [...pipelines.values()].sort((one, other) => (one.name < other.name ? -1 : 1)),
@@ -89,7 +90,8 @@ export class AgentRegistry {
 }
 
 /** About the memory that the heartbeat takes. */
-function checkedBytes({ group, id, host, programVersion, tag, pipelines }: messages.HeartbeatRequest): number {
+function checkedBytes(request: messages.HeartbeatRequest): number {
+  const { group, id, host, programVersion, tag, pipelines, progress } = request;
   if (pipelines.length > historyLimits.pipelines) refuse('pipelines', `has more than ${historyLimits.pipelines} items`);
   let bytes = 500;
   const add = (field: string, text: string, lengthMax = textLengthMax): void => {
@@ -103,6 +105,7 @@ function checkedBytes({ group, id, host, programVersion, tag, pipelines }: messa
     add('pipelines.name', name);
     add('pipelines.error', error, errorLengthMax);
   }
+  if (progress !== undefined) add('progress.problem', progress.problem, errorLengthMax);
   return bytes;
 }
 

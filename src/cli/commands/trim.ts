@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import { isSilent, leaderOf, nameOf } from '../../api/diagnosis/reports.js';
 import { withoutRepository, type HeldReason } from '../../api/diagnosis/trim-advice.js';
+import { cannotFollow, explainTrim, heldInGroup } from '../../api/diagnosis/trim-explanation.js';
+import type { ReplicaBehind, TrimExplanation } from '../../api/diagnosis/trim-explanation.js';
 import type { ClusterInfo, LogboomClient, PartitionInfo } from '../../client/index.js';
 import { countArgument, makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError } from '../common/failure.js';
 import { formatCount } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { cannotFollow, explainTrim, heldInGroup } from '../output/trim-explanation.js';
-import type { ReplicaBehind, TrimExplanation } from '../output/trim-explanation.js';
 
 const examples = `
 Trims the Raft log as far as is safe: up to the newest archived snapshot, or, on

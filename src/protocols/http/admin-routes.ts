@@ -1,6 +1,9 @@
 /** Topics and the status of the cluster: the methods of the gRPC API, with the field names of proto/. */
 import { z } from 'zod';
 import type { Api } from '../../api/api.js';
+import { leaderOf } from '../../api/diagnosis/reports.js';
+import { withoutRepository } from '../../api/diagnosis/trim-advice.js';
+import { explainTrim } from '../../api/diagnosis/trim-explanation.js';
 import type { UpdateTopicRequest } from '../../proto/generated/logboom/v1/topics.js';
 import type { Route } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
@@ -46,8 +49,10 @@ export function adminRoutes(api: Api): Route[] {
       return [204, undefined];
     }),
     route('GET', '/v1/cluster', [], async ({ context }) => {
-      const { cluster, partitions, findings } = await api.call('Diagnose', {}, context);
-      return [200, { ...cluster, partitions, findings }];
+      const { cluster, partitions, findings, membership } = await api.call('Diagnose', {}, context);
+      const lacking = withoutRepository(cluster?.nodes ?? [], partitions.map(leaderOf));
+      const explained = partitions.map((partition) => ({ ...partition, trim: explainTrim(partition, lacking) }));
+      return [200, { ...cluster, partitions: explained, findings, membership }];
     }),
   ];
 }

@@ -3,7 +3,9 @@ import { listenerAddress } from '../../config/index.js';
 import { formatAddress } from '../../platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
 import { adminRoutes } from './admin-routes.js';
+import { agentRoutes } from './agent-routes.js';
 import { exportRoutes } from './export-routes.js';
+import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
 import { appendRoute } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
@@ -20,7 +22,9 @@ export function apiRoutes(parts: ListenerParts): Route[] {
     ...searchRoutes(parts),
     sqlRoute(parts),
     ...adminRoutes(parts.api),
+    ...groupRoutes(parts.api),
     ...exportRoutes(parts.api),
+    ...agentRoutes(parts),
     openApiRoute(),
   ];
 }

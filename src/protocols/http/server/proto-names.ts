@@ -1,5 +1,15 @@
+/** A part of a message whose keys are data, such as a pipeline as its author wrote it. */
+export class Verbatim {
+  readonly value: unknown;
+
+  constructor(value: unknown) {
+    this.value = value;
+  }
+}
+
 /** A message of the API with the field names of proto/. */
 export function withProtoNames(value: unknown): unknown {
+  if (value instanceof Verbatim) return value.value;
   if (Array.isArray(value)) return value.map(withProtoNames);
   if (typeof value !== 'object' || value === null) return value;
   return Object.fromEntries(

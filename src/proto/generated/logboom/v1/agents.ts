@@ -93,6 +93,16 @@ export interface PipelineReport {
   readonly error: string;
 }
 
+/** Of all of an agent's pipelines, those of its own configuration included. */
+export interface AgentProgress {
+  /** The files, container outputs and listeners that it reads. */
+  readonly sourceCount: number;
+  /** Seen in those, and not acknowledged yet. */
+  readonly lagBytes: number;
+  /** The first of those that `logboom agent status` shows; empty when there is none. At most 500 characters. */
+  readonly problem: string;
+}
+
 export interface HeartbeatRequest {
   readonly group: string;
   /** These three have at most 255 characters each. */
@@ -105,6 +115,7 @@ export interface HeartbeatRequest {
   readonly tag: string;
   /** How long to wait while the tag stays the same; more than 30,000 counts as that. */
   readonly waitMs: number;
+  readonly progress: AgentProgress | undefined;
 }
 
 export interface HeartbeatResponse {
@@ -144,6 +155,8 @@ export interface Agent {
   readonly silent: boolean;
   /** What it reported, and what else its group has; ascending by name. */
   readonly pipelines: readonly AgentPipeline[];
+  /** At its last heartbeat. Missing if it sent none. */
+  readonly progress: AgentProgress | undefined;
 }
 
 export interface ListAgentsResponse {
@@ -1096,8 +1109,87 @@ export const PipelineReport: MessageFns<PipelineReport> = {
   },
 };
 
+function createBaseAgentProgress(): AgentProgress {
+  return { sourceCount: 0, lagBytes: 0, problem: "" };
+}
+
+export const AgentProgress: MessageFns<AgentProgress> = {
+  encode(message: AgentProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.sourceCount !== 0) {
+      writer.uint32(8).uint32(message.sourceCount);
+    }
+    if (message.lagBytes !== 0) {
+      writer.uint32(16).uint64(message.lagBytes);
+    }
+    if (message.problem !== "") {
+      writer.uint32(26).string(message.problem);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AgentProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAgentProgress() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.sourceCount = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.lagBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.problem = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AgentProgress>): AgentProgress {
+    return AgentProgress.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AgentProgress>): AgentProgress {
+    const message = createBaseAgentProgress() as any;
+    message.sourceCount = object.sourceCount ?? 0;
+    message.lagBytes = object.lagBytes ?? 0;
+    message.problem = object.problem ?? "";
+    return message;
+  },
+};
+
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return { group: "", id: "", host: "", programVersion: "", pipelines: [], tag: "", waitMs: 0 };
+  return { group: "", id: "", host: "", programVersion: "", pipelines: [], tag: "", waitMs: 0, progress: undefined };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -1122,6 +1214,9 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
     if (message.waitMs !== 0) {
       writer.uint32(56).uint32(message.waitMs);
+    }
+    if (message.progress !== undefined) {
+      AgentProgress.encode(message.progress, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -1195,6 +1290,14 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
             message.waitMs = reader.uint32();
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.progress = AgentProgress.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1219,6 +1322,9 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.pipelines = object.pipelines?.map((e) => PipelineReport.fromPartial(e)) || [];
     message.tag = object.tag ?? "";
     message.waitMs = object.waitMs ?? 0;
+    message.progress = (object.progress !== undefined && object.progress !== null)
+      ? AgentProgress.fromPartial(object.progress)
+      : undefined;
     return message;
   },
 };
@@ -1485,7 +1591,16 @@ export const AgentPipeline: MessageFns<AgentPipeline> = {
 };
 
 function createBaseAgent(): Agent {
-  return { group: "", id: "", host: "", programVersion: "", lastHeartbeatUnixMs: 0, silent: false, pipelines: [] };
+  return {
+    group: "",
+    id: "",
+    host: "",
+    programVersion: "",
+    lastHeartbeatUnixMs: 0,
+    silent: false,
+    pipelines: [],
+    progress: undefined,
+  };
 }
 
 export const Agent: MessageFns<Agent> = {
@@ -1510,6 +1625,9 @@ export const Agent: MessageFns<Agent> = {
     }
     for (const v of message.pipelines) {
       AgentPipeline.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.progress !== undefined) {
+      AgentProgress.encode(message.progress, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -1583,6 +1701,14 @@ export const Agent: MessageFns<Agent> = {
             message.pipelines.push(AgentPipeline.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.progress = AgentProgress.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1607,6 +1733,9 @@ export const Agent: MessageFns<Agent> = {
     message.lastHeartbeatUnixMs = object.lastHeartbeatUnixMs ?? 0;
     message.silent = object.silent ?? false;
     message.pipelines = object.pipelines?.map((e) => AgentPipeline.fromPartial(e)) || [];
+    message.progress = (object.progress !== undefined && object.progress !== null)
+      ? AgentProgress.fromPartial(object.progress)
+      : undefined;
     return message;
   },
 };

@@ -1,7 +1,7 @@
 /** Where the log of a partition begins, and who holds it there: from what its replicas say of themselves. */
-import { isSilent, leaderOf } from '../../api/diagnosis/reports.js';
-import { explainHolds, naming, type HeldReason } from '../../api/diagnosis/trim-advice.js';
-import type { Cause, PartitionInfo, ReplicaInfo } from '../../client/index.js';
+import type { Cause, Partition, Replica } from '../../proto/generated/logboom/v1/cluster.js';
+import { isSilent, leaderOf } from './reports.js';
+import { explainHolds, naming, type HeldReason } from './trim-advice.js';
 
 export interface TrimExplanation {
   readonly partition: number;
@@ -25,7 +25,7 @@ export interface ReplicaBehind {
 }
 
 /** @param lacking nodes that lead without a repository, where others have one */
-export function explainTrim(partition: PartitionInfo, lacking?: ReadonlyMap<number, string>): TrimExplanation {
+export function explainTrim(partition: Partition, lacking?: ReadonlyMap<number, string>): TrimExplanation {
   const leader = leaderOf(partition);
   const archived = leader?.trimMode === 'archived';
   const trimPoint = (archived ? leader?.groupTrimPoint : leader?.trimPoint) ?? 0;
@@ -45,13 +45,13 @@ export function explainTrim(partition: PartitionInfo, lacking?: ReadonlyMap<numb
 }
 
 /** Replicas that cannot follow the group's trim point there now. */
-export function cannotFollow({ replicas }: PartitionInfo, trimPoint: number): ReplicaBehind[] {
+export function cannotFollow({ replicas }: Partition, trimPoint: number): ReplicaBehind[] {
   return replicas
     .filter((replica) => isSilent(replica) || replica.persistedLsn < trimPoint)
     .map((replica) => behindOf(replica, trimPoint));
 }
 
-const behindOf = (replica: ReplicaInfo, trimPoint: number): ReplicaBehind => ({
+const behindOf = (replica: Replica, trimPoint: number): ReplicaBehind => ({
   node: replica.nodeId,
   trimPoint: replica.trimPoint,
   why: whyBehind(replica, trimPoint),
@@ -61,7 +61,7 @@ const behindOf = (replica: ReplicaInfo, trimPoint: number): ReplicaBehind => ({
 export const heldInGroup = (holds: readonly Cause[], heldBecause: string): HeldReason[] =>
   explainHolds(holds, heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
 
-function heldOf(leader: ReplicaInfo | undefined): HeldReason[] {
+function heldOf(leader: Replica | undefined): HeldReason[] {
   if (leader === undefined) {
     const action = 'See `logboom cluster status` for what is missing.';
     return [{ kind: 'OTHER', reason: 'the partition has no leader now, and only a leader trims', action, details: {} }];
@@ -69,7 +69,7 @@ function heldOf(leader: ReplicaInfo | undefined): HeldReason[] {
   return heldInGroup(leader.trimHolds, leader.trimHeldBecause);
 }
 
-function whyBehind(replica: ReplicaInfo, trimPoint: number): string {
+function whyBehind(replica: Replica, trimPoint: number): string {
   const { fault, bootstrap, persistedLsn } = replica;
   if (isSilent(replica)) return 'it does not answer, and keeps its log until it is back';
   if (fault !== '') return fault;
