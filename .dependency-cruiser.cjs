@@ -61,7 +61,14 @@ module.exports = {
       comment: 'Nothing that ships imports the simulator, tests, benchmarks or scripts.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^(cluster-sim|test|bench|scripts|bin|dist)/' },
+      to: { path: '^(cluster-sim|console|test|bench|scripts|bin|dist)/' },
+    },
+    {
+      name: 'console-stands-alone',
+      comment: 'The console knows the server by its HTTP API only.',
+      severity: 'error',
+      from: { path: '^console/' },
+      to: { pathNot: '^console/|(^|/)node_modules/(preact|uplot)/' },
     },
     {
       name: 'simulator-without-cli',
@@ -111,7 +118,7 @@ module.exports = {
     enhancedResolveOptions: {
       exportsFields: ['exports'],
       conditionNames: ['import', 'require', 'node', 'default', 'types'],
-      extensions: ['.ts', '.js', '.mjs', '.cjs', '.json'],
+      extensions: ['.ts', '.tsx', '.js', '.mjs', '.cjs', '.json'],
     },
     skipAnalysisNotInRules: true,
   },

@@ -9,6 +9,8 @@ COPY package.json package-lock.json .npmrc ./
 RUN npm ci --ignore-scripts --loglevel=error
 COPY tsconfig.json tsconfig.build.json ./
 COPY src src
+COPY console console
+COPY scripts/build-console.mjs scripts/
 RUN npm run build && rm dist/.tsbuildinfo
 # What runs needs neither the tools, nor binaries for other platforms, nor the sources and types of packages.
 RUN npm prune --omit=dev --ignore-scripts --loglevel=error \

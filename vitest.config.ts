@@ -42,6 +42,8 @@ const engines = ['test/integration/third-party/kafka-engines.test.ts'];
 const jdbc = ['test/integration/third-party/postgres-jdbc.test.ts'];
 const spark = ['test/integration/third-party/export-spark.test.ts'];
 const exportFaults = ['test/integration/exports/*.long.test.ts'];
+/** They need Chromium, so `npm test` leaves them out. */
+const browser = ['test/console/*.test.ts'];
 const upgrade = ['test/released/**/*.long.test.ts'];
 
 /** The slowest tests of real clusters, for which the 30 minutes of CI have no room. */
@@ -93,10 +95,16 @@ export default defineConfig({
     maxWorkers: availableParallelism() + 1,
     projects: [
       project('unit', unit, [...mocked, ...sameAsInCi], shared),
-      project('component', ['test/**/*.test.ts'], [...unit, ...integration, ...mocked, ...sameAsInCi], shared),
+      project(
+        'component',
+        ['test/**/*.test.ts'],
+        [...unit, ...integration, ...browser, ...mocked, ...sameAsInCi],
+        shared,
+      ),
       project('mocked', mocked, sameAsInCi),
       project('integration', integration, [...long, ...thirdParty, ...upgrade, ...mocked, ...sameAsInCi], bundled),
       project('long', long, [...steps, ...agent, ...exportFaults, ...(isSoak ? sameAsInCi : onlyInSoak)], bundled),
+      project('console', browser, [], bundled),
       project('steps', steps, [], bundled),
       project('agent', agent, [], bundled),
       project(

@@ -1,5 +1,5 @@
-// Brings a checkout to where it runs: packages installed as package-lock.json says, dist/ built from src/. Does nothing
-// that is already done. Needs only Node and npm, and prints to stderr only.
+// Brings a checkout to where it runs: packages installed as package-lock.json says, dist/ built from src/ and
+// console/. Does nothing that is already done. Needs only Node and npm, and prints to stderr only.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -43,6 +43,7 @@ function build() {
     rmSync(inRoot('dist', '.tsbuildinfo'), { force: true });
   }
   run(process.execPath, tsc);
+  run(process.execPath, [inRoot('scripts', 'build-console.mjs')]);
 }
 
 install();

@@ -4,6 +4,7 @@ import { formatAddress } from '../../platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
 import { adminRoutes } from './admin-routes.js';
 import { agentRoutes } from './agent-routes.js';
+import { consoleRoutes } from './console-routes.js';
 import { exportRoutes } from './export-routes.js';
 import { groupRoutes } from './group-routes.js';
 import { openApiRoute } from './openapi-route.js';
@@ -45,7 +46,7 @@ export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[])
     receiveTimeoutMs: ingest.receiveTimeoutMs,
     tls: tls?.options(),
     authenticator,
-    routes: [...apiRoutes(parts), ...otherRoutes],
+    routes: [...apiRoutes(parts), ...consoleRoutes(), ...otherRoutes],
     reserve: (bytes, signal) => sink.reserve(bytes, signal),
     isMemoryAwaited: () => sink.isMemoryAwaited,
     onRefused: (protocol, error) => sink.refused(protocol, error),

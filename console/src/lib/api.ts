@@ -1,0 +1,135 @@
+/** Calls the node's public HTTP API (docs/http-api.md). Nothing else in the console touches the network. */
+import { searchParamsOf, type Params } from './router.js';
+import { session } from './session.js';
+import { Store } from './store.js';
+
+export interface ErrorJson {
+  readonly reason: string;
+  readonly message: string;
+  readonly retryable: boolean;
+  readonly facts?: Readonly<Record<string, string>>;
+}
+
+export class ApiError extends Error {
+  /** 0 when there was no answer. */
+  readonly status: number;
+  /** One of docs/errors.md; empty when the error is not the API's. */
+  readonly reason: string;
+  readonly retryable: boolean;
+  readonly facts: Readonly<Record<string, string>>;
+
+  constructor(status: number, { reason, message, retryable, facts = {} }: ErrorJson) {
+    super(message);
+    this.status = status;
+    this.reason = reason;
+    this.retryable = retryable;
+    this.facts = facts;
+  }
+}
+
+export interface RequestOptions {
+  /** By default GET, or POST if there is a body. */
+  readonly method?: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+  readonly params?: Params;
+  readonly json?: unknown;
+  /** Sent as it is, such as a file. */
+  readonly body?: BodyInit;
+  readonly signal?: AbortSignal;
+}
+
+/** False from a request that got no answer to the next that gets one. */
+export const isReachable = new Store(true);
+
+export const isAbort = (error: unknown): boolean => error instanceof DOMException && error.name === 'AbortError';
+
+export function asApiError(error: unknown): ApiError {
+  if (error instanceof ApiError) return error;
+  return new ApiError(0, {
+    reason: '',
+    message: error instanceof Error ? error.message : String(error),
+    retryable: false,
+  });
+}
+
+/** For what `fetch` and the reading of a body throw. */
+export function lostConnection(error: unknown): Error {
+  if (isAbort(error)) return error as Error;
+  isReachable.set(false);
+  const message = `The node at ${location.host} does not answer. Check that it runs.`;
+  return new ApiError(0, { reason: '', message, retryable: true });
+}
+
+/** The absolute address of a route such as `/v1/topics`, also behind a proxy that adds a path. */
+export const urlOf = (path: string): URL => new URL(`.${path}`, document.baseURI);
+
+/**
+ * Answers a response of a status from 200 to 299. Write a name in `path` with `encodeURIComponent`.
+ *
+ * @throws ApiError, or the AbortError of `signal`
+ */
+export async function request(path: string, options: RequestOptions = {}): Promise<Response> {
+  const { params = {}, json, signal = null } = options;
+  const { token } = session.value;
+  const url = urlOf(path);
+  url.search = searchParamsOf(params).toString();
+  const headers = new Headers();
+  if (token !== undefined) headers.set('authorization', `Bearer ${token}`);
+  if (json !== undefined) headers.set('content-type', 'application/json');
+  const body = json === undefined ? (options.body ?? null) : JSON.stringify(json);
+  const method = options.method ?? (body === null ? 'GET' : 'POST');
+  const response = await fetch(url, { method, headers, body, signal }).catch((error: unknown) => {
+    throw lostConnection(error);
+  });
+  isReachable.set(true);
+  if (response.ok) return response;
+  const error = await errorOf(response);
+  if (error.status === 401 && session.value.token === token) session.set({ token, refusal: error });
+  throw error;
+}
+
+/** As `request`, and answers the parsed JSON: undefined after 204. */
+export async function api<Answer>(path: string, options: RequestOptions = {}): Promise<Answer> {
+  const response = await request(path, options);
+  const text = await response.text().catch((error: unknown) => {
+    throw lostConnection(error);
+  });
+  return (text === '' ? undefined : JSON.parse(text)) as Answer;
+}
+
+/** The items called `name` of all pages of a list, such as `listAll('/v1/topics', 'topics')`. */
+export async function listAll<Item>(path: string, name: string, options: RequestOptions = {}): Promise<Item[]> {
+  const items: Item[] = [];
+  let token = '';
+  do {
+    const params = { ...options.params, page_token: token };
+    const page = await api<Record<string, unknown>>(path, { ...options, params });
+    items.push(...((page[name] ?? []) as Item[]));
+    token = (page['next_page_token'] ?? '') as string;
+  } while (token !== '');
+  return items;
+}
+
+async function errorOf(response: Response): Promise<ApiError> {
+  const { status, statusText } = response;
+  const body = (await response.json().catch(() => undefined)) as { error?: ErrorJson } | null | undefined;
+  if (typeof body?.error?.message === 'string') return new ApiError(status, body.error);
+  const message = `The answer was ${status} ${statusText}, without an error of the API. A proxy may have sent it.`;
+  return new ApiError(status, { reason: '', message, retryable: status === 429 || status >= 502 });
+}
+
+/** Waits before a further attempt: from a quarter of a second, up to four. It ends early when `signal` aborts. */
+export function backOff(failures: number, signal: AbortSignal): Promise<void> {
+  return pause(Math.min(4000, 125 * 2 ** failures), signal);
+}
+
+export function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer);
+      signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = setTimeout(end, signal.aborted ? 0 : ms);
+    signal.addEventListener('abort', end);
+  });
+}
