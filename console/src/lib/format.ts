@@ -5,6 +5,10 @@ const compact = new Intl.NumberFormat('en-US', { notation: 'compact', maximumSig
 /** `1,204` */
 export const formatCount = (count: number): string => whole.format(count);
 
+/** `1,204.5`, `0.00123` */
+export const formatNumber = (value: number): string =>
+  value.toLocaleString('en-US', Math.abs(value) < 1 ? { maximumSignificantDigits: 3 } : { maximumFractionDigits: 3 });
+
 /** `0.25`, `1.2K`, `34M` */
 export const formatCompact = (value: number): string => compact.format(value);
 
