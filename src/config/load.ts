@@ -2,6 +2,7 @@
 import { parseDocument } from 'yaml';
 import { LogboomError } from '../base/errors.js';
 import { findViolations } from './validation.js';
+import { memoryBudgets } from './memory-budgets.js';
 import { isServiceLink } from './service-links.js';
 import { settingEntries } from './settings.js';
 import { nearestName } from './suggest.js';
@@ -68,7 +69,10 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
     values.set(entry.key, isPath && sources.expandPath ? sources.expandPath(value) : value);
   }
   refuse(problems);
-  const configuration = nest(values);
+  const memoryBytes = values.get('memoryBytes') as number | undefined;
+  for (const [key, most] of memoryBytes === undefined ? [] : memoryBudgets(memoryBytes))
+    if (!given.has(key)) values.set(key, Math.min(values.get(key) as number, most));
+  const configuration = withoutListOfItself(nest(values));
   refuse(
     findViolations(configuration).map(({ keys, message }) => {
       const origins = keys.map((key) => `${key} ${given.has(key) ? `by ${given.get(key)?.origin}` : 'is the default'}`);
@@ -76,6 +80,13 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
     }),
   );
   return { configuration, origins: new Map([...given].map(([key, { origin }]) => [key, origin])) };
+}
+
+/** The only node of a list that others join by is a node alone: it trims without snapshots, and gets replicas when others come. */
+function withoutListOfItself(configuration: Configuration): Configuration {
+  const { cluster, nodeId } = configuration;
+  const isAlone = cluster.autoJoin && cluster.nodes.every(({ id }) => id === nodeId) && cluster.nodes.length === 1;
+  return isAlone ? { ...configuration, cluster: { ...cluster, nodes: [] } } : configuration;
 }
 
 function refuse(problems: readonly string[]): void {

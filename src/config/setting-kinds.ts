@@ -109,6 +109,13 @@ export function bytes(options: Common<number> & { min: number; max: number; mult
   return { ...setting, schema };
 }
 
+export function optionalBytes(
+  options: Common<number | undefined> & { min: number; max: number; defaultText: string },
+): Setting<number | undefined> {
+  const schema = numeric(parseBytes, options.min, options.max, formatBytes);
+  return make<number | undefined>('size', schema, options, options.defaultText);
+}
+
 export function durationMs(options: Common<number> & { min: number; max: number }): Setting<number> {
   return quantity('duration', (raw) => parseDurationMs(raw, 'ms'), formatDurationMs, options);
 }

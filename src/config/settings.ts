@@ -6,6 +6,7 @@ import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decisio
 import { listenerSettings } from './listener-settings.js';
 import { exportSettings } from './export-settings.js';
 import { logSettings } from './log-settings.js';
+import { memoryBytesMin } from './memory-budgets.js';
 import { querySettings } from './query-settings.js';
 import { sqlSettings } from './sql-settings.js';
 import {
@@ -17,6 +18,7 @@ import {
   integer,
   listedNodes,
   oneOf,
+  optionalBytes,
   optionalInteger,
   someOf,
   text,
@@ -90,6 +92,14 @@ export const settings = {
     max: 1024,
     description: 'Number of partitions that hold streams. Fixed when the data directory is created.',
   }),
+  memoryBytes: optionalBytes({
+    default: undefined,
+    min: memoryBytesMin,
+    max: 64 * tib,
+    defaultText: 'no limit',
+    description:
+      "Memory that the node may use, such as its container's limit. It lowers the defaults of the memory budgets to fit (docs/operations.md). Settings that you give are not changed.",
+  }),
   cluster: {
     nodes: listedNodes({
       default: [],
@@ -101,6 +111,11 @@ export const settings = {
       defaultText: 'none',
       description:
         'Peer addresses of one or more members of an existing cluster. A node with an empty data directory joins through them. A member falls back on them when it cannot find its peers.',
+    }),
+    autoJoin: flag({
+      default: false,
+      description:
+        'Lets all nodes share one cluster.nodes while the cluster grows. A node that is not listed, or that finds the listed nodes in a cluster without it, joins them instead of exiting. The list may then have a single node.',
     }),
     linkHost: text({
       default: '',

@@ -338,6 +338,8 @@ function listViolations({ cluster, nodeId }: Configuration): Violation[] {
     const twice = values.find((value, index) => values.indexOf(value) !== index);
     if (twice !== undefined) complain(`cluster.nodes has ${property === 'id' ? 'node' : 'address'} ${twice} twice`);
   }
+  // It forms no cluster, so the list only tells it whom to ask.
+  if (cluster.autoJoin && !nodes.some(({ id }) => id === nodeId)) return found;
   if (nodes.length === 1) complain('cluster.nodes has one node: leave it out for a node alone, or list three or more');
   if (nodes.length > nodesMax)
     complain(`cluster.nodes has ${nodes.length} nodes; a cluster is formed of at most ${nodesMax}`);

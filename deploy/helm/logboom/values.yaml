@@ -78,8 +78,6 @@ server:
     label: topology.kubernetes.io/zone
   # preferred or required: whether pods must be spread evenly over zones, and be on different nodes.
   spread: preferred
-  # How long a restarted pod must be ready before an upgrade goes on to the next.
-  minReadySeconds: 10
   service:
     type: ClusterIP
     annotations: {}
@@ -104,8 +102,7 @@ server:
 
 agent:
   enabled: true
-  # Gets the output of all pods that no entry of `pipelines` selects. Empty: they are not collected.
-  # Not used with the operator: a container belongs to one pipeline, and this one would leave none for LogPipelines.
+  # Gets the output of all pods that no other pipeline selects. Empty: they are not collected.
   topic: pods
   # Pipelines of docs/agent.md.
   pipelines: []
@@ -113,7 +110,7 @@ agent:
   group: kubernetes
   # What central pipelines may read.
   allowedPaths: ['container:stdout']
-  # The topics that the agents' token may append to.
+  # The topics that the agents' token may append to, beside `topic` and those of LogPipelines.
   allowedTopics: ['*']
   # Other keys of the agent's configuration file. They win over the chart's own.
   config: {}

@@ -61,7 +61,7 @@ export class FormationHost {
   }
 
   /** As `joinFormation`. */
-  form(signal: AbortSignal): Promise<FormationRecord | 'join'> {
+  form(signal: AbortSignal, autoJoin: boolean): Promise<FormationRecord | 'join'> {
     const { environment, directory, own, links } = this.#parts;
     const { listed } = own();
     const promise = this.#promise;
@@ -75,6 +75,7 @@ export class FormationHost {
       askPromise: async ({ linkAddress }) =>
         decodePromiseAnswer(await links.callAt(linkAddress, promiseMethod, encodePromiseRequest(listed))),
       inits: this.#inits,
+      autoJoin,
       signal,
     });
   }

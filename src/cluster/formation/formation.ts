@@ -55,6 +55,8 @@ export interface FormationParts {
   /** Asks a node to take part in what this one founds; resolves with why it does not. Rejects when it does not answer. */
   readonly askPromise: (node: ListedNode) => Promise<string | undefined>;
   readonly inits: InitRequests;
+  /** A cluster that was formed without this node is asked to let it in, whatever its nodes list. */
+  readonly autoJoin?: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -74,8 +76,8 @@ export async function joinFormation(parts: FormationParts): Promise<FormationRec
       const because = await promiseProblem(parts, verdict.members);
       if (because !== undefined) verdict = { type: 'wait', because };
     }
-    if (verdict.type === 'refuse') throw verdict.error;
-    if (verdict.type === 'join') {
+    if (verdict.type === 'refuse' && parts.autoJoin !== true) throw verdict.error;
+    if (verdict.type === 'join' || verdict.type === 'refuse') {
       inits.close({ because: `there is a cluster already, which node ${own.self.id} asks to let it in` });
       return 'join';
     }

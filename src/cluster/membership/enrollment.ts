@@ -101,9 +101,9 @@ export class Enrollment {
 
   async #findCluster(): Promise<FormationRecord> {
     const { environment, directory, configuration, links, signal } = this.#parts;
-    const { nodes, join } = configuration.cluster;
+    const { nodes, join, autoJoin } = configuration.cluster;
     if (join.length === 0) {
-      const formed = await this.#formation.form(signal);
+      const formed = await this.#formation.form(signal, autoJoin);
       if (formed !== 'join') return formed;
     }
     const listed = nodes.filter(({ id }) => id !== this.#self.id).map(({ linkAddress }) => linkAddress);

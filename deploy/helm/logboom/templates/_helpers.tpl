@@ -126,3 +126,53 @@ imagePullSecrets:
   emptyDir: {}
 {{- end }}
 {{- end -}}
+
+{{/* Lets a service account use one kind of the core API in the whole cluster. Takes (list $ COMPONENT SUFFIX RESOURCE VERBS). */}}
+{{- define "logboom.clusterRole" -}}
+{{- $root := first . -}}
+{{- $name := printf "%s%s" (include "logboom.clusterWideName" $root) (index . 2) | quote -}}
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "logboom.labels" (slice . 0 2) | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [{{ index . 3 }}]
+    verbs: {{ index . 4 | toJson }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "logboom.labels" (slice . 0 2) | nindent 4 }}
+roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $name }} }
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "logboom.name" $root }}{{ index . 2 }}
+    namespace: {{ quote $root.Release.Namespace }}
+{{- end -}}
+
+{{/* Takes (list VALUES ACCESS-MODE). */}}
+{{- define "logboom.claim" -}}
+accessModes: [{{ last . }}]
+{{- with (first .).storageClass }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests:
+    storage: {{ (first .).size }}
+{{- end -}}
+
+{{/* The API server's credentials as a volume, for a pod in which only one container is to have them. */}}
+{{- define "logboom.apiAccessVolume" -}}
+- name: api-access
+  projected:
+    sources:
+      - serviceAccountToken: { path: token }
+      - configMap:
+          name: kube-root-ca.crt
+          items: [{ key: ca.crt, path: ca.crt }]
+{{- end -}}

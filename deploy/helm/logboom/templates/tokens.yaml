@@ -3,12 +3,13 @@
 {{- end }}
 {{- if and .Values.secure (not .Values.tokens.existingSecret) }}
 {{- $rights := dict "admin" (dict "grants" (list (dict "streams" "*" "rights" (list "append" "read" "admin"))) "cluster" (list "admin" "pipelines")) }}
+{{- $ofPods := list .Values.agent.topic (.Values.operator.enabled | ternary "k8s.*" "") | compact }}
 {{- if .Values.agent.enabled }}
-{{- $topics := append .Values.agent.allowedTopics "logboom.losses" }}
+{{- $topics := concat .Values.agent.allowedTopics $ofPods (list "logboom.losses" "logboom.agents") | uniq }}
 {{- $_ := set $rights "agent" (dict "grants" (list (dict "streams" $topics "rights" (list "append"))) "agentGroups" (list .Values.agent.group)) }}
 {{- end }}
 {{- if .Values.operator.enabled }}
-{{- $_ := set $rights "operator" (dict "grants" (list (dict "streams" "*" "rights" (list "admin"))) "cluster" (list "pipelines")) }}
+{{- $_ := set $rights "operator" (dict "grants" (list (dict "streams" $ofPods "rights" (list "read" "admin"))) "cluster" (list "pipelines")) }}
 {{- end }}
 {{- $entries := list }}
 {{- range $name, $entry := $rights }}

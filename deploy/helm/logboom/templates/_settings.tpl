@@ -1,0 +1,60 @@
+{{/* The servers' settings, except the list of nodes: the list changes with the number of replicas, which must restart no pod. */}}
+{{- define "logboom.serverSettings" -}}
+{{- mustMergeOverwrite (include "logboom.serverDefaults" . | fromYaml) (deepCopy .Values.server.config) | toYaml -}}
+{{- end -}}
+
+{{- define "logboom.serverDefaults" -}}
+{{- if and .Values.snapshots.repository .Values.snapshots.existingClaim -}}
+{{- fail "set snapshots.repository or snapshots.existingClaim, not both" -}}
+{{- end -}}
+# Below the volume's root, which may have lost+found.
+dataDir: /var/lib/logboom/data
+host: 0.0.0.0
+httpHost: 0.0.0.0
+api: { enabled: true }
+otlp: { grpc: true }
+kafka: { enabled: true }
+postgres: { enabled: true }
+cluster:
+  autoJoin: true
+{{- if .Values.secure }}
+  linkCertificateFile: /etc/logboom/secrets/tls.crt
+  linkKeyFile: /etc/logboom/secrets/tls.key
+  linkCaFile: /etc/logboom/secrets/ca.crt
+  linkServerName: {{ include "logboom.peersHost" . }}
+tls:
+  certificateFile: /etc/logboom/secrets/tls.crt
+  keyFile: /etc/logboom/secrets/tls.key
+  nodeCaFile: /etc/logboom/secrets/ca.crt
+security:
+  tokensFile: /etc/logboom/secrets/tokens.yaml
+  allowInsecureListen: [http]
+{{- else }}
+security:
+  allowInsecureListen: [grpc, http, links, api, kafka, postgres]
+{{- end }}
+{{- with .Values.snapshots.repository | default (.Values.snapshots.existingClaim | empty | ternary "" "/snapshots") }}
+snapshots:
+  repository: {{ quote . }}
+{{- end }}
+log:
+  format: json
+{{- if ne .Values.server.logs.claim "none" }}
+  file: /var/log/logboom/{name}.log
+{{- end }}
+{{- if .Values.secure }}
+  tokenFile: /etc/logboom/client/token
+{{- end }}
+{{- end -}}
+
+{{- define "logboom.agentSettings" -}}
+{{- $pipelines := .Values.agent.pipelines -}}
+{{- /* Local pipelines come before central ones, so with the operator it is the operator that adds this one, as the last. */ -}}
+{{- if and .Values.agent.topic (not .Values.operator.enabled) -}}
+{{- $pipelines = append $pipelines (dict "name" "other-pods" "topic" .Values.agent.topic "containers" "all") -}}
+{{- end -}}
+{{- $containers := dict "hostRoot" "/host" "podLogDirectory" .Values.agent.podLogDirectory -}}
+{{- $settings := dict "stateDir" "/state" "metrics" "0.0.0.0:7401" "log" (dict "format" "json") "containers" $containers -}}
+{{- $settings = merge $settings (dict "group" .Values.agent.group "allowedPaths" .Values.agent.allowedPaths "pipelines" $pipelines) -}}
+{{- mustMergeOverwrite $settings (deepCopy .Values.agent.config) | toYaml -}}
+{{- end -}}

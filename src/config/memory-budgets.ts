@@ -1,0 +1,25 @@
+/** The defaults of budgets and heaps on a node whose memory is limited (`memoryBytes`). */
+const mib = 2 ** 20;
+
+/** Below it, a budget would be less than what the default limits of a batch and a session need. */
+export const memoryBytesMin = 1024 * mib;
+
+/**
+ * The most that each setting may be by default. With two threads of each kind, and the four budgets that `read.inFlightBytes`
+ * sets, they add up to 23/32 of the memory. The rest is for the main thread, native libraries and the process that writes log.file.
+ */
+export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> {
+  const part = (divisor: number): number => Math.floor(memoryBytes / divisor / mib) * mib;
+  return new Map([
+    ['append.inFlightBytes', part(32)],
+    ['ingest.inFlightBytes', part(32)],
+    ['read.inFlightBytes', part(32)],
+    ['stateStore.dirtyBudgetBytes', part(32)],
+    ['workers.heapBytes', part(16)],
+    ['query.heapBytes', part(16)],
+    ['query.concurrent', Math.floor(memoryBytes / (512 * mib))],
+    // One statement gets the whole quarter, until that has room for two of the default size.
+    ['sql.memoryBytes', part(4)],
+    ['sql.concurrent', Math.max(1, Math.floor(part(4) / (1024 * mib)))],
+  ]);
+}

@@ -1,0 +1,28 @@
+/** Nodes that all have one list, as the pods of a StatefulSet do. */
+import { expect, test } from 'vitest';
+import { ClusterHosts } from '../support/cluster-hosts.js';
+import { freePorts } from '../support/free-ports.js';
+import { ServerHost } from '../support/server-process.js';
+import { smallSettings } from '../support/small-settings.js';
+
+test('a node alone is joined by one that the list does not have, and by one whose list has grown', async () => {
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, cluster: { autoJoin: true } }, 1);
+  const [first = ''] = cluster.listed;
+  await cluster.place({ cluster: { autoJoin: true, nodes: [first] } });
+  await cluster.start();
+  const client = cluster.client({ retry: { attemptsMax: 400, delayMsMax: 100 } });
+  await client.streams.create('events');
+
+  const port = await freePorts(3);
+  const nodes = [first, `2@127.0.0.1:${cluster.node(2).port + 2}`, `3@127.0.0.1:${port + 2}`];
+  const third = await ServerHost.make({ ...smallSettings, nodeId: 3, cluster: { autoJoin: true, nodes } }, { port });
+  third.spawn();
+  await cluster.ready([third]);
+
+  const voters = async (): Promise<number[] | undefined> => {
+    const { placements } = await client.cluster.membership();
+    const replicas = placements.find(({ partition }) => partition === 1)?.replicas;
+    return replicas?.flatMap(({ node, role, state }) => (role === 'voter' && state === 'settled' ? [node] : [])).sort();
+  };
+  await expect.poll(voters).toEqual([1, 2, 3]);
+});
