@@ -36,6 +36,7 @@ const components: readonly (readonly [prefix: string, title: string])[] = [
   ['logboom_disk_', 'Disk'],
   ['logboom_security_', 'Security'],
   ['logboom_agent_', 'Agent'],
+  ['logboom_operator_', 'Operator'],
   ['logboom_', 'Process'],
 ];
 
@@ -56,7 +57,8 @@ on \`httpPort\` (by default the gRPC port + 1).
 The same port serves health checks. \`/healthz\` reports liveness: it returns 503 if a partition has entries to apply and has
 applied none for 30 s. \`/readyz\` reports readiness, with reasons. \`grpc.health.v1.Health\` follows \`/readyz\`.
 
-Those of the section "Agent" come from [an agent](agent.md#status-and-metrics), not from a node.
+Those of the section "Agent" come from [an agent](agent.md#status-and-metrics), and those of "Operator" from
+[the operator](kubernetes-pipelines.md#the-operator), not from a node. [alerts.md](alerts.md) has alert rules and a dashboard.
 `;
 
 export async function metricsPage(sourceDirectory: string): Promise<string> {

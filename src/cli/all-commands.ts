@@ -9,6 +9,7 @@ import { addExportCommands } from './commands/exports/export.js';
 import { addConsumeCommand } from './commands/groups/consume.js';
 import { addGroupCommands } from './commands/groups/group.js';
 import { addNodeCommands } from './commands/node.js';
+import { addOperatorCommand } from './commands/operator/operator.js';
 import { addPartitionCommands } from './commands/partition.js';
 import { addPipelineCommands } from './commands/pipeline.js';
 import { addReadCommand } from './commands/read.js';
@@ -42,6 +43,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addSqlCommand(program, io);
   addExportCommands(program, io);
   addPipelineCommands(program, io);
+  addOperatorCommand(program, io);
   addStatusCommand(program, io);
   addPartitionCommands(program, io);
   addSnapshotCommands(program, io);

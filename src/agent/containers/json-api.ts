@@ -12,8 +12,8 @@ const answerTimeoutMs = 15_000;
 export class HttpStatusError extends Error {
   readonly status: number;
 
-  constructor(status: number, path: string) {
-    super(`it answered ${status} to GET ${path.split('?')[0]}`);
+  constructor(status: number, path: string, method = 'GET') {
+    super(`it answered ${status} to ${method} ${path.split('?')[0]}`);
     this.status = status;
   }
 }
@@ -45,20 +45,30 @@ export class JsonApi {
     return documentsOf(response);
   }
 
-  async #open(path: string, signal: AbortSignal): Promise<IncomingMessage> {
+  /** Sends a JSON merge patch (RFC 7386). */
+  async patch(path: string, patch: object, signal: AbortSignal): Promise<void> {
+    (await this.#open(path, signal, 'PATCH', patch)).destroy();
+  }
+
+  async delete(path: string, signal: AbortSignal): Promise<void> {
+    (await this.#open(path, signal, 'DELETE')).destroy();
+  }
+
+  async #open(path: string, signal: AbortSignal, method = 'GET', patch?: object): Promise<IncomingMessage> {
     signal.throwIfAborted();
-    const request = await this.#request({ path, signal, timeout: answerTimeoutMs, agent: false });
+    const request = await this.#request({ method, path, signal, timeout: answerTimeoutMs, agent: false });
+    if (patch) request.setHeader('content-type', 'application/merge-patch+json');
     return new Promise((resolve, reject) => {
       request.on('error', reject);
       request.on('timeout', () => request.destroy(new Error(`it did not answer within ${answerTimeoutMs / 1000} s`)));
       request.on('response', (response) => {
         // Whoever reads the response gets its error, also later.
         response.on('error', () => {});
-        if (response.statusCode === 200) return resolve(response);
+        if (response.statusCode === 200 || response.statusCode === 202) return resolve(response);
         request.destroy();
-        reject(new HttpStatusError(response.statusCode ?? 0, path));
+        reject(new HttpStatusError(response.statusCode ?? 0, path, method));
       });
-      request.end();
+      request.end(patch && JSON.stringify(patch));
     });
   }
 }

@@ -1,19 +1,15 @@
 /** The pods of this node, from the Kubernetes API server: a list, then a watch. */
-import { readFile } from 'node:fs/promises';
-import { request as requestPlain } from 'node:http';
-import type { ClientRequest, RequestOptions } from 'node:http';
-import { request as requestTls } from 'node:https';
 import path from 'node:path';
 import { sleep } from '../../base/ports/clock.js';
 import { nodeClock } from '../../platform/node-clock.js';
+import { kubernetesApi } from './api-server.js';
+import type { ApiAccess } from './api-server.js';
 import type { Mount } from './container.js';
-import { HttpStatusError, JsonApi, keepConnected } from './json-api.js';
+import { HttpStatusError, keepConnected } from './json-api.js';
+import type { JsonApi } from './json-api.js';
 
-export interface ApiServer {
-  readonly url: string;
+export interface ApiServer extends ApiAccess {
   readonly nodeName: string;
-  readonly tokenFile: string | undefined;
-  readonly caFile: string | undefined;
 }
 
 export interface PodContainer {
@@ -101,7 +97,7 @@ export class Pods {
     this.#server = server;
     this.#onChange = onChange;
     this.#onProblem = onProblem;
-    this.#api = new JsonApi((target) => this.#request(target));
+    this.#api = kubernetesApi(server);
     this.#path = `/api/v1/pods?fieldSelector=${encodeURIComponent(`spec.nodeName=${server.nodeName}`)}`;
   }
 
@@ -142,19 +138,6 @@ export class Pods {
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#running;
-  }
-
-  async #request(target: RequestOptions): Promise<ClientRequest> {
-    const { url, tokenFile, caFile } = this.#server;
-    // `kubectl proxy` needs no token, and none is sent unencrypted.
-    if (url.startsWith('http:')) return requestPlain(url, target);
-    // Read for each request: the kubelet replaces the token about every hour.
-    const token = tokenFile === undefined ? undefined : (await readFile(tokenFile, 'utf8')).trim();
-    return requestTls(url, {
-      ...target,
-      headers: token === undefined ? {} : { authorization: `Bearer ${token}` },
-      ca: caFile === undefined ? undefined : await readFile(caFile),
-    });
   }
 
   async #list(signal: AbortSignal): Promise<void> {

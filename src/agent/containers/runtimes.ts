@@ -1,6 +1,7 @@
 /** Which runtimes the agent asks, from its configuration and from what is on the machine. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { findApiServer, isHttpUrl } from './api-server.js';
 import type { ApiServer } from './pods.js';
 
 /** The section `containers` of the agent's configuration. */
@@ -24,7 +25,6 @@ export interface RuntimeAddresses {
 }
 
 const usual = { dockerSocket: '/var/run/docker.sock', podLogDirectory: '/var/log/pods' };
-const serviceAccount = '/var/run/secrets/kubernetes.io/serviceaccount';
 
 /** @throws Error when there is no runtime, or the API server cannot be used */
 export function findRuntimes(
@@ -41,23 +41,14 @@ export function findRuntimes(
         `neither ${usual.dockerSocket} nor ${usual.podLogDirectory} exists; set containers.dockerSocket or containers.podLogDirectory`,
       );
   }
-  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = environment;
-  const { nodeName, apiServer, tokenFile, caFile } = options;
-  const ofCluster = host ? `https://${host.includes(':') ? `[${host}]` : host}:${port}` : undefined;
-  const url = apiServer ?? ofCluster;
-  if (podLogDirectory === undefined || url === undefined)
+  const { nodeName } = options;
+  const access = findApiServer(options, environment);
+  if (podLogDirectory === undefined || access === undefined)
     return { dockerSocket, podLogDirectory, apiServer: undefined };
-  if (!/^https?:\/\//.test(url) || !URL.canParse(url))
-    throw new Error('containers.apiServer must be a URL such as https://HOST:6443');
+  if (!isHttpUrl(access.url)) throw new Error('containers.apiServer must be a URL such as https://HOST:6443');
   if (nodeName === undefined)
     throw new Error(
       "the API server is asked for one node's pods; set containers.nodeName, or NODE_NAME from spec.nodeName",
     );
-  // The pod's own token goes only to its own cluster.
-  const ofAccount = (name: string): string | undefined => (apiServer ? undefined : path.join(serviceAccount, name));
-  return {
-    dockerSocket,
-    podLogDirectory,
-    apiServer: { url, nodeName, tokenFile: tokenFile ?? ofAccount('token'), caFile: caFile ?? ofAccount('ca.crt') },
-  };
+  return { dockerSocket, podLogDirectory, apiServer: { ...access, nodeName } };
 }

@@ -19,7 +19,12 @@ export interface PartitionMetrics {
   sample(status: () => ReplicaStatus, watermarks: WatermarkValues, leadership: Leadership, all: boolean): void;
 }
 
-export function partitionMetrics(metrics: Metrics, partitionId: PartitionId): PartitionMetrics {
+/** @param unarchivedBytes undefined without a snapshot repository */
+export function partitionMetrics(
+  metrics: Metrics,
+  partitionId: PartitionId,
+  unarchivedBytes: (() => number) | undefined,
+): PartitionMetrics {
   const labels = { partition: String(partitionId) };
   const entriesApplied = metrics.counter('logboom_partition_applied_entries_total', 'Entries applied.');
   const applySeconds = metrics.histogram(
@@ -51,6 +56,10 @@ export function partitionMetrics(metrics: Metrics, partitionId: PartitionId): Pa
     'logboom_partition_trim_held',
     '1 while trimming is blocked for a reason other than trim.delayMs. "logboom trim explain" gives the reason.',
   );
+  const unarchived = metrics.gauge(
+    'logboom_partition_unarchived_bytes',
+    'Bytes that this process has applied since the newest snapshot of the partition. Only with a snapshot repository.',
+  );
   const report = (status: ReplicaStatus): void => {
     lsn.set(status.durableLsn, lsnLabels.durable);
     lsn.set(status.commitLsn, lsnLabels.commit);
@@ -58,6 +67,7 @@ export function partitionMetrics(metrics: Metrics, partitionId: PartitionId): Pa
     lsn.set(status.persistedLsn, lsnLabels.persisted);
     lsn.set(status.trimPoint, lsnLabels.trimPoint);
     if (status.archivedLsn !== undefined) lsn.set(status.archivedLsn, lsnLabels.archived);
+    if (unarchivedBytes) unarchived.set(unarchivedBytes(), labels);
     leader.set(status.role === 'leader' ? 1 : 0, labels);
     trimHeld.set(isHeldUp(status.trimHolds) ? 1 : 0, labels);
   };

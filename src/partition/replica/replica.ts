@@ -74,7 +74,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#options = parts.options;
     this.#host = parts.host;
     this.#log = parts.log;
-    this.#metrics = partitionMetrics(parts.environment.metrics, this.partitionId);
+    const unarchivedBytes = parts.repository && ((): number => this.unarchivedBytes);
+    this.#metrics = partitionMetrics(parts.environment.metrics, this.partitionId, unarchivedBytes);
     const start = startState(parts.log, store);
     this.replayed = { from: store.appliedLsn, to: parts.log.lastLsn };
     this.replicaId = start.replicaId;

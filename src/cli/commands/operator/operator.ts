@@ -1,0 +1,38 @@
+/** `logboom operator`: the controller of LogPipeline resources in Kubernetes. */
+import { Option } from 'commander';
+import type { Command } from 'commander';
+import { durationArgument, positiveArgument } from '../../common/context.js';
+import type { CommandIo } from '../../common/io.js';
+import { withJsonOption } from '../pipeline.js';
+
+const examples = `
+Turns each LogPipeline resource into a topic and a central pipeline for the
+agents of the group, and writes what they report into its status. The Helm chart
+runs it. See docs/kubernetes-pipelines.md.
+
+Examples:
+  logboom operator --group kubernetes
+  logboom operator --group kubernetes --rest-topic containers
+  logboom operator --group kubernetes --api-server http://127.0.0.1:8001
+`;
+
+export function addOperatorCommand(program: Command, io: CommandIo): void {
+  const duration = (flags: string, description: string, fallback: string): Option =>
+    new Option(flags, description).argParser(durationArgument).default(durationArgument(fallback), fallback);
+  const operator = program
+    .command('operator')
+    .description('apply the LogPipeline resources of a Kubernetes cluster')
+    .requiredOption('--group <name>', "the group of the cluster's agents")
+    .option('--rest-topic <name>', 'topic for the containers that no LogPipeline selects')
+    .addOption(duration('--retention-age <duration>', 'for new topics without one of their own; 0 is no limit', '7d'))
+    .option('--max-per-namespace <n>', 'limit on the LogPipelines of a namespace', positiveArgument, 25)
+    .addOption(duration('--interval <duration>', 'how often the status is renewed', '10s'))
+    .option('--api-server <url>', "the Kubernetes API server (default: that of the pod's cluster)")
+    .option('--api-token-file <file>', 'token for --api-server')
+    .option('--api-ca <file>', 'CA certificates of --api-server')
+    .option('--metrics <host:port>', 'serve Prometheus metrics and health checks there')
+    .addHelpText('after', examples)
+    // Loaded late: other commands do not need it.
+    .action(async (_: unknown, command: Command) => (await import('./run.js')).run(io, command.opts()));
+  withJsonOption(operator, io);
+}
