@@ -28,7 +28,7 @@ def lines_from(file: BinaryIO, first: int) -> Iterator[bytes]:
         if not line.endswith(b"\n"):
             if number >= first:
                 left = f"{len(line)} B without a newline at the end were left for the next run"
-                print(f"{left}, as the line may still grow; if it is whole, end it with a newline", file=sys.stderr)
+                print(f"{left}, as the line may be unfinished; if it is complete, end it with a newline", file=sys.stderr)
             return
         if number >= first:
             yield line.removesuffix(b"\n")

@@ -67,8 +67,7 @@ function admitted(method: Method, requirement: Requirement, caller: Caller, byte
   if (onStream && !caller.isUnlimited) {
     // From the bytes that the method, or another node, will read it from too.
     const stream = streamNameOf(bytes);
-    if (stream === undefined)
-      throw new LogboomError('INVALID_ARGUMENT', 'the bytes are no request that names a stream');
+    if (stream === undefined) throw new LogboomError('INVALID_ARGUMENT', 'the request is malformed or names no stream');
     caller.require(requirement, stream);
   }
   return request;

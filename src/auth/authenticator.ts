@@ -141,7 +141,7 @@ export class TokenAuthenticator implements Authenticator {
     let rate = this.#logRates.get(reason);
     if (rate === undefined) this.#logRates.set(reason, (rate = new LogRate(logIntervalMs)));
     const heldBack = rate.take(clock.monotonicMs());
-    if (heldBack !== undefined) logger.warn('a call is refused', { method, reason, detail: error.message, heldBack });
+    if (heldBack !== undefined) logger.warn('call rejected', { method, reason, detail: error.message, heldBack });
     return error;
   }
 }
@@ -241,7 +241,7 @@ function tokenMissing(authorization: string | undefined): LogboomError {
 }
 
 function tokenInvalid(): LogboomError {
-  return new LogboomError('TOKEN_INVALID', 'the node does not know the token: it is misspelt, or was withdrawn');
+  return new LogboomError('TOKEN_INVALID', 'the node does not know the token: it is mistyped, or was revoked');
 }
 
 function tokenExpired({ name, expiresUnixMs = 0 }: TokenEntry): LogboomError {
@@ -254,7 +254,7 @@ function tokenExpired({ name, expiresUnixMs = 0 }: TokenEntry): LogboomError {
 function streamDenied(token: string, anyOf: readonly StreamPermission[], stream: string): LogboomError {
   const right = anyOf.join(' or ');
   const shown = stream.slice(0, shownNameMax);
-  return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the right ${right} on stream ${shown}`, {
+  return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the ${right} right on stream ${shown}`, {
     facts: { token, right, stream: shown },
   });
 }
@@ -268,7 +268,7 @@ function groupDenied(token: string, group: string): LogboomError {
 
 function clusterDenied(token: string, anyOf: readonly ClusterPermission[]): LogboomError {
   const right = anyOf.join(' or ');
-  return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the right ${right} on the cluster`, {
+  return new LogboomError('PERMISSION_DENIED', `token ${token} does not have the ${right} right on the cluster`, {
     facts: { token, right, cluster: 1 },
   });
 }

@@ -30,7 +30,7 @@ export function readOwnCertificate(
     throw invalid(
       files.key,
       `is not the key of the certificate in ${files.certificate.path} (${files.certificate.setting}): give the key that ` +
-        'this certificate was made for, and put the certificate of the node before those of authorities',
+        'this certificate was made for, and put the node certificate before any CA certificates in its file',
     );
   }
   return { chain, certificate: bytes.certificate, key: bytes.key };
@@ -62,7 +62,7 @@ export function requireIssuedBy(
   }
   throw invalid(
     file,
-    `is not signed by an authority of ${authorityFile.path} (${authorityFile.setting}), so the other nodes would refuse it`,
+    `is not signed by a CA in ${authorityFile.path} (${authorityFile.setting}), so the other nodes would refuse it`,
   );
 }
 
@@ -103,7 +103,7 @@ function readKey(file: NamedFile, bytes: Buffer): KeyObject {
     throw invalid(
       file,
       isEncrypted
-        ? 'is encrypted with a passphrase, which a node has nowhere to get from: give the key without one, readable for this user only'
+        ? 'is encrypted with a passphrase, which is not supported: give an unencrypted key that only this user can read'
         : 'holds no private key in PEM form (-----BEGIN PRIVATE KEY-----)',
       error,
     );

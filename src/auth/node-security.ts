@@ -245,7 +245,7 @@ export class NodeSecurity {
     throw new LogboomError(
       'CONFIGURATION_INVALID',
       `${setting}: ${path} is a certificate for ${leaf.subjectAltName ?? 'no name'}, and other nodes know node ${nodeId} as ${name} ` +
-        '(cluster.nodes, advertisedAddresses, or cluster.linkServerName): make it for that name',
+        '(cluster.nodes, advertisedAddresses, or cluster.linkServerName): issue the certificate for that name',
       { facts: { setting, file: path, name } },
     );
   }

@@ -172,7 +172,7 @@ function repeated(entries: readonly TokenEntry[], field: 'name' | 'sha256'): str
   return entries.flatMap((entry, index) => {
     const earlier = first.get(entry[field]);
     if (earlier === undefined) first.set(entry[field], index);
-    return earlier === undefined ? [] : [`tokens[${index}].${field} is that of tokens[${earlier}]`];
+    return earlier === undefined ? [] : [`tokens[${index}].${field} is the same as in tokens[${earlier}]`];
   });
 }
 

@@ -112,7 +112,7 @@ export class WatchedFiles<Content> {
     if (bytes.length > fileBytesMax) {
       throw new LogboomError(
         'CONFIGURATION_INVALID',
-        `${setting}: ${path} has ${bytes.length} bytes, more than the ${fileBytesMax} that are read`,
+        `${setting}: ${path} has ${bytes.length} bytes, more than the limit of ${fileBytesMax}`,
         { facts: { setting, file: path } },
       );
     }

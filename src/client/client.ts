@@ -465,7 +465,7 @@ function unnamedProducer({ makeId }: ClientPorts): {
 
 function checkAddress(address: string): void {
   if (/^https?:\/\//i.test(address)) {
-    const message = `an address is HOST:PORT alone, of gRPC, not "${address}": leave "${address.split('//')[0]}//" out`;
+    const message = `an address is the HOST:PORT of the gRPC listener, not "${address}": leave "${address.split('//')[0]}//" out`;
     throw new LogboomError('INVALID_ARGUMENT', message, { facts: { address } });
   }
   const port = /:(\d{1,5})$/.exec(address)?.[1];

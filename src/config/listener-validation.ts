@@ -38,7 +38,11 @@ export function listenerViolations(configuration: Configuration, taken: Readonly
     const { port } = listenerAddress(configuration, name);
     const other = port === 0 ? undefined : ports.get(port);
     if (other !== undefined) found.push({ keys: [other, key], message: `${other} and ${key} are both ${port}` });
-    if (port > portMax) found.push({ keys: ['port', key], message: `${key}, not set, would be ${port}: set it` });
+    if (port > portMax)
+      found.push({
+        keys: ['port', key],
+        message: `${key} would default to ${port}, which is not a valid port: set it`,
+      });
     ports.set(port, key);
     found.push(...exposureViolations(configuration, name));
   }
@@ -86,7 +90,7 @@ function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lum
     found.push({
       keys: ['security.tokensFile', `${name}.tokenFile`],
       message:
-        `security.tokensFile is set, and senders of ${name} cannot show a token: put a token that may append to their ` +
+        `security.tokensFile is set, and senders of ${name} cannot present a token: put a token that may append to their ` +
         `topic into a file and set ${name}.tokenFile, or set ${name}.enabled to false`,
     });
   }
@@ -97,8 +101,8 @@ function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lum
     found.push({
       keys: [key, 'security.allowInsecureListen'],
       message:
-        `${key} is ${value}, and other machines reach ${host}: whoever reaches the port can write records, and nothing is ` +
-        `encrypted. Leave ${key} out, or add ${name} to security.allowInsecureListen when the network keeps others out`,
+        `${key} is ${value}, and other machines can reach ${host}: anyone who reaches the port can write records, and nothing is ` +
+        `encrypted. Leave ${key} out, or add ${name} to security.allowInsecureListen if the network is trusted`,
     });
   }
   return found;
@@ -118,14 +122,14 @@ function certificateViolations(configuration: Configuration, name: ListenerName)
   if (missing === '') return [];
   const access = name === 'postgres' ? 'read every record' : 'read, write and delete everything';
   const consequence = knowsSenders
-    ? 'whoever listens on the way reads the tokens and the data'
-    : `whoever reaches the port can ${takesTokens ? access : 'write records'}`;
+    ? 'anyone on the network path can read the tokens and the data'
+    : `anyone who reaches the port can ${takesTokens ? access : 'write records'}`;
   return [
     {
       keys: [`${name}.host`, 'security.allowInsecureListen'],
       message:
-        `the listener ${name} would listen on ${host}, which other machines reach, without ${missing}: ${consequence}. ` +
-        `Set ${missing}, set ${name}.host to 127.0.0.1, or add ${name} to security.allowInsecureListen when the network keeps others out`,
+        `the listener ${name} would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. ` +
+        `Set ${missing}, set ${name}.host to 127.0.0.1, or add ${name} to security.allowInsecureListen if the network is trusted`,
     },
   ];
 }

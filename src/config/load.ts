@@ -96,7 +96,7 @@ function refuse(problems: readonly string[]): void {
   const text = more > 0 ? [...shown, `and ${more} more`] : shown;
   throw new LogboomError(
     'CONFIGURATION_INVALID',
-    text.length === 1 ? `${text[0]}` : `the configuration has ${problems.length} faults:\n  ${text.join('\n  ')}`,
+    text.length === 1 ? `${text[0]}` : `the configuration has ${problems.length} errors:\n  ${text.join('\n  ')}`,
     { facts: { problems: problems.length } },
   );
 }
@@ -206,7 +206,7 @@ function readFlags(flags: readonly string[], given: Map<string, Given>, problems
     const entry = byFlag.get(name);
     if (!entry) {
       problems.push(
-        name.startsWith('--') ? unknownName('flag', name, byFlag.keys()) : `argument ${show(name)} is no flag`,
+        name.startsWith('--') ? unknownName('flag', name, byFlag.keys()) : `argument ${show(name)} is not a flag`,
       );
       // What follows without dashes is the value of the flag that nobody knows.
       if (equals < 0 && name.startsWith('--') && !(flags[index + 1] ?? '--').startsWith('--')) index++;

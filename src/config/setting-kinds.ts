@@ -40,8 +40,8 @@ function parsed<Value>(
 
 function within(min: number, max: number, format: (value: number) => string): z.ZodType<number, number> {
   return z.number().superRefine((value, context) => {
-    if (value < min) context.addIssue({ code: 'custom', message: `is below ${format(min)}, the least` });
-    if (value > max) context.addIssue({ code: 'custom', message: `is above ${format(max)}, the most` });
+    if (value < min) context.addIssue({ code: 'custom', message: `is below the minimum of ${format(min)}` });
+    if (value > max) context.addIssue({ code: 'custom', message: `is above the maximum of ${format(max)}` });
   });
 }
 

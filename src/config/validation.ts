@@ -72,7 +72,7 @@ export function findViolations(configuration: Configuration): Violation[] {
     const [least, given] = [smallerOf(configuration) + slackBytes, largerOf(configuration)];
     if (least <= given / share) continue;
     const format = largerKey.endsWith('Bytes') ? formatBytes : String;
-    const slack = slackBytes === 0 ? '' : ` with ${formatBytes(slackBytes)} around it`;
+    const slack = slackBytes === 0 ? '' : ` plus ${formatBytes(slackBytes)} of overhead`;
     found.push({
       keys: [smallerKey, largerKey],
       message: `${largerKey} (${format(given)}) is too small for ${smallerKey} (${format(smallerOf(configuration))})${slack}: ${because}`,
@@ -104,13 +104,13 @@ function listenViolations({ port, httpPort }: Configuration): Violation[] {
   if (httpPort !== undefined && port !== 0 && httpPort === port) {
     found.push({
       keys: ['port', 'httpPort'],
-      message: `port and httpPort are both ${port}: gRPC and HTTP need one each`,
+      message: `port and httpPort are both ${port}: gRPC and HTTP need different ports`,
     });
   }
   if (httpPort === undefined && port === 65_535) {
     found.push({
       keys: ['port', 'httpPort'],
-      message: 'port is 65535, and httpPort, not set, would be 65536: set httpPort',
+      message: 'port is 65535, so httpPort would default to 65536, which is not a valid port: set httpPort',
     });
   }
   return found;
@@ -141,8 +141,8 @@ function snapshotViolations({ trim, cluster, snapshots }: Configuration): Violat
     found.push({
       keys: ['trim.mode', cluster.nodes.length > 0 ? 'cluster.nodes' : 'cluster.join'],
       message:
-        'trim.mode is persisted, and the node is one of a cluster: in a cluster the log is trimmed only to what is archived in a ' +
-        'snapshot repository, for another node may need the entries. Leave trim.mode out, and set snapshots.repository',
+        'trim.mode is persisted, but the node belongs to a cluster. A cluster trims the Raft log only up to a snapshot in the ' +
+        'snapshot repository, because another node may need the entries. Leave trim.mode out, and set snapshots.repository',
     });
   }
   if (trim.mode === 'archived' && !isListed({ cluster }) && snapshots.repository === '') {
@@ -220,19 +220,19 @@ function grpcViolations({ host, security, tls }: Configuration): Violation[] {
   const knowsCallers = security.tokensFile !== '' || (isEncrypted && tls.clientCaFile !== '');
   if (isEncrypted && knowsCallers) return [];
   const [missing, consequence] = isEncrypted
-    ? ['security.tokensFile or tls.clientCaFile', 'whoever reaches the port can read, write and delete everything']
+    ? ['security.tokensFile or tls.clientCaFile', 'anyone who reaches the port can read, write and delete everything']
     : knowsCallers
-      ? ['tls.certificateFile', 'whoever listens on the way reads the tokens and the data']
+      ? ['tls.certificateFile', 'anyone on the network path can read the tokens and the data']
       : [
           'tls.certificateFile and security.tokensFile',
-          'there is no encryption and no authentication: whoever reaches the port can read, write and delete everything',
+          'there is no encryption and no authentication: anyone who reaches the port can read, write and delete everything',
         ];
   return [
     {
       keys: ['host', 'security.allowInsecureListen'],
       message:
-        `gRPC would listen on ${host}, which other machines reach, without ${missing}: ${consequence}. Set ${missing}, ` +
-        'listen on 127.0.0.1, or add grpc to security.allowInsecureListen when the network keeps others out',
+        `gRPC would listen on ${host}, which other machines can reach, without ${missing}: ${consequence}. Set ${missing}, ` +
+        'listen on 127.0.0.1, or add grpc to security.allowInsecureListen if the network is trusted',
     },
   ];
 }
@@ -243,8 +243,8 @@ function httpViolations({ httpHost, security }: Configuration): Violation[] {
     {
       keys: ['httpHost', 'security.allowInsecureListen'],
       message:
-        `HTTP would listen on ${httpHost}, which other machines reach, and is never encrypted: whoever reaches the port ` +
-        'reads metrics and health. Listen on 127.0.0.1, or add http to security.allowInsecureListen',
+        `HTTP would listen on ${httpHost}, which other machines can reach, and is never encrypted: anyone who reaches the port ` +
+        'can read metrics and health checks. Listen on 127.0.0.1, or add http to security.allowInsecureListen',
     },
   ];
 }
@@ -257,10 +257,10 @@ function linkViolations(configuration: Configuration): Violation[] {
     {
       keys: ['cluster.linkHost', 'security.allowInsecureListen'],
       message:
-        `links listen on ${host}, which other machines reach, without cluster.linkCertificateFile: they are neither ` +
-        'encrypted nor authenticated, and whoever reaches the port can read and replace the data. Set ' +
+        `the peer port would listen on ${host}, which other machines can reach, without cluster.linkCertificateFile: peer connections are neither ` +
+        'encrypted nor authenticated, and anyone who reaches the port can read and replace the data. Set ' +
         'cluster.linkCertificateFile, cluster.linkKeyFile and cluster.linkCaFile, listen on 127.0.0.1, or add links to ' +
-        'security.allowInsecureListen when the network keeps others out',
+        'security.allowInsecureListen if the network is trusted',
     },
   ];
 }
@@ -340,9 +340,8 @@ function listViolations({ cluster, nodeId }: Configuration): Violation[] {
   }
   // It forms no cluster, so the list only tells it whom to ask.
   if (cluster.autoJoin && !nodes.some(({ id }) => id === nodeId)) return found;
-  if (nodes.length === 1) complain('cluster.nodes has one node: leave it out for a node alone, or list three or more');
-  if (nodes.length > nodesMax)
-    complain(`cluster.nodes has ${nodes.length} nodes; a cluster is formed of at most ${nodesMax}`);
+  if (nodes.length === 1) complain('cluster.nodes has one node: leave it out for a single node, or list three or more');
+  if (nodes.length > nodesMax) complain(`cluster.nodes has ${nodes.length} nodes; the maximum is ${nodesMax}`);
   if (!nodes.some(({ id }) => id === nodeId)) {
     complain(`nodeId is ${nodeId}, and cluster.nodes has only ${nodes.map(({ id }) => id).join(', ')}`, 'nodeId');
   }
@@ -376,12 +375,12 @@ function portViolations(configuration: Configuration): Violation[] {
   ] as const;
   for (const [key, value] of taken) {
     if (value === link.port)
-      found.push({ keys: [key, 'cluster.linkPort'], message: `${key} and the port of links are both ${value}` });
+      found.push({ keys: [key, 'cluster.linkPort'], message: `${key} and the peer port are both ${value}` });
   }
   if (link.port > portMax) {
     found.push({
       keys: ['port', 'cluster.linkPort'],
-      message: `cluster.linkPort, not set, would be ${link.port}: set it`,
+      message: `cluster.linkPort would default to ${link.port}, which is not a valid port: set it`,
     });
   }
   return found;
@@ -393,7 +392,7 @@ function timeViolations({ cluster }: Configuration): Violation[] {
   return [
     {
       keys: ['cluster.electionTimeoutMs', 'cluster.heartbeatMs'],
-      message: `cluster.electionTimeoutMs (${electionTimeoutMs} ms) is less than ${heartbeatsPerElectionMin} times cluster.heartbeatMs (${heartbeatMs} ms): one heartbeat that is late would start an election`,
+      message: `cluster.electionTimeoutMs (${electionTimeoutMs} ms) is less than ${heartbeatsPerElectionMin} times cluster.heartbeatMs (${heartbeatMs} ms): one late heartbeat would start an election`,
     },
   ];
 }

@@ -39,7 +39,7 @@ export class ApplyProgress {
         this.#lastProgress.set(partitionId, { appliedLsn, atMs: nowMs });
       } else if (nowMs - last.atMs >= this.#stalledAfterMs) {
         const seconds = Math.floor((nowMs - last.atMs) / 1000);
-        stalled.push(`partition ${partitionId} applies nothing: at LSN ${appliedLsn} of ${commitLsn} for ${seconds} s`);
+        stalled.push(`partition ${partitionId} is stalled: applied LSN ${appliedLsn} of ${commitLsn} for ${seconds} s`);
       }
     }
     return stalled;
@@ -109,7 +109,7 @@ export class Health {
       else if (!hasLeader) {
         reasons.push(`partition ${partitionId} has no leader`);
         isLeaderless = true;
-      } else if (catchesUp) reasons.push(`partition ${partitionId} catches up`);
+      } else if (catchesUp) reasons.push(`partition ${partitionId} is catching up`);
     }
     // A replica that has a leader shows that the cluster is there. A node without one, such as a drained node, has to ask.
     if (this.#phase === 'serving' && !hasReplica && this.#parts.isUnconfirmed?.() === true) {
@@ -129,7 +129,7 @@ export class Health {
     const waiting = [...this.#parts.replicas()].filter((replica) => replica.waitsForSpace);
     if (waiting.length === 0) return reasons;
     const partitions = waiting.map(({ partitionId }) => partitionId).join(', ');
-    return [...reasons, `partitions that wait for disk space: ${partitions}`];
+    return [...reasons, `partitions waiting for disk space: ${partitions}`];
   }
 
   check(): void {

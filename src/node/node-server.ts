@@ -267,7 +267,7 @@ export class NodeServer {
     const { clock, logger } = this.#parts.environment;
     const { drainMs: timeoutMs } = this.#parts.configuration.shutdown;
     const services = opened(this.#services);
-    logger.info('the node drains', { timeoutMs });
+    logger.info('the node is draining calls in flight', { timeoutMs });
     this.#health.setPhase('draining');
     // While requests are still sent on, so that they find the new leaders.
     await this.#storage.member?.leadership.resign();

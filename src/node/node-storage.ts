@@ -149,7 +149,7 @@ export class NodeStorage {
       advertisedAddresses,
       onReplica: (replica) => this.#startRetention(replica),
       onFatal: (error) =>
-        this.#parts.onFatal(error, 'the node cannot hold what the cluster gives to it: it ends at once'),
+        this.#parts.onFatal(error, 'the node cannot host the replicas assigned to it; exiting immediately'),
     });
     this.#member = member;
     this.#stops.push(() => member.stop());
@@ -180,7 +180,7 @@ export class NodeStorage {
     void manager.failed.then((error) =>
       this.#parts.onFatal(
         error,
-        'the write-ahead log has failed: the node ends at once, and does not trust what it reads back',
+        'the write-ahead log has failed; exiting immediately, because its contents can no longer be trusted',
       ),
     );
     return manager;

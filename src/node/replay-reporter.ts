@@ -26,7 +26,7 @@ export class ReplayReporter {
     this.#startedMs ??= nowMs - 1000;
     const entriesPerSecond = entriesDone / Math.max(0.001, (nowMs - this.#startedMs) / 1000);
     // A warning: whoever waits for the node is to see why it does not serve yet, also where only warnings are shown.
-    logger.warn('the log is being replayed; the node serves when that is done', {
+    logger.warn('replaying the write-ahead log; the node serves when that is done', {
       entriesDone,
       entriesTotal,
       entriesPerSecond: Math.round(entriesPerSecond),
@@ -37,7 +37,7 @@ export class ReplayReporter {
   finish(): void {
     if (this.#startedMs === undefined) return;
     const { clock, logger } = this.#environment;
-    logger.info('the log was replayed', {
+    logger.info('write-ahead log replayed', {
       entries: this.#last.entriesTotal,
       seconds: Number(((clock.monotonicMs() - this.#startedMs) / 1000).toFixed(1)),
     });

@@ -43,7 +43,7 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
       logger.warn('second signal received; exiting immediately', { signal });
       process.exit(1);
     }
-    logger.info('the node stops', { signal });
+    logger.info('the node is stopping', { signal });
     finish(
       node.stop().then(
         () => 0,

@@ -132,7 +132,7 @@ async function onlyCluster(repository: SnapshotRepository, signal: AbortSignal):
   if (others.length === 0) return only;
   throw new LogboomError(
     'INVALID_ARGUMENT',
-    `${repository.description} has snapshots of clusters ${clusters.join(', ')}: say which one is to be restored (--cluster)`,
+    `${repository.description} has snapshots of clusters ${clusters.join(', ')}: choose one with --cluster`,
     { facts: { clusters: clusters.join(' ') } },
   );
 }
@@ -150,7 +150,7 @@ async function chooseSnapshot(
   const skipped: SkippedSnapshot[] = [];
   for (const { name, lsn } of await archive.manifests({ signal })) {
     const skip = (problem: string): void => void skipped.push({ manifest: name, lsn, problem });
-    if (without.includes(name)) skip('left out, as asked for');
+    if (without.includes(name)) skip('excluded by --without');
     else if (!confirmed.has(name)) skip('no majority has confirmed it');
     else {
       try {
@@ -188,7 +188,7 @@ function checkPartitions(partitions: number, { clusterId, lastPartition: last, s
   if (slots === undefined || slots.every((id, slot) => id === pattern[slot % pattern.length])) return;
   throw new LogboomError(
     'CONFIGURATION_INVALID',
-    `cluster ${clusterId} has dealt its hash slots to its partitions in a way that this build cannot restore`,
+    `cluster ${clusterId} maps hash slots to partitions in a way that this build cannot restore`,
     { facts: { cluster: clusterId } },
   );
 }
@@ -247,8 +247,8 @@ function checkMissing(
   });
   throw new LogboomError(
     'SNAPSHOT_NOT_FOUND',
-    `of cluster ${clusterId} there is no snapshot that can be used of partition ${which.join(', ')}. In a restore with ` +
-      '--allow-missing they begin empty, and their streams are lost',
+    `cluster ${clusterId} has no usable snapshot of partition ${which.join(', ')}. With ` +
+      '--allow-missing, such partitions are restored empty, and their streams are lost',
     { facts: { cluster: clusterId, partitions: missing.map(({ id }) => id).join(' ') } },
   );
 }

@@ -86,9 +86,9 @@ export function parsePlan(object: string, bytes: Uint8Array): RestorePlan {
       { facts: { object, format_version: formatVersion } },
     );
   }
-  if (sha256 !== checksum(fields)) throw damaged('its checksum does not fit');
+  if (sha256 !== checksum(fields)) throw damaged('its checksum does not match');
   const parsed = planSchema.safeParse(plan);
-  if (!parsed.success) throw damaged(`${parsed.error.issues[0]?.path.join('.')} is not what it should be`);
+  if (!parsed.success) throw damaged(`${parsed.error.issues[0]?.path.join('.')} is invalid`);
   return parsed.data;
 }
 

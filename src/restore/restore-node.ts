@@ -55,7 +55,7 @@ export interface RestoredPartition extends PlannedPartition {
 }
 
 const formatVersion = 1;
-const advice = 'Empty the directory, and begin the restore anew';
+const advice = 'Empty the directory, and start the restore again';
 
 interface Held {
   readonly plan: RestorePlan;
@@ -159,7 +159,7 @@ function checkResumed(
     throw new LogboomError(
       'DATA_DIRECTORY_MISMATCH',
       `${directory} holds an unfinished restore of node ${nodeId} of cluster ${plan.clusterId}, from snapshots of cluster ` +
-        `${plan.sourceClusterId}: go on with that one, or empty the directory`,
+        `${plan.sourceClusterId}: resume that restore, or empty the directory`,
       { facts: { directory, cluster: plan.clusterId } },
     );
   }
@@ -171,8 +171,8 @@ function checkBegins({ nodeId, cluster }: Configuration): void {
   if (cluster.join.length === 0 || cluster.nodes.length > 0) return;
   throw new LogboomError(
     'CONFIGURATION_INVALID',
-    `node ${nodeId} has cluster.join and no cluster.nodes: it joins a cluster, and a restore begins one. List the nodes that begin it in ` +
-      'cluster.nodes, the same on all of them, or leave out cluster.join for a node alone. When it serves, start the others with empty ' +
+    `node ${nodeId} has cluster.join and no cluster.nodes: it would join an existing cluster, but a restore creates a new one. List the initial members in ` +
+      'cluster.nodes, the same on all of them, or leave out cluster.join for a single node. When the cluster is running, start the others with empty ' +
       'data directories and cluster.join',
     { facts: { node: nodeId, setting: 'cluster.join' } },
   );
@@ -185,8 +185,8 @@ function checkConfiguration(configuration: Configuration, plan: RestorePlan): vo
     const planned = plan.nodes.map(({ id }) => id).join(', ');
     throw new LogboomError(
       'CONFIGURATION_INVALID',
-      `node ${nodeId} is not restored: cluster ${plan.clusterId} begins with the nodes of cluster.nodes, or with one alone (${planned}). ` +
-        'When it serves, start this node with an empty data directory and cluster.join',
+      `node ${nodeId} cannot be restored: it is not an initial member of cluster ${plan.clusterId} (${planned}). ` +
+        'When the cluster is running, start this node with an empty data directory and cluster.join',
       { facts: { node: nodeId, cluster: plan.clusterId } },
     );
   }
@@ -339,7 +339,7 @@ async function readPlanned(
   const { manifest: name, manifestSha256: expected } = snapshot;
   const manifest = await archive.read(name, { signal });
   if (manifestSha256(manifest) === expected) return manifest;
-  throw new LogboomError('SNAPSHOT_CORRUPT', `${name} is not the snapshot that the plan of the restore names`, {
+  throw new LogboomError('SNAPSHOT_CORRUPT', `${name} is not the snapshot that the restore plan names`, {
     facts: { object: name },
   });
 }
@@ -371,8 +371,8 @@ async function checkClaim(repository: SnapshotRepository, held: Held, signal: Ab
   const { plan, nodeId } = held;
   throw new LogboomError(
     'CLUSTER_MISMATCH',
-    `node ${nodeId} of cluster ${plan.clusterId} was restored before, into another directory: what it has voted for and stored since ` +
-      'is not in the repository. Start it with that directory; if that is lost, the node is: see docs/recovery.md',
+    `node ${nodeId} of cluster ${plan.clusterId} was restored before, into another directory: its votes and writes since then ` +
+      'are not in the repository. Start it with that directory. If the directory is lost, treat the node as lost: see docs/recovery.md',
     { facts: { node: nodeId, cluster: plan.clusterId } },
   );
 }
@@ -405,16 +405,16 @@ function isDamaged(error: LogboomError, { manifest }: PlannedSnapshot, { nodes }
   const { reason, message, facts } = error;
   const advice =
     nodes.length === 1
-      ? `Empty the directory, and begin anew with an older snapshot: --without ${manifest}`
-      : `Empty the directories of all nodes, begin anew on one of them with an older snapshot (--without ${manifest}), and join the ` +
-        'others to that';
+      ? `Empty the directory, and restore again from an older snapshot: --without ${manifest}`
+      : `Empty the directories of all nodes, restore one of them again from an older snapshot (--without ${manifest}), and join the ` +
+        'others to it';
   return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
 }
 
 function noPlan({ description }: SnapshotRepository, clusterId: string): LogboomError {
   return new LogboomError(
     'SNAPSHOT_NOT_FOUND',
-    `${description} has no plan of a restore of cluster ${clusterId}: the node that makes it prints the id`,
+    `${description} has no restore plan for cluster ${clusterId}: give --join the id that the restore of the first node printed`,
     { facts: { repository: description, cluster: clusterId } },
   );
 }

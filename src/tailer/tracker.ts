@@ -226,7 +226,9 @@ export class Tracker {
 
     const unclear = edits.find(({ keptLines }) => keptLines === undefined);
     if (unclear && this.#isFirstScan && !this.#options.acceptsMismatch)
-      throw new MismatchError(`${unclear.file} has many of the lines that were appended, but was changed among them`);
+      throw new MismatchError(
+        `${unclear.file} contains many of the lines that were already appended, but that part of it was edited`,
+      );
     this.#isFirstScan = false;
     this.obstacles = obstacles;
     for (const edit of edits) this.#options.onEvent(edit);

@@ -134,7 +134,7 @@ test('a call ends with the right that it was let in by, and with no other one', 
   setup.authenticator.replace(new TokenTable([entryOf('known', { grants: grants('web-1') })]));
   expect(ended).toEqual([]);
   setup.authenticator.replace(new TokenTable([entryOf('known', { grants: grants('web-2') })]));
-  expect(ended.map(({ message }) => message)).toEqual(['token known does not have the right append on stream web-1']);
+  expect(ended.map(({ message }) => message)).toEqual(['token known does not have the append right on stream web-1']);
 });
 
 test('a call that is ended may have been carried out, and one that is not let in was not', () => {

@@ -264,7 +264,7 @@ test('a refusal names token, right and stream', async () => {
   const node = await startSecuredNode(tokens);
   const call = new RawClient(node.node.addresses.grpc).open('Read', { stream: 'app-1' }, authorizationOf('read'));
   const error = await call.ended;
-  expect(error?.details).toBe('token read does not have the right read on stream app-1');
+  expect(error?.details).toBe('token read does not have the read right on stream app-1');
   expect(error?.code).toBe(7);
 });
 
@@ -333,7 +333,7 @@ test('a session answers for each append: one that is denied does not end it, nor
   expect(answers.map(({ error }) => error?.reason ?? 'OK')).toEqual(
     streams.map((stream) => (stream === 'app-1' ? 'PERMISSION_DENIED' : 'OK')),
   );
-  expect(answers[1]?.error?.message).toBe('token append does not have the right append on stream app-1');
+  expect(answers[1]?.error?.message).toBe('token append does not have the append right on stream app-1');
 });
 
 test('what strangers may ask of the health service is short: they must not fill the memory of the node', async () => {

@@ -83,7 +83,7 @@ describe('what is wrong is named', () => {
     [entry('cluster: [append]'), ['tokens[0].cluster[0] is "append"; it must be read or admin']],
     [
       `version: 1\ntokens: [{name: a, sha256: ${digest}}, {name: a, sha256: ${digest}}]`,
-      ['tokens[1].name is that of tokens[0]', 'tokens[1].sha256 is that of tokens[0]'],
+      ['tokens[1].name is the same as in tokens[0]', 'tokens[1].sha256 is the same as in tokens[0]'],
     ],
   ])('%s', (text, parts) => {
     const message = refusal(text);
@@ -126,7 +126,7 @@ test('what is written is read, also added to a file with comments', () => {
   const added = withTokenEntry('f', kept, { ...first, name: 'b', sha256: other });
   expect(added).toContain('# who may do what');
   expect(added).toContain('# the first');
-  expect(() => withTokenEntry('f', kept, first)).toThrow(/name is that of tokens\[0\]/);
+  expect(() => withTokenEntry('f', kept, first)).toThrow(/name is the same as in tokens\[0\]/);
   expect(() => withTokenEntry('f', 'damaged', first)).toThrow(/the content must be/);
 });
 

@@ -229,7 +229,7 @@ describe('append and read', () => {
     expect(onTerminal.text).toMatch(/^0 \d{4}-\d\d-\d\dT[\d:.]+Z tab\tesc\\x1b\[31m\n$/);
     expect(onTerminal.errors).toMatch(/^more with --page-token \S+\n$/);
     const toEnd = await run(['read', 'shown', '--from', '1']);
-    expect(toEnd.errors).toMatch(/^end of the stream, next seq 2; what comes later: --page-token \S+\n$/);
+    expect(toEnd.errors).toMatch(/^end of the stream, next seq 2; to continue: --page-token \S+\n$/);
     expect((await run(['read', 'shown', '--reverse'])).errors).toBe('that was the oldest\n');
     const coloured = await run(['read', 'shown', '--limit', '1'], { terminal: true });
     expect(coloured.text).toContain('\u001b[2m0 ');
@@ -271,7 +271,7 @@ describe('following', () => {
   test('tail ends after as many records as were asked for, and says where the next one begins', async () => {
     await run(['append', 'limited', await file('limited.log', lines(30))]);
     const first = await run(['tail', 'limited', '--from', '10', '--limit', '5']);
-    expect([first.code, first.text.split('\n').length, first.errors]).toEqual([0, 6, 'what comes later: --from 15\n']);
+    expect([first.code, first.text.split('\n').length, first.errors]).toEqual([0, 6, 'to continue: --from 15\n']);
     const next = await run(['tail', 'limited', '--from', '15', '--limit', '1', '--output', 'raw']);
     expect(next).toMatchObject({ code: 0, text: 'line 15\n', errors: '' });
   });
@@ -310,7 +310,7 @@ describe('following', () => {
     const result = await following;
     expect(result.code).toBe(0);
     expect(result.text).toMatch(/^appended 6 records/);
-    expect(result.errors).toMatch(/was replaced[^]*was cut[^]*10 B without an LF/);
+    expect(result.errors).toMatch(/was replaced[^]*was truncated[^]*10 B without an LF/);
     expect(await stored()).toBe('a\nb\nc\nhalf\nd\ne\n');
   });
 
@@ -451,7 +451,7 @@ describe('append with checkpoints', () => {
     await server.client.streams.delete('doomed');
     await appendFile(late, 'l2\n');
     const { code, errors } = await following;
-    expect([code, errors]).toEqual([1, expect.stringMatching(/late\.log is not there[^]*STREAM_NOT_FOUND/)]);
+    expect([code, errors]).toEqual([1, expect.stringMatching(/late\.log does not exist[^]*STREAM_NOT_FOUND/)]);
   });
 });
 
@@ -479,7 +479,7 @@ describe('a server that goes away', () => {
     stop.abort(new Error('SIGTERM'));
     expect(await following).toMatchObject({
       code: 0,
-      errors: expect.stringMatching(/until it is back\nresumed/) as string,
+      errors: expect.stringMatching(/until the server is back\nresumed/) as string,
     });
   });
 
@@ -510,7 +510,7 @@ describe('a server that goes away', () => {
     stdin.end();
     // It tells when the server is away for longer than a moment.
     const { code, errors: notices } = await appending;
-    expect([code, notices]).toEqual([0, expect.stringMatching(/^([^\n]+; trying again for a minute\nresumed\n)*$/)]);
+    expect([code, notices]).toEqual([0, expect.stringMatching(/^([^\n]+; retrying for up to a minute\nresumed\n)*$/)]);
     expect((await raw('restarted')).toString()).toBe(written);
     await eventually(() => expect(tailed).toBe(written));
     controller.abort(new Error('SIGINT'));

@@ -16,7 +16,7 @@ describe('commands', () => {
   test('streams: create, list, describe, update, delete', async () => {
     expect(
       (await run(['stream', 'create', 'web/a', '--retention-age', '7d', '--retention-bytes', '1GiB'])).text,
-    ).toMatch(/^made stream web\/a/);
+    ).toMatch(/^created stream web\/a/);
     const again = await run(['stream', 'create', 'web/a']);
     expect([again.code, again.errors]).toEqual([1, expect.stringMatching(/STREAM_ALREADY_EXISTS/)]);
     expect((await run(['stream', 'create', 'web/a', '--if-not-exists'])).code).toBe(0);
@@ -36,7 +36,7 @@ describe('commands', () => {
     expect((await run(['stream', 'delete', 'web/a'])).text).toBe('deleted stream web/a with 1 record\n');
     expect((await run(['stream', 'list', 'web/'])).errors).toBe('no streams with names that begin with "web/"\n');
     const withToken = await run(['stream', 'list', 'web/'], { env: { LOGBOOM_TOKEN: 'any' } });
-    expect(withToken.errors).toBe('no streams with names that begin with "web/" that this token has a right on\n');
+    expect(withToken.errors).toBe('no streams with names that begin with "web/" that this token may see\n');
     expect((await run(['append', 'web/a', '-', '--no-create'], { stdin: 'x' })).errors).toMatch(/STREAM_NOT_FOUND/);
   });
 
@@ -113,7 +113,7 @@ describe('commands', () => {
     const long = Buffer.alloc(900_000, 'abc ').toString();
     await run(['append', 'wide', '-', '--codec', 'none'], { stdin: `${long}\n`.repeat(9) });
     const { code, errors } = await run(['context', 'wide', '4', '--output', 'raw']);
-    expect([code, errors]).toEqual([0, expect.stringMatching(/^only \d before it and \d after it: more did not fit/)]);
+    expect([code, errors]).toEqual([0, expect.stringMatching(/^only \d before it and \d after it: more would exceed/)]);
     expect((await run(['context', 'wide', '4', '-B', '1', '-A', '0', '--output', 'raw'])).errors).toBe('');
   });
 
@@ -175,7 +175,7 @@ describe('commands', () => {
     [['reed', 's'], 'unknown command reed; did you mean read?\nSee `logboom --help`.\n'],
     [
       ['status', '--address', 'http://a:1'],
-      'an address is HOST:PORT alone, of gRPC, not "http://a:1": leave "http://" out\n',
+      'an address is the HOST:PORT of the gRPC listener, not "http://a:1": leave "http://" out\n',
     ],
     [['stream', 'update', 's'], 'See `logboom stream update --help`.\n'],
     [['server', '--config', '/no/file'], '--config, LOGBOOM_CONFIG: there is no such file: /no/file\n'],
@@ -211,7 +211,10 @@ describe('commands', () => {
     const nobody = await run(['status', '--address', '127.0.0.1:1']);
     expect(nobody.errors).toMatch(/^error: no server answers: connect ECONNREFUSED 127.0.0.1:1 \(UNREACHABLE\)\nStart/);
     const http = await run(['status', '--address', server.node.addresses.http.replace('http://', '')]);
-    expect([http.code, http.errors]).toEqual([1, expect.stringMatching(/The HTTP port is one higher/)]);
+    expect([http.code, http.errors]).toEqual([
+      1,
+      expect.stringMatching(/Check that the address is a Logboom gRPC port/),
+    ]);
   });
 
   test('every command has a help text with examples', async () => {

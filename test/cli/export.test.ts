@@ -78,13 +78,13 @@ test('every flag reaches the definition, and a filtered archive says that it is 
   await output('export flush errors');
   expect(await run('read --archive errors -o raw')).toMatchObject({
     text: 'status=503\n',
-    errors: `the archive has only what passed its filter: ${filter}\n`,
+    errors: `the archive has only the records that passed its filter: ${filter}\n`,
   });
 });
 
 test.each([
   ['export create x --topic web', 2, 'required option --to'],
-  [`export create x --topic web --to ${allowed}-other`, 1, 'Add the place to export.allowedLocations'],
+  [`export create x --topic web --to ${allowed}-other`, 1, 'Add the location to export.allowedLocations'],
   ['export describe nothing', 1, 'See `logboom export list`'],
   ['read', 2, 'missing required argument stream'],
   ['read --archive lake --follow', 2, 'cannot be used with'],

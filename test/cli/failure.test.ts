@@ -13,7 +13,7 @@ describe('a hint fits what happened', () => {
       return new LogboomError(reason, 'any words', { facts });
     };
     expect(hintOf(mismatch(''))).toMatch(/^Leave the token out/);
-    expect(hintOf(mismatch('other'))).toMatch(/--fencing-token\).*--expected-fencing-token/);
+    expect(hintOf(mismatch('other'))).toMatch(/--fencing-token to append, --expected-fencing-token to update/);
   });
 
   test('of damage: in a file that a node does not start on, and in values of one that runs', () => {

@@ -133,7 +133,7 @@ test('mistakes get advice, and names are completed', async () => {
     ['consume paymnets -g g', 1, 'Did you mean payments?'],
     ['consume nope -g g', 1, 'no topic "nope"'],
     ['group describe ledgre', 1, 'no group "ledgre" (GROUP_NOT_FOUND)\nDid you mean ledger? See `logboom group list`.'],
-    ['group reset ledger', 2, 'say where to'],
+    ['group reset ledger', 2, 'no target position'],
     ['group reset ledger --to oldest --to-seq 1', 2, 'cannot be used with'],
     ['group reset ledger --shard 0 --to oldest', 2, '--shard needs --topic'],
     ['group reset ledger --to-seq 99', 1, 'logboom topic describe'],

@@ -51,7 +51,7 @@ test('a cluster of one is a node alone, without links to cut', async () => {
   const file = new NodeListFile(directory());
   await file.write(listOf(entry));
   const { errors } = await runHere(['cluster', 'local', 'cut', 'n1', '--data-dir', file.directory]);
-  expect(errors).toContain('a cluster of one node has no links');
+  expect(errors).toContain('a cluster of one node has no peer connections');
 });
 
 describe('a process is signalled only when it is the node', () => {
@@ -135,10 +135,10 @@ describe('wrong use is told', () => {
     await file.write(listOf(entryOf({ state: 'stopped' }), entryOf({ name: 'n2', node_id: 2, state: 'killed' })));
     expect(await run('-n', '5', '--data-dir', dir)).toEqual([2, expect.stringContaining('has 2 nodes')]);
     expect(await run('--port', '24000', '--data-dir', dir)).toEqual([2, expect.stringContaining('has 23900')]);
-    expect(await run('kill', 'n3', '--data-dir', dir)).toEqual([1, expect.stringContaining('There are n1, n2')]);
+    expect(await run('kill', 'n3', '--data-dir', dir)).toEqual([1, expect.stringContaining('The nodes are n1, n2')]);
     expect(await run('pause', '2', '--data-dir', dir)).toEqual([
       1,
-      expect.stringContaining('n2 does not run (killed)'),
+      expect.stringContaining('n2 is not running (killed)'),
     ]);
     expect(await run('start', 'n1', '--data-dir', dir)).toEqual([1, expect.stringContaining('CLUSTER_NOT_RUNNING')]);
     // Before the name of the action too.

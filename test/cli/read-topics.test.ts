@@ -105,9 +105,9 @@ describe('the command line', () => {
     ]);
     const tail = await run(['tail', 'web', '-n', '4', '--limit', '4']);
     expect(tail.text.match(/^#\d \d/gm)).toEqual(['#2 2', '#0 0', '#0 1', '#0 2']);
-    expect(tail.errors).toContain('what comes later: --page-token ');
+    expect(tail.errors).toContain('to continue: --page-token ');
     const cut = await run(['tail', 'web', '-n', '4', '--limit', '3']);
-    expect(cut.errors).toContain('no token begins exactly here');
+    expect(cut.errors).toContain('no page token for this exact position');
   });
 
   test('shows labels and attributes when asked, and every value of a repeated key', async () => {
@@ -140,7 +140,9 @@ describe('the command line', () => {
     for (const args of ['read db --from 1', 'read db --to 1', 'tail db --min-lsn 1', 'context db 1']) {
       const { code, text, errors } = await run(args.split(' '));
       expect({ code, text }).toEqual({ code: 2, text: '' });
-      expect(errors).toContain('within one shard, and topic db has 2\nChoose one with --shard N, from 0 to 1.');
+      expect(errors).toContain(
+        'applies to a single shard, and topic db has 2\nChoose one with --shard N, from 0 to 1.',
+      );
     }
   });
 });

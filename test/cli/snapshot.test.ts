@@ -158,8 +158,8 @@ describe('trim', () => {
       0,
       'partition 2: the log could begin at LSN 1,201; archived LSN 1,500; mode archived\n' +
         '  held: replica 3 is fetching a snapshot\n' +
-        '    Wait for it: it needs the log from its snapshot on. Trimming goes on after trim.bootstrapHoldMs, or after twice ' +
-        'that for each import that came too late.\n' +
+        '    Wait: the replica needs the entries that follow its snapshot. Trimming resumes after trim.bootstrapHoldMs at the latest. ' +
+        'That limit doubles each time the replica needs another snapshot because the log was trimmed meanwhile.\n' +
         '  the log on node 3 begins at LSN 901: it has persisted LSN 1100 only, and drops the rest as its store flushes\n',
     ]);
     expect(jsonLines((await run(['trim', '2', '--output', 'json'])).text)).toMatchObject([
@@ -193,8 +193,8 @@ describe('trim', () => {
     const lines = text.split('\n');
     expect(lines[0]).toBe('partition 1: held; the log has LSN 1 to 90; mode archived');
     expect(lines[1]).toBe(`  held: ${held}`);
-    expect(lines[2]).toMatch(/^ {4}Set snapshots\.repository on every node to one place/);
-    expect(lines[3]).toBe('partition 2: nothing holds it; the log has LSN 81 to 90, archived to 80; mode archived');
+    expect(lines[2]).toMatch(/^ {4}Set snapshots\.repository on every node to one location/);
+    expect(lines[3]).toBe('partition 2: not held; the log has LSN 81 to 90, archived to 80; mode archived');
     expect(lines[4]).toMatch(/^ {2}the log on node 2 begins at LSN 11: it has persisted LSN 20 only/);
     expect(jsonLines((await run(['trim', 'explain', '1', '--output', 'json'])).text)).toMatchObject([
       { partition: 1, leader_node: 1, commit_lsn: 90, held: [{ kind: 'NO_REPOSITORY' }], behind: [] },
@@ -203,7 +203,7 @@ describe('trim', () => {
     expect((await run(['trim', 'explain'])).text).toContain('the log on node 2 is not known: it does not answer');
     server.partitions = [{ id: 3, replicas: [{ ...leader, trimPoint: 90, groupTrimPoint: 90, archivedLsn: 90 }] }];
     expect((await run(['trim', 'explain', '3'])).text).toBe(
-      'partition 3: nothing holds it; the log is empty, archived to 90; mode archived\n',
+      'partition 3: not held; the log is empty, archived to 90; mode archived\n',
     );
     expect(await run(['trim', 'explain', '9'])).toMatchObject({
       code: 1,

@@ -74,14 +74,14 @@ describe('token create', () => {
     expect(await make('a')).toMatchObject({
       code: 2,
       text: '',
-      errors: expect.stringMatching(/^error: .*tokens\.yaml has a token a already\nTake another --name/) as string,
+      errors: expect.stringMatching(/^error: .*tokens\.yaml has a token a already\nChoose another --name/) as string,
     });
     expect(readFileSync(tokens, 'utf8')).toBe(before);
   });
 
   test.each<[string[], string]>([
     [['--grant', 'read:*'], '--name'],
-    [['--name', 'a'], 'could do nothing'],
+    [['--name', 'a'], 'would have no rights'],
     [['--name', 'a', '--grant', 'read'], 'RIGHTS:STREAMS'],
     [['--name', 'a', '--grant', 'write:*'], 'is "write"; it must be append or read or admin'],
     [['--name', 'a', '--grant', 'read:web?'], 'may consist of'],
@@ -147,7 +147,7 @@ test('commands talk to a secured node with --tls-ca and a token of a file or of 
   // Who may append and not create appends to what is there.
   const append = (stream: string): ReturnType<typeof runHere> =>
     run(['append', stream, ...tls, '--token-file', tokenFile], {}, 'one\ntwo\n');
-  expect((await append('web')).errors).toContain('does not have the right admin on stream web');
+  expect((await append('web')).errors).toContain('does not have the admin right on stream web');
   expect(await run(['stream', 'create', 'web', ...tls], { LOGBOOM_TOKEN: owner })).toMatchObject({ code: 0 });
   expect((await append('web')).text).toContain('appended 2 records');
   expect((await append('app')).errors).toContain('PERMISSION_DENIED');

@@ -8,7 +8,7 @@ const json = async (...args: string[]): Promise<unknown> => JSON.parse((await ru
 
 test('a topic is made, listed, described, changed and deleted', async () => {
   expect((await run(['topic', 'create', 'web', '--shards', '2', '--retention-bytes', '1GiB'])).text).toBe(
-    'made topic web with 2 shards\n',
+    'created topic web with 2 shards\n',
   );
   await served.client.append('web', ['a']);
   const { appendTimeMs } = await served.client.append('web#1', ['b', 'c']);

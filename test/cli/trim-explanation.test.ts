@@ -57,7 +57,7 @@ describe('what a server says holds trimming is understood', () => {
 
   test('a node alone without a repository lacks that, whatever its trim.mode', () => {
     const [held] = explainHeld(decided({ mode: 'persisted' }));
-    expect(held?.action).toMatch(/set snapshots\.repository on every node/);
+    expect(held?.action).toMatch(/Set snapshots\.repository on every node/);
     expect(held?.action).not.toMatch(/set trim\.mode/i);
   });
 
@@ -138,7 +138,7 @@ describe('where the log of a partition begins', () => {
     expect(held).toEqual([]);
     expect(behind.map(({ node, why }) => `${node}: ${why}`)).toEqual([
       '1: it has persisted LSN 95 only, and drops the rest as its store flushes',
-      '2: it is fetching a snapshot, and drops its old log with it',
+      '2: it is fetching a snapshot, which replaces its old log',
       '3: it does not answer, and keeps its log until it is back',
     ]);
   });

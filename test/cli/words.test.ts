@@ -120,7 +120,7 @@ describe('output', () => {
   test('failures: one line with the reason, one with what to do', () => {
     const missing = new LogboomError('STREAM_NOT_FOUND', 'there is no stream\n "x".', { facts: { stream: 'x' } });
     expect(failureText(missing)).toBe(
-      'error: there is no stream "x" (STREAM_NOT_FOUND)\nSee `logboom stream list`, or make it with `logboom stream create NAME`.\n',
+      'error: there is no stream "x" (STREAM_NOT_FOUND)\nSee `logboom stream list`, or create it with `logboom stream create NAME`.\n',
     );
     expect(JSON.parse(failureJson(missing))).toMatchObject({
       error: { reason: 'STREAM_NOT_FOUND', facts: { stream: 'x' } },

@@ -303,7 +303,7 @@ describe('what is refused, by name', () => {
     ],
     ['a slip in a variable', { environment: { LOGBOOM_PROT: '1' } }, ['LOGBOOM_PROT', 'did you mean LOGBOOM_PORT?']],
     ['a name like nothing', { flags: ['--zzzzzzzz=1'] }, ['--zzzzzzzz is unknown']],
-    ['an argument', { flags: ['7400'] }, ['"7400" is no flag']],
+    ['an argument', { flags: ['7400'] }, ['"7400" is not a flag']],
     ['a flag twice', { flags: ['--port', '1', '--port', '2'] }, ['--port is given twice']],
     ['one setting by both its flags', { flags: ['--cluster-join', 'a:1', '--join', 'b:1'] }, ['--join is given twice']],
     ['a flag without value', { flags: ['--port'] }, ['--port needs a value (number)']],
@@ -329,7 +329,7 @@ describe('what is refused, by name', () => {
     ['a list of settings', file('- port'), ['logboom.yaml', 'a list']],
     ['broken YAML', file('port: [1'), ['logboom.yaml is neither YAML nor JSON']],
     ['a control character', { flags: ['--zone', 'a\u0000b'] }, ['zone', 'control characters']],
-    ['several at once', { flags: ['--a=1', '--port=x'] }, ['2 faults', '--a', 'port']],
+    ['several at once', { flags: ['--a=1', '--port=x'] }, ['2 errors', '--a', 'port']],
   ])('%s', (_name, sources, parts) => {
     const message = refusal(sources);
     for (const part of parts) expect(message).toContain(part);
@@ -368,7 +368,7 @@ describe('contradictions name both settings and where they come from', () => {
     [['--host=10.0.0.1', '--security-allow-insecure-listen=http,links'], ['gRPC would listen on 10.0.0.1']],
     [
       ['--host=10.0.0.1', '--security-tokens-file=t'],
-      ['without tls.certificateFile', 'whoever listens on the way reads the tokens'],
+      ['without tls.certificateFile', 'anyone on the network path can read the tokens'],
     ],
     [
       ['--host=10.0.0.1', '--tls-certificate-file=c', '--tls-key-file=k'],
@@ -386,26 +386,26 @@ describe('contradictions name both settings and where they come from', () => {
     [['--cluster-nodes=1@a:1,1@b:1'], ['cluster.nodes has node 1 twice']],
     [['--cluster-nodes=1@a:1,2@a:1'], ['cluster.nodes has address a:1 twice']],
     [['--cluster-nodes=2@a:1,3@b:1'], ['nodeId is 1', 'cluster.nodes has only 2, 3']],
-    [[`--cluster-nodes=${[1, 2, 3, 4, 5, 6, 7, 8].map((id) => `${id}@a:${id}`).join(',')}`], ['at most 7']],
+    [[`--cluster-nodes=${[1, 2, 3, 4, 5, 6, 7, 8].map((id) => `${id}@a:${id}`).join(',')}`], ['the maximum is 7']],
     [
       [threeNodes, '--cluster-replication-factor=4'],
       ['cluster.replicationFactor is 4', 'cluster.nodes has 3 nodes'],
     ],
     [[threeNodes, '--port=0'], ['port is 0 and cluster.nodes is set']],
-    [[threeNodes, '--cluster-link-port=7401'], ['httpPort and the port of links are both 7401']],
-    [[threeNodes, '--cluster-link-port=7400'], ['port and the port of links are both 7400']],
-    [[threeNodes, '--port=65534'], ['cluster.linkPort, not set, would be 65536']],
+    [[threeNodes, '--cluster-link-port=7401'], ['httpPort and the peer port are both 7401']],
+    [[threeNodes, '--cluster-link-port=7400'], ['port and the peer port are both 7400']],
+    [[threeNodes, '--port=65534'], ['cluster.linkPort would default to 65536']],
     [
       [threeNodes, '--cluster-link-host=10.0.0.1'],
-      ['links listen on 10.0.0.1', 'without cluster.linkCertificateFile', 'security.allowInsecureListen'],
+      ['the peer port would listen on 10.0.0.1', 'without cluster.linkCertificateFile', 'security.allowInsecureListen'],
     ],
     [
       [threeNodes, '--cluster-link-host=10.0.0.1', '--security-allow-insecure-listen=grpc,http'],
-      ['links listen on 10.0.0.1'],
+      ['the peer port would listen on 10.0.0.1'],
     ],
     [
       [threeNodes, '--host=10.0.0.1', '--security-tokens-file=t', '--tls-certificate-file=c', '--tls-key-file=k'],
-      ['links listen on 10.0.0.1'],
+      ['the peer port would listen on 10.0.0.1'],
     ],
     [
       [threeNodes, '--cluster-heartbeat-ms=300'],

@@ -126,7 +126,7 @@ async function tryOut(cluster: ComposeCluster, { directory: logs, files }: LogFi
       await until(
         'the node to wait for an operator',
         () => cluster.client(['cluster', 'status']),
-        (status) => status.includes('came with an empty data directory and waits'),
+        (status) => status.includes('started with an empty data directory and is waiting'),
       );
       await cluster.client(['cluster', 'replace', '2']);
       await cluster.health('n2', 'healthy');
@@ -141,7 +141,7 @@ async function tryOut(cluster: ComposeCluster, { directory: logs, files }: LogFi
         const { Status, ExitCode } = await cluster.state(node);
         assert.deepEqual([node, Status, ExitCode], [node, 'exited', 0]);
         const messages = (await cluster.logOf(node)).map(({ msg }) => msg);
-        assert.ok(messages.includes('the node drains'), node);
+        assert.ok(messages.includes('the node is draining calls in flight'), node);
         assert.equal(messages.at(-1), 'the node has stopped', node);
       }
       await cluster.command('start');

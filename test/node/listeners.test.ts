@@ -37,7 +37,7 @@ test.each([
     'add api to security.allowInsecureListen',
   ],
   [['--api-enabled', '--api-port=7401'], 'httpPort and api.port are both 7401'],
-  [['--syslog-enabled', '--port=65530'], 'syslog.port, not set, would be 65536'],
+  [['--syslog-enabled', '--port=65530'], 'syslog.port would default to 65536'],
   [['--ingest-topic=a b'], 'ingest.topic: '],
 ])('%j is refused', (flags, message) => {
   expect(() => loadConfiguration({ flags })).toThrow(message);

@@ -32,7 +32,7 @@ describe('apply progress', () => {
     const behind = replica({ appliedLsn: asLsn(5) });
     expect(progress.observe(0, [behind])).toEqual([]);
     expect(progress.observe(999, [behind])).toEqual([]);
-    expect(progress.observe(1000, [behind])).toEqual(['partition 1 applies nothing: at LSN 5 of 10 for 1 s']);
+    expect(progress.observe(1000, [behind])).toEqual(['partition 1 is stalled: applied LSN 5 of 10 for 1 s']);
     expect(progress.observe(1500, [replica({ appliedLsn: asLsn(6) })])).toEqual([]);
     expect(progress.observe(2400, [replica({ appliedLsn: asLsn(6) })])).toEqual([]);
     expect(progress.observe(9000, [replica()])).toEqual([]);
@@ -99,7 +99,7 @@ describe('health', () => {
     expect(health.liveness.healthy).toBe(true);
     current = replica({ appliedLsn: asLsn(3) });
     for (let second = 0; second < 40; second++) await clock.advance(1000);
-    expect(health.liveness.reasons[0]).toContain('applies nothing');
+    expect(health.liveness.reasons[0]).toContain('is stalled');
     current = replica();
     await clock.advance(1000);
     health.setPhase('draining');
@@ -116,7 +116,7 @@ test('a full disk asked for a restart that the node could not survive, and took 
   for (let second = 0; second < 40; second++) await clock.advance(1000);
   expect(health.liveness).toEqual({ healthy: true, reasons: [] });
   expect(health.readiness).toEqual({ healthy: true, reasons: [] });
-  expect(health.degraded).toEqual(['partitions that wait for disk space: 1']);
+  expect(health.degraded).toEqual(['partitions waiting for disk space: 1']);
   await health.stop();
 });
 

@@ -30,7 +30,7 @@ test('the listener is off by default, and needs TLS and tokens beyond loopback',
   const exposed = ['--postgres-enabled', '--postgres-host=0.0.0.0'];
   const tls = ['--tls-certificate-file=c', '--tls-key-file=k'];
   expect(load().postgres.enabled).toBe(false);
-  expect(() => load(...exposed)).toThrow('security.tokensFile: whoever reaches the port can read every record');
+  expect(() => load(...exposed)).toThrow('security.tokensFile: anyone who reaches the port can read every record');
   expect(() => load(...exposed, ...tls)).toThrow('without security.tokensFile');
   expect(() => load(...exposed, '--security-tokens-file=t')).toThrow('without tls.certificateFile');
   expect(() => load(...exposed, ...tls, '--security-tokens-file=t')).not.toThrow();

@@ -53,7 +53,7 @@ test('verify fails as long as restore does, and restore says what is lost', asyn
     .map((line) => JSON.parse(line) as { source_cluster_id: string; snapshot: { created_unix_ms: number } });
   expect(plan).toMatchObject({ cluster_id: '', dry_run: true });
   const tried = await restore('--dry-run');
-  expect(tried.text).toMatch(/^a new cluster \(a node alone\), from snapshots/);
+  expect(tried.text).toMatch(/^a new cluster \(a single node\), from snapshots/);
   const restored = await restore();
   expect(restored.text).toMatch(/^cluster [0-9a-f]{14} /);
   for (const { text } of [tried, restored]) {

@@ -88,7 +88,7 @@ export class ClusterMethods {
     const answers = await others.ask(methods.DescribeCluster, context);
     const nodes = answers.map((asked) =>
       'answer' in asked
-        ? (asked.answer.nodes[0] ?? unreachableNode(asked.node, 'it says nothing'))
+        ? (asked.answer.nodes[0] ?? unreachableNode(asked.node, 'its answer is empty'))
         : unreachableNode(asked.node, asked.failure),
     );
     return { ...own, nodes: [...own.nodes, ...nodes].toSorted(byId) };

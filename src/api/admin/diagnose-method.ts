@@ -62,7 +62,7 @@ export class DiagnoseMethod {
     const local = async (): Promise<Buffer> => response.encode(await membership.describe());
     const atLeader = forwarding.ofPartition({ name, isIdempotent: true }, metadataPartition, local);
     const late = (waitedMs: number): LogboomError =>
-      new LogboomError('DEADLINE_EXCEEDED', `the leader of the metadata did not answer within ${waitedMs} ms`);
+      new LogboomError('DEADLINE_EXCEEDED', `the metadata leader did not answer within ${waitedMs} ms`);
     const ask = (signal: AbortSignal): Promise<Buffer> => atLeader(request.encode({}), { ...context, signal });
     return response.decode(await withTimeout(clock, context, late, ask));
   }

@@ -101,7 +101,7 @@ export class MembershipMethods {
       await change;
     } catch (error) {
       if (!isLogboomError(error, 'LEADERSHIP_LOST')) throw error;
-      throw new LogboomError('NOT_LEADER', 'the metadata is led by another node now', {
+      throw new LogboomError('NOT_LEADER', 'another node is the metadata leader now', {
         facts: { partition: metadataPartition },
         retryAfterMs: 100,
         cause: error,

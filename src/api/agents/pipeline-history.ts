@@ -85,7 +85,10 @@ export class PipelineHistory {
     const target = usable.find((stored) => (to === undefined ? stored !== versions[0] : stored.version === to));
     if (target === undefined) {
       const kept = usable.map(({ version }) => version).join(', ') || 'none';
-      notFound(name, `has no ${to === undefined ? 'earlier version' : `version ${to}`} to go back to (kept: ${kept})`);
+      notFound(
+        name,
+        `has no ${to === undefined ? 'earlier version' : `version ${to}`} to roll back to (kept: ${kept})`,
+      );
     }
     const change = this.#next({ ...target, copyOf: target.version }, stamp);
     return this.#plan([change], change);

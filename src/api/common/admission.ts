@@ -75,14 +75,14 @@ export class AppendAdmission {
   #full(setting: string, used: number, limit: number): LogboomError {
     return new LogboomError(
       'QUEUE_FULL',
-      `the node has as many appends in flight as it may (${setting}: ${used} of ${limit}); send again after the hint`,
+      `the node has reached its limit of appends in flight (${setting}: ${used} of ${limit}); retry after the suggested delay`,
       { facts: { limit: setting, used, max: limit }, retryAfterMs: this.#retryAfterMs },
     );
   }
 }
 
 export function shuttingDown(): LogboomError {
-  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; send again, to it or to another', {
+  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; retry on another node, or after it has restarted', {
     retryAfterMs: 500,
   });
 }
@@ -91,7 +91,7 @@ function diskFull({ freeBytes, lowWaterMarkBytes }: { freeBytes: number; lowWate
   return new LogboomError(
     'DISK_FULL',
     `the disk has ${freeBytes} bytes left, less than disk.lowWaterMarkBytes (${lowWaterMarkBytes}): appends are refused ` +
-      'until there is space; reads go on',
+      'until there is space; reads still work',
     { facts: { free_bytes: freeBytes, low_water_mark_bytes: lowWaterMarkBytes }, retryAfterMs: 5000 },
   );
 }

@@ -55,7 +55,7 @@ export class Budget {
     const used = this.#waiters.length;
     if (!alwaysWaits && this.#waiting !== undefined && used >= this.#waiting.max) {
       const { max, setting, what } = this.#waiting;
-      const message = `${used} ${what} wait already (${setting}); send again after the hint`;
+      const message = `${used} ${what} are already waiting (${setting}); retry after the suggested delay`;
       return Promise.reject(
         new LogboomError('QUEUE_FULL', message, { facts: { limit: setting, used, max }, retryAfterMs: 50 }),
       );

@@ -27,8 +27,8 @@ export class ErrorReporter {
     if (error instanceof ForwardedError) return error;
     if (isLogboomError(error) && error.reason !== 'INTERNAL') return this.#explain(error);
     const errorId = nextIdentity(this.#random).toString(16).padStart(14, '0');
-    this.#logger.error('a request met an unexpected error', { method, errorId, error });
-    return new LogboomError('INTERNAL', `the node met an unexpected error; its log has it under ${errorId}`, {
+    this.#logger.error('request failed with an unexpected error', { method, errorId, error });
+    return new LogboomError('INTERNAL', `unexpected error on the node; search its log for ${errorId}`, {
       facts: { error_id: errorId },
     });
   }

@@ -13,7 +13,7 @@ export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
   const failures = ofLeaders(partitions, ({ snapshotFailure: cause }) => {
     if (cause === '') return [];
     const action =
-      'Remove the cause. It is tried again by itself, or at once with `logboom snapshot create`; the logs of all ' +
+      'Fix the cause. The snapshot is retried automatically; `logboom snapshot create` retries now. The Raft logs of all ' +
       'nodes grow until one succeeds.';
     const what = `the last snapshot failed: ${cause}`;
     return [finding({ code: 'SNAPSHOT_FAILED', severity: 'degraded', what, action, details: { cause } })];
@@ -22,7 +22,7 @@ export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
     if (snapshot === undefined) return [];
     const { lsn, bytesDone, bytesTotal } = snapshot;
     const details = { lsn: `${lsn}`, bytes_done: `${bytesDone}`, bytes_total: `${bytesTotal}` };
-    const what = `a snapshot is taken${progressText(snapshot)}`;
+    const what = `taking a snapshot${progressText(snapshot)}`;
     return [finding({ code: 'SNAPSHOT_UNDER_WAY', severity: 'note', what, details })];
   });
   return [...failures, ...underWay];
@@ -37,9 +37,9 @@ export function logFindings(nodes: readonly Node[], partitions: readonly Partiti
       finding({
         code: 'LOG_FILLS_DISK',
         severity: 'degraded',
-        what: `node ${id} (${name}): its log has ${formatBytes(walBytes)}, and ${formatBytes(diskFreeBytes)} of its disk are free`,
+        what: `node ${id} (${name}): its write-ahead log takes ${formatBytes(walBytes)}, and only ${formatBytes(diskFreeBytes)} of its disk is free`,
         action: isHeld
-          ? 'It is not trimmed, see below; `logboom trim explain` says what to do.'
+          ? 'Trimming is blocked, see below; `logboom trim explain` says what to do.'
           : '`logboom partition list` shows which partition is trimmed the least; take snapshots more often (snapshots.logBytes).',
         nodes: [id],
         details: { wal_bytes: `${walBytes}`, disk_free_bytes: `${diskFreeBytes}` },
@@ -69,8 +69,9 @@ export function growthFindings(nodes: readonly Node[], partitions: readonly Part
     return finding({
       code: 'LOG_GROWS_UNBOUNDED',
       severity: 'degraded',
-      what: `node ${id} (${name}): its log has ${formatBytes(walBytes)} and grows until the disk is full: ${hold.message}`,
-      action: '`logboom trim explain` says what to do. Deleting streams or records frees none of the log.',
+      what: `node ${id} (${name}): its write-ahead log takes ${formatBytes(walBytes)} and will grow until the disk is full: ${hold.message}`,
+      action:
+        '`logboom trim explain` says what to do. Deleting streams or records does not shrink the write-ahead log.',
       nodes: [id],
       partitions: idsOf(held),
       details: { wal_bytes: `${walBytes}`, hold: hold.code },
@@ -91,7 +92,7 @@ export function trimFindings(nodes: readonly Node[], partitions: readonly Partit
       .filter(({ kind }) => !unreportedHolds.has(kind))
       .map((held) => naming(held, lacking?.get(nodeId)))
       .map(({ kind, reason, action, details }) => {
-        const what = `the log is not trimmed: ${reason}`;
+        const what = `the Raft log is not trimmed: ${reason}`;
         return finding({ code: 'TRIM_HELD', severity: 'note', what, action, details: { ...details, hold: kind } });
       }),
   );

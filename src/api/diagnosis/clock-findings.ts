@@ -27,7 +27,8 @@ function differenceFindings(nodes: readonly Node[]): Finding[] {
       code: 'CLOCKS_DIFFER',
       severity: 'degraded',
       what: `the clocks of the nodes differ by ${formatCount(Math.round(differenceMs / 1000))} s: ${shown}`,
-      action: 'Set the wrong clock, or stop its node. A leader stamps records and deletes old ones by its own clock.',
+      action:
+        'Correct the wrong clock, or stop its node. A leader uses its own clock for append times and for retention.',
       nodes: outliers.map(({ id }) => id),
       details: { difference_ms: `${differenceMs}` },
     }),
@@ -44,8 +45,8 @@ function aheadFindings(partitions: readonly Partition[]): Finding[] {
       severity: 'degraded',
       what:
         `${partitionsText(ahead, partitions)}: the append time of ${plural(count, 'stream')} is in the future, ` +
-        'so reading by time and retention by age go wrong there',
-      action: 'Check that the clocks of the nodes are right now. Then run `logboom stream reset-time --all`.',
+        'so reads by time and retention by age are inaccurate there',
+      action: 'Check that the clocks of the nodes are correct. Then run `logboom stream reset-time --all`.',
       partitions: idsOf(ahead),
       details: { streams: `${count}` },
     }),
@@ -67,10 +68,10 @@ function pauseFindings({ id, name, clockUnixMs, retentionPausedMs }: Node): Find
       code: 'RETENTION_PAUSED',
       severity: 'note',
       what:
-        `node ${id} (${name}): its clock has leapt to ${timeText(clockUnixMs)}, so it deletes nothing by age ` +
+        `node ${id} (${name}): its clock jumped to ${timeText(clockUnixMs)}, so retention by age is paused ` +
         `for ${plural(Math.ceil(retentionPausedMs / 60_000), 'more minute')}`,
       action:
-        'If that time is right, as after a suspend or a long stop, do nothing. If not, set the clock before then.',
+        'If that time is correct, as after a suspend or a long stop, do nothing. Otherwise correct the clock before the pause ends.',
       nodes: [id],
       details: { paused_ms: `${retentionPausedMs}` },
     }),

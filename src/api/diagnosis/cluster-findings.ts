@@ -37,7 +37,7 @@ function nodeFindings(node: Node): Finding[] {
   const about = { what: `node ${id} (${name}): ${problem.message}`, nodes: [id] };
   if (problem.code === 'UNREACHABLE') {
     const address = advertisedAddresses[0] ?? 'its address';
-    const action = `Is it running, and is ${address} reachable from the other nodes? Start it, or see its log.`;
+    const action = `Start the node if it is down. Otherwise check that the other nodes can reach ${address}, and see its log.`;
     const details = { cause: problem.message };
     return [finding({ ...about, code: 'NODE_UNREACHABLE', severity: 'degraded', action, details })];
   }

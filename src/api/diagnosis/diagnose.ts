@@ -73,8 +73,8 @@ function membershipUnknown(error: unknown): Finding[] {
     finding({
       code: 'MEMBERSHIP_UNKNOWN',
       severity: 'degraded',
-      what: `nodes that wait and replicas that move are not known: the leader of the metadata gave no answer (${reason})`,
-      action: 'Ask again. If this stays, see the log of the node that leads partition 0.',
+      what: `joining nodes and moving replicas cannot be shown: the metadata leader did not answer (${reason})`,
+      action: 'Try again. If this persists, see the log of the node that leads partition 0.',
       partitions: [0],
       details: { reason },
     }),

@@ -18,31 +18,31 @@ const waits: readonly {
 }[] = [
   {
     code: 'CATCHING_UP',
-    what: 'the new replica is getting the log',
-    action: 'Nothing to do: it takes as long as there is data.',
+    what: 'the new replica is catching up',
+    action: 'Nothing to do. The time this takes depends on the size of the partition.',
     isLong: false,
   },
   {
     code: 'UNREACHABLE',
     what: 'the new replica does not answer',
-    action: 'Start its node; when it is gone for good, drain and remove it.',
+    action: 'Start its node. If the node is permanently lost, drain and remove it.',
     isLong: true,
   },
   {
     code: 'QUORUM_AT_RISK',
-    what: 'without the replica that is to go, no majority of the others answers and stores',
+    what: 'the old replica cannot be removed: the remaining healthy replicas would not form a quorum',
     action: 'Bring the other nodes back first, or free space on their disks.',
     isLong: true,
   },
   {
     code: 'NO_SUCCESSOR',
-    what: 'the leader is to go, and no other replica is ready to lead',
-    action: 'Wait until another one has caught up, or bring its node back.',
+    what: 'the leader is to be removed, but no other replica is ready to take over',
+    action: 'Wait until another replica has caught up, or bring its node back.',
     isLong: true,
   },
   {
     code: 'REPLICA_SPENT',
-    what: 'a replica that is wanted was removed from its group before',
+    what: 'an assigned replica was removed from its Raft group earlier and cannot rejoin',
     action: 'Move the partition to another node: `logboom partition move`.',
     isLong: true,
   },
@@ -61,10 +61,10 @@ function drainFinding({ id, name, replicas }: Member): Finding {
   const node = `node ${id} (${name})`;
   const about = { severity: 'note' as const, nodes: [id] };
   if (replicas === 0) {
-    const action = `\`logboom cluster remove ${id}\` takes it out.`;
-    return finding({ ...about, code: 'NODE_DRAINED', what: `${node} is empty`, action });
+    const action = `Remove it with \`logboom cluster remove ${id}\`.`;
+    return finding({ ...about, code: 'NODE_DRAINED', what: `${node} is drained`, action });
   }
-  const what = `${node} is being emptied: ${plural(replicas, 'replica')} to go`;
+  const what = `${node} is draining: ${plural(replicas, 'replica')} to go`;
   return finding({ ...about, code: 'NODE_DRAINING', what, details: { replicas_left: `${replicas}` } });
 }
 
@@ -76,21 +76,21 @@ function pendingFinding({ id, name, kind, linkAddress, because }: PendingNode): 
       return finding({
         ...about,
         code: 'NODE_AWAITS_APPROVAL',
-        what: `${node} at ${linkAddress} asks to be let in`,
-        action: `\`logboom cluster add ${id}\` lets it in.`,
+        what: `${node} at ${linkAddress} is waiting for approval to join`,
+        action: `Approve it with \`logboom cluster add ${id}\`.`,
       });
     case 'replace':
       return finding({
         ...about,
         code: 'NODE_AWAITS_REPLACEMENT',
-        what: `${node} came with an empty data directory and waits, at ${linkAddress}`,
-        action: `When its old data is gone for good: \`logboom cluster replace ${id}\`. Otherwise start it with that.`,
+        what: `${node} at ${linkAddress} started with an empty data directory and is waiting to replace the old node`,
+        action: `If its old data is permanently lost, run \`logboom cluster replace ${id}\`. Otherwise restart it with its old data directory.`,
       });
     default:
       return finding({
         ...about,
         code: 'NODE_REFUSED',
-        what: `${node} at ${linkAddress} asks to be let in, and is not: ${because}`,
+        what: `${node} at ${linkAddress} asked to join and was rejected: ${because}`,
         details: { ...about.details, cause: because },
       });
   }
@@ -106,8 +106,8 @@ function featureLevelFindings({ members, featureLevel }: Membership): Finding[] 
   const details = { feature_level: `${featureLevel}`, highest_feature_level: `${highest}` };
   if (behind.length === 0) {
     const action =
-      '`logboom cluster set feature-level-max --default` lets it rise; older builds cannot take over then.';
-    const what = `${runs}, and the setting feature-level-max holds it`;
+      '`logboom cluster set feature-level-max --default` lets the level rise. After that, nodes cannot be downgraded to an older build.';
+    const what = `${runs}, but the setting feature-level-max caps the level`;
     return [finding({ code: 'FEATURE_LEVEL_CAPPED', severity: 'note', what, action, details })];
   }
   const which = behind.map((member) => `node ${member.id} (${member.name}) supports ${member.featureLevel}`).join(', ');
@@ -116,7 +116,7 @@ function featureLevelFindings({ members, featureLevel }: Membership): Finding[] 
       code: 'UPGRADE_INCOMPLETE',
       severity: 'note',
       what: `${runs}: ${which}`,
-      action: 'Upgrade these nodes; the level rises by itself then.',
+      action: 'Upgrade these nodes; the level then rises automatically.',
       nodes: behind.map(({ id }) => id),
       details,
     }),

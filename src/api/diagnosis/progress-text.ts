@@ -7,8 +7,8 @@ export function bootstrapText({ neededLsn, progress, problem, fromReplica, prepa
   const failed = problem === '' ? '' : `; the last attempt failed: ${problem}`;
   const done = progress && progress.lsn > 0 ? progressText(progress) : '';
   if (waiting)
-    return `needs a snapshot of LSN ${neededLsn} or a later one, and waits for its turn on that node${failed}`;
-  if (preparing) return `waits for replica ${fromReplica} to read its state${done}${failed}`;
+    return `needs a snapshot of LSN ${neededLsn} or a later one, and is queued behind other snapshot installs on that node${failed}`;
+  if (preparing) return `is waiting for replica ${fromReplica} to read its state${done}${failed}`;
   if (done === '') return `needs a snapshot of LSN ${neededLsn} or a later one${failed}`;
   const what = fromReplica > 0 ? `the state of replica ${fromReplica}` : 'a snapshot';
   return `is fetching ${what}${done}${failed}`;

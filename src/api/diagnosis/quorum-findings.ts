@@ -8,7 +8,7 @@ const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ lear
 /** What waits where nobody leads. */
 const waitingOf = {
   streams: 'so appends and reads wait',
-  metadata: 'so no node comes or goes, and no replica moves',
+  metadata: 'so nodes cannot join or leave, and replicas cannot move',
 };
 
 /** Partitions by what they have in common, so that the loss of a node does not fill the screen. */
@@ -28,7 +28,7 @@ export function quorumFindings(nodes: readonly Node[], partitions: readonly Part
   const noReserve = finding({
     code: 'NO_RESERVE',
     severity: 'degraded',
-    what: `${partitionsText(withoutReserve, partitions)}: one more node that fails takes the majority of the replicas`,
+    what: `${partitionsText(withoutReserve, partitions)}: one more node failure would lose the quorum`,
     action: `Bring ${silentNames(nodes, withoutReserve)} back.`,
     nodes: silentVoters(withoutReserve),
     partitions: idsOf(withoutReserve),
@@ -49,7 +49,7 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
         what: `${partitionsText(withoutQuorum, partitions)}: a majority of the replicas does not answer, ${waiting}`,
         action:
           `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition; ` +
-          'if their data is gone for good, see docs/recovery.md.',
+          'if their data is permanently lost, see docs/recovery.md.',
         nodes: silentVoters(withoutQuorum),
         partitions: idsOf(withoutQuorum),
       }),
@@ -61,7 +61,8 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
         code: 'NO_LEADER',
         severity: 'blocked',
         what: `${partitionsText(withoutLeader, partitions)}: no leader now, ${waiting}`,
-        action: 'An election takes about a second. If this stays, see the logs: can the nodes reach each other?',
+        action:
+          'An election takes about a second. If this persists, check that the nodes can reach each other’s peer ports, and see their logs.',
         partitions: idsOf(withoutLeader),
       }),
     );

@@ -32,7 +32,7 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
       code: 'REPLICA_FAULT',
       severity: replica === leader ? 'blocked' : 'degraded',
       what: `: ${fault}`,
-      action: `See the log of ${node}, and docs/recovery.md for what it names.`,
+      action: `See the log of ${node}, and look up the error in docs/recovery.md.`,
       details: { cause: fault },
     };
   }
@@ -42,7 +42,7 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
       code: 'REPLICA_DIVERGED',
       severity: 'blocked',
       what: `: at LSN ${appliedLsn} its content differs from the leader's`,
-      action: 'Do not trust either before `logboom partition verify` of both; keep the data directories.',
+      action: 'Trust neither replica until `logboom partition verify` has checked both. Keep the data directories.',
       details: { applied_lsn: `${appliedLsn}` },
     };
   }
@@ -52,7 +52,8 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
     code: 'REPLICA_LAGGING',
     severity: 'degraded',
     what: ` is ${formatCount(lag)} entries behind`,
-    action: 'It catches up by itself after it was away. If the number grows, its disk or its link is too slow.',
+    action:
+      'A replica catches up automatically after an outage. If the lag grows, its disk or its network is too slow.',
     details: { lag_entries: `${lag}` },
   };
 }
@@ -62,7 +63,8 @@ function bootstrapTrouble(bootstrap: Bootstrap, partition: number, isNew: boolea
   const about = { code: 'REPLICA_BOOTSTRAPPING', what: ` ${bootstrapText(bootstrap)}` } as const;
   const details = { needed_lsn: `${bootstrap.neededLsn}` };
   if (bootstrap.problem === '') {
-    const action = 'Nothing to do: the log goes on where the snapshot ends, and it serves again by itself.';
+    const action =
+      'Nothing to do: the replica installs the snapshot, catches up from the Raft log, and then serves again.';
     return { ...about, severity: isNew ? 'note' : 'degraded', action, details };
   }
   // A server of the first release sends no code.
@@ -73,12 +75,11 @@ function bootstrapTrouble(bootstrap: Bootstrap, partition: number, isNew: boolea
 }
 
 const bootstrapActions = (partition: number): Record<BootstrapProblemCode, string> => ({
-  DISK_FULL: 'Make room on that node’s disk: it is tried again by itself.',
+  DISK_FULL: 'Free space on that node’s disk. The install is retried automatically.',
   LEADER_DAMAGED:
-    'The data of the replica that leads is damaged: stop its node, so that another one leads and sends its state.',
-  NO_MAJORITY:
-    'Bring back nodes until a majority of the replicas of that partition is there: its leader sends its state then.',
-  NO_REPOSITORY: 'Set snapshots.repository on that node to the place that the others use, and restart it.',
-  NO_SNAPSHOT: `Take one with \`logboom snapshot create ${partition}\`, and see that all nodes use the same repository.`,
-  OTHER: 'It is tried again by itself. If this stays, see docs/recovery.md and the log of that node.',
+    'The leader’s data is corrupt. Stop its node, so that another replica becomes leader and sends its state.',
+  NO_MAJORITY: 'Bring back nodes until that partition has a quorum. Its leader then sends its state.',
+  NO_REPOSITORY: 'Set snapshots.repository on that node to the location that the other nodes use, and restart it.',
+  NO_SNAPSHOT: `Take a snapshot with \`logboom snapshot create ${partition}\`, and check that all nodes use the same repository.`,
+  OTHER: 'The install is retried automatically. If this persists, see docs/recovery.md and the log of that node.',
 });

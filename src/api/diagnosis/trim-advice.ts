@@ -17,34 +17,34 @@ const untilThen = 'Until then the log grows.';
 const actions: ReadonlyMap<string, string> = new Map(
   Object.entries({
     NO_REPOSITORY:
-      'Set snapshots.repository on every node to one place that all of them see, such as s3://BUCKET/PREFIX or a shared ' +
+      'Set snapshots.repository on every node to one location that all nodes can access, such as s3://BUCKET/PREFIX or a shared ' +
       'directory, and restart them one after another; see docs/snapshots.md.',
     NO_SNAPSHOT:
-      'Take one with `logboom snapshot create`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
-    SNAPSHOT_UNDER_WAY: 'Wait for it: trimming goes on by itself when it is archived.',
-    SNAPSHOT_FAILED: `Remove the cause; it is tried again by itself, or at once with \`logboom snapshot create\`. ${untilThen}`,
+      'Take a snapshot with `logboom snapshot create`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
+    SNAPSHOT_UNDER_WAY: 'Nothing to do: trimming resumes when the snapshot is archived.',
+    SNAPSHOT_FAILED: `Fix the cause. The snapshot is retried automatically; \`logboom snapshot create\` retries now. ${untilThen}`,
     SNAPSHOT_NOT_READABLE:
-      'If the repository is well again this passes by itself. If objects of it are lost, take another snapshot with ' +
-      '`logboom snapshot create`: the log still has what it needs.',
+      'Trimming resumes when the repository is readable again. If objects were lost, take another snapshot with ' +
+      '`logboom snapshot create`: the Raft log still has the entries that it needs.',
     NOT_COMMITTED:
-      'It is tried again by itself. If this stays, see `logboom cluster status` for what keeps appends waiting.',
+      'The commit is retried automatically. If this persists, see `logboom cluster status` for what blocks appends.',
     REPOSITORY_NOT_PROVED:
-      'Is that node up, and is its snapshots.repository the same place as the others’? Directories of the same name on ' +
-      'different machines are not. Its log says whether it reaches the repository.',
+      'Check that the node is up, and that its snapshots.repository is the same storage as on the other nodes. Local directories on ' +
+      'different machines are not, even with the same path. The node’s log says whether it can reach the repository.',
     BOOTSTRAP:
-      'Wait for it: it needs the log from its snapshot on. Trimming goes on after trim.bootstrapHoldMs, or after twice ' +
-      'that for each import that came too late.',
-    MARGIN: 'Nothing: so it is configured. Lower trim.marginEntries to keep less.',
-    DELAY: 'Nothing: it passes by itself, and is so configured. Lower trim.delayMs to trim sooner.',
+      'Wait: the replica needs the entries that follow its snapshot. Trimming resumes after trim.bootstrapHoldMs at the latest. ' +
+      'That limit doubles each time the replica needs another snapshot because the log was trimmed meanwhile.',
+    MARGIN: 'Nothing to do: this is the configured margin. Lower trim.marginEntries to keep fewer entries.',
+    DELAY: 'Nothing to do: this is the configured delay. Lower trim.delayMs to trim sooner.',
     REPLICA_BEHIND:
-      'Nothing: it trims its own log when its store has flushed so far. If it stays, its disk is too slow or full.',
-    MODE_NONE: 'So it is configured: set trim.mode to auto to have the log trimmed.',
+      'Nothing to do: the replica trims its log once its state store has flushed that far. If this persists, its disk is too slow or full.',
+    MODE_NONE: 'Trimming is turned off. Set trim.mode to auto to turn it on.',
     SECOND_NODE:
-      'What is missing is the repository: set snapshots.repository on every node to one place that all of them see, leave ' +
+      'A cluster needs a snapshot repository to trim. Set snapshots.repository on every node to one location that all nodes can access, leave ' +
       'trim.mode out, and restart them one after another; see docs/snapshots.md.',
     REPOSITORY_PROBLEM:
-      'See docs/object-storage.md for what the repository needs. It is tried again by itself, and the log of the node says ' +
-      `when it was reached. ${untilThen}`,
+      'See docs/object-storage.md for the repository’s requirements. The node retries automatically, and logs ' +
+      `when it succeeds. ${untilThen}`,
   } satisfies Record<TrimHoldCode, string>),
 );
 
@@ -55,7 +55,7 @@ const lacksCodes = (holds: readonly Cause[], text: string): boolean => holds.len
 export function explainHolds(holds: readonly Cause[], text: string): HeldReason[] {
   if (lacksCodes(holds, text)) {
     const action =
-      'The node that was asked, or the one that leads, runs an older release and sends no code for this: see docs/snapshots.md.';
+      'The contacted node or the leader runs an older release, which sends no code for this cause; see docs/snapshots.md.';
     return [{ kind: 'OTHER', reason: text, action, details: {} }];
   }
   return holds.map(({ code, message, details }) => ({
@@ -92,6 +92,6 @@ export function naming(held: HeldReason, node: string | undefined): HeldReason {
   return {
     ...held,
     reason: `no snapshot repository is configured on ${node}, which leads`,
-    action: `Set snapshots.repository on ${node} to the one place that all nodes see, and restart it; see docs/snapshots.md.`,
+    action: `Set snapshots.repository on ${node} to the location that the other nodes use, and restart it; see docs/snapshots.md.`,
   };
 }

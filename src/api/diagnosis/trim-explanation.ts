@@ -73,8 +73,8 @@ function whyBehind(replica: Replica, trimPoint: number): string {
   const { fault, bootstrap, persistedLsn } = replica;
   if (isSilent(replica)) return 'it does not answer, and keeps its log until it is back';
   if (fault !== '') return fault;
-  if (bootstrap) return 'it is fetching a snapshot, and drops its old log with it';
+  if (bootstrap) return 'it is fetching a snapshot, which replaces its old log';
   if (persistedLsn < trimPoint)
     return `it has persisted LSN ${persistedLsn} only, and drops the rest as its store flushes`;
-  return 'it has not heard of the new trim point yet';
+  return 'it has not received the new trim point yet';
 }

@@ -157,7 +157,7 @@ export class RemoteCalls {
     return new LogboomError(
       'LEADERSHIP_LOST',
       `the connection to node ${node.nodeId} (${node.address}), which led partition ${call.partitionId}, was lost while ` +
-        'the request was under way; whether it was carried out is not known here',
+        'the request was in flight; it may or may not have been applied',
       { facts, retryAfterMs: 100, cause: error },
     );
   }

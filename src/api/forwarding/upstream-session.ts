@@ -86,7 +86,7 @@ export class UpstreamSession {
     const { nodeId, address } = this.#node;
     return new LogboomError(
       'LEADERSHIP_LOST',
-      `node ${nodeId} (${address}), which led partition ${partitionId}, did not answer; whether the append is stored is not known here`,
+      `node ${nodeId} (${address}), which led partition ${partitionId}, did not answer; the append may or may not have been stored`,
       { facts: { partition: partitionId }, retryAfterMs: 100 },
     );
   }

@@ -60,7 +60,7 @@ class AuthorizedAppends implements SessionAppends {
     } catch (error) {
       // A TypeError is that of the decoder, for what is no UTF-8.
       if (!(error instanceof ProtobufError) && !(error instanceof TypeError)) throw error;
-      throw new LogboomError('INVALID_ARGUMENT', 'the bytes are no AppendRequest that names a stream', {
+      throw new LogboomError('INVALID_ARGUMENT', 'the AppendRequest is malformed or names no stream', {
         cause: error,
       });
     }

@@ -88,7 +88,7 @@ function nameOfToken(token: string, crc32: Crc32): string {
   const bytes = Buffer.from(token, 'base64url');
   const name = bytes.subarray(5);
   if (bytes.length < 6 || bytes[0] !== version || bytes.readUInt32BE(1) !== crc32(name)) {
-    throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token is no token of ListStreams, or it was altered.');
+    throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token did not come from ListStreams, or it was altered.');
   }
   return name.toString();
 }

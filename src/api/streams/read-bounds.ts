@@ -81,8 +81,8 @@ export class ReadBounds {
 function unconfirmed({ partitionId, lsns }: StreamsReplica, refusal: unknown, waitMs: number): LogboomError {
   return new LogboomError(
     'REPLICA_LAGGING',
-    `this replica of partition ${partitionId} has applied LSN ${lsns.applied}, and did not get to what others have within ` +
-      `${Math.round(waitMs)} ms; as far as it knows: ${(refusal as Error).message}`,
+    `this replica of partition ${partitionId} has applied LSN ${lsns.applied}, and did not catch up with the other replicas within ` +
+      `${Math.round(waitMs)} ms; its own, possibly stale, answer is: ${(refusal as Error).message}`,
     { facts: { partition: partitionId, applied_lsn: lsns.applied }, retryAfterMs: 100 },
   );
 }
@@ -90,8 +90,8 @@ function unconfirmed({ partitionId, lsns }: StreamsReplica, refusal: unknown, wa
 function lagging({ partitionId, lsns }: StreamsReplica, minLsn: number, waitMs: number): LogboomError {
   return new LogboomError(
     'REPLICA_LAGGING',
-    `this replica of partition ${partitionId} has applied LSN ${lsns.applied}, and did not get to ${minLsn} within ` +
-      `${Math.round(waitMs)} ms; an LSN counts within the partition of its stream only`,
+    `this replica of partition ${partitionId} has applied LSN ${lsns.applied}, and did not reach LSN ${minLsn} within ` +
+      `${Math.round(waitMs)} ms; check that the LSN came from this partition`,
     { facts: { partition: partitionId, lsn: minLsn, applied_lsn: lsns.applied }, retryAfterMs: 100 },
   );
 }

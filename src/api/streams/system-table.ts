@@ -123,7 +123,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   ): Promise<Result> {
     const { waitingMax: max } = this.#options;
     if (this.#queue.length >= max) {
-      const message = `${max} changes wait already (a fixed limit); send again after the hint`;
+      const message = `${max} changes are already waiting (a fixed limit); retry after the suggested delay`;
       throw new LogboomError('QUEUE_FULL', message, { facts: { max }, retryAfterMs: 50 });
     }
     const stored = new Promise<Result>((resolve, reject) => {

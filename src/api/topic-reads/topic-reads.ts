@@ -125,7 +125,7 @@ export function refuseFieldsOfOneShard(
   if (field === undefined || shardCount === 1) return;
   throw new LogboomError(
     'INVALID_ARGUMENT',
-    `${field} holds for one shard, and topic ${JSON.stringify(stream)} has ${shardCount}: leave it out, or read one shard as a stream`,
+    `${field} applies to a single shard, and topic ${JSON.stringify(stream)} has ${shardCount}: leave it out, or read one shard as a stream`,
     { facts: { field, topic: stream, shard_count: shardCount } },
   );
 }

@@ -55,18 +55,18 @@ export function encodeTopicToken({ name, direction, crc32 }: TokenScope, positio
 export function decodeTopicToken({ name, direction, crc32 }: TokenScope, token: string): ShardPosition[] {
   if (!isOfSeveralShards(token)) {
     const { direction: made, ...position } = parsePageToken(token, name, crc32);
-    if (!Object.values(position).every(Number.isSafeInteger)) throw invalid('its content is impossible');
+    if (!Object.values(position).every(Number.isSafeInteger)) throw invalid('its content is malformed');
     requireDirection(made, direction);
     return [position];
   }
   const bytes = Buffer.from(token, 'base64url');
   const checked = bytes.subarray(0, -checksumBytes);
   const isWhole = checked.length > headBytes && bytes.toString('base64url') === token;
-  if (!isWhole || crc32(checked) !== readUint32(bytes, checked.length)) throw invalid('it was cut or altered');
+  if (!isWhole || crc32(checked) !== readUint32(bytes, checked.length)) throw invalid('it was truncated or altered');
   if (readUint32(bytes, 2) !== crc32(Buffer.from(name))) {
     throw new LogboomError(
       'PAGE_TOKEN_WRONG_STREAM',
-      `The page token belongs to another topic than ${JSON.stringify(name)}.`,
+      `The page token belongs to a topic other than ${JSON.stringify(name)}.`,
     );
   }
   requireDirection(directions[bytes[1] ?? 0], direction);
@@ -90,5 +90,8 @@ function readPositions(bytes: Buffer): ShardPosition[] {
 }
 
 function invalid(why: string): LogboomError {
-  return new LogboomError('PAGE_TOKEN_INVALID', `The page token is not valid: ${why}. Begin anew from a time.`);
+  return new LogboomError(
+    'PAGE_TOKEN_INVALID',
+    `The page token is not valid: ${why}. Start a new read without it, for example from a time.`,
+  );
 }

@@ -58,7 +58,7 @@ export class NewTopics {
 function mayNotCreate(name: string, demandedBy: string): LogboomError {
   return new LogboomError(
     'STREAM_NOT_FOUND',
-    `there is no topic ${JSON.stringify(name)}, and creating it takes the right admin (${demandedBy}), ` +
+    `there is no topic ${JSON.stringify(name)}, and creating it needs the admin right (${demandedBy}), ` +
       `which the token lacks: run \`logboom topic create ${name}\``,
     { facts: { stream: name } },
   );

@@ -52,7 +52,7 @@ export function decodeColdRequest<Request>(method: Method<Request, unknown>, byt
     return method.request.decode(bytes);
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
-    throw new LogboomError('INVALID_ARGUMENT', `the bytes are no request of ${method.path}: ${error.message}`);
+    throw new LogboomError('INVALID_ARGUMENT', `malformed request for ${method.path}: ${error.message}`);
   }
 }
 
@@ -87,7 +87,7 @@ function typeOf({ typeName }: FieldType, parent: NamedType): NamedType {
 function checkUint64(reader: ProtobufReader, field: string): void {
   const value = reader.bigUint64();
   if (value <= Number.MAX_SAFE_INTEGER) return;
-  throw new LogboomError('INVALID_ARGUMENT', `${field} is ${value}; it must not be beyond 2^53 - 1`, {
+  throw new LogboomError('INVALID_ARGUMENT', `${field} is ${value}; the maximum is 2^53 - 1`, {
     facts: { field, value: String(value) },
   });
 }

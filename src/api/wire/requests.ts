@@ -67,7 +67,7 @@ function decode<Message>(name: string, bytes: Uint8Array, read: (reader: Protobu
     return read(new ProtobufReader(bytes));
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
-    throw new LogboomError('INVALID_ARGUMENT', `the bytes are no ${name}: ${error.message}`, {
+    throw new LogboomError('INVALID_ARGUMENT', `malformed ${name}: ${error.message}`, {
       facts: { message: name },
       cause: error,
     });
@@ -75,7 +75,7 @@ function decode<Message>(name: string, bytes: Uint8Array, read: (reader: Protobu
 }
 
 function once(previous: unknown, field: string): void {
-  if (previous !== undefined) throw new ProtobufError(`${field} comes twice`);
+  if (previous !== undefined) throw new ProtobufError(`${field} occurs twice`);
 }
 
 const zeroVarint = new Uint8Array(1);
@@ -169,7 +169,7 @@ export function decodeAppendSessionRequest(bytes: Uint8Array, appendsMax = messa
     while (reader.next()) {
       switch (reader.field) {
         case 1: {
-          if (reader.wireType !== WireType.varint) throw new ProtobufError('request_id is no varint');
+          if (reader.wireType !== WireType.varint) throw new ProtobufError('request_id is not a varint');
           const start = reader.position;
           reader.skip();
           requestId = bytes.subarray(start, reader.position);
@@ -189,7 +189,8 @@ export function decodeAppendSessionRequest(bytes: Uint8Array, appendsMax = messa
           reader.skip();
       }
     }
-    if (append !== undefined && appends !== undefined) throw new ProtobufError('append comes beside appends');
+    if (append !== undefined && appends !== undefined)
+      throw new ProtobufError('a message cannot have both append and appends');
     return { requestId, append, appends: appends ?? noAppends };
   });
 }

@@ -64,7 +64,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--metrics <host:port>', 'serve Prometheus metrics and health checks there')
     .option('--log-level <level>', 'debug, info, warn or error (default: info)')
     .option('--log-file <file>', "also write the agent's own log there, with rotation")
-    .option('--dry-run', 'print the records and end, without server or state')
+    .option('--dry-run', 'print the records and exit; uses no server and saves no state')
     .option('--pipeline <name>', 'with --dry-run: only this pipeline')
     .addOption(jsonOption())
     .addHelpText('after', examples)

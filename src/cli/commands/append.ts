@@ -120,7 +120,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   const history = follow || (areFiles && producerId !== undefined) ? await historyOf(paths) : undefined;
   const { messagePalette: palette } = context;
   const { interrupted: signal, env } = io;
-  const waiting = follow ? 'trying again until it is back' : 'trying again for a minute';
+  const waiting = follow ? 'retrying until the server is back' : 'retrying for up to a minute';
   const patience = {
     onInterruption: (error: Error) => notice(palette.yellow(`${error.message}; ${waiting}`)),
     onResumption: () => notice(palette.green('resumed')),
@@ -156,8 +156,8 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   if (totals.lostBytes > 0)
     throw new CommandError(
       'LINES_LOST',
-      `at least ${formatBytes(totals.lostBytes)} of the input could not be read any more; all else was appended`,
-      'Keep rotated files next to the log until a run has read them. The next run goes on as usual.',
+      `at least ${formatBytes(totals.lostBytes)} of the input could no longer be read; everything else was appended`,
+      'Keep rotated files next to the log until a run has read them. The next run continues normally.',
     );
 }
 
@@ -174,8 +174,8 @@ async function createIfMissing(client: LogboomClient, stream: string, signal: Ab
 function interruption(producerId: string | undefined): Error {
   const next =
     producerId === undefined
-      ? 'What was read is appended. With --producer ID the same command can go on where it stopped.'
-      : 'What was read is appended. Run the same command again: it goes on where it stopped.';
+      ? 'The lines read so far were appended. With --producer ID, an interrupted append can be resumed.'
+      : 'The lines read so far were appended. Run the same command again to resume.';
   return new CommandError('INTERRUPTED', 'interrupted: the input was not read to its end', next);
 }
 
@@ -263,5 +263,5 @@ async function report(
   const left = `${formatBytes(leftBytes)} without an LF at the end were left for the next run`;
   if (options.follow) context.note(left);
   else if (!context.io.interrupted.aborted)
-    context.note(`${left}, as the line may still grow; if it is whole, give --complete`);
+    context.note(`${left}, as the line may be unfinished; if it is complete, give --complete`);
 }

@@ -71,7 +71,7 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
   const configuration = await readServerConfiguration(io, options.config ?? io.env['LOGBOOM_CONFIG'], flags);
   if (configuration.cluster.nodes.length === 0) {
     throw new UsageError(
-      'no list of nodes: give --config of one of them, or --cluster-nodes. A node that was started without a list serves by itself',
+      'no list of nodes: give --cluster-nodes, or the --config of a node that has cluster.nodes. A node without that list runs as a single node and needs no init',
     );
   }
   const { choiceProblem, misnumberedNodes, FormationOperator: Operator } = await import('../../node/index.js');
@@ -80,10 +80,10 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
     const seen = await operator.poll();
     const there = seen.filter((answer) => 'state' in answer).map(({ node }) => node.id);
     const formed = recordIn(seen);
-    if (formed !== undefined) return await writeRecord(context, formed, seen, 'is there already');
+    if (formed !== undefined) return await writeRecord(context, formed, seen, 'already exists');
     if (context.format === 'text') await context.output.write(listing(seen));
     const misnumbered = misnumberedNodes(seen);
-    if (misnumbered !== undefined) throw new CommandError('CLUSTER_NOT_FORMED', misnumbered, 'Nothing was formed.');
+    if (misnumbered !== undefined) throw new CommandError('CLUSTER_NOT_FORMED', misnumbered, 'No cluster was formed.');
     const chosen = options.nodes ?? there;
     const problem = choiceProblem(
       seen.map(({ node }) => node),
@@ -92,7 +92,7 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
     if (problem !== undefined) throw new CommandError('CLUSTER_NOT_FORMED', problem, 'Start more of the nodes.');
     if (options.nodes === undefined && options.yes !== true) throw unconfirmed(seen, there);
     const record = await form(operator, seen, chosen, context.signal);
-    await writeRecord(context, record, seen, 'is formed');
+    await writeRecord(context, record, seen, 'was formed');
   } finally {
     await operator.close();
   }
@@ -103,13 +103,13 @@ const recordIn = (answers: readonly FormationAnswer[]): FormationRecord | undefi
 
 function unconfirmed(seen: readonly FormationAnswer[], there: readonly number[]): CommandError {
   const absent = seen.filter((answer) => 'failure' in answer).map(({ node }) => node.id);
-  const message = 'nothing was done: this only shows who would form the cluster';
+  const message = 'nothing was done: this only shows which nodes would form the cluster';
   if (absent.length === 0)
-    return new CommandError('NOT_CONFIRMED', message, 'All are there: they form it by themselves.');
+    return new CommandError('NOT_CONFIRMED', message, 'All nodes are running, so they form the cluster automatically.');
   return new CommandError(
     'NOT_CONFIRMED',
     message,
-    `When ${nodesText(absent)} never belonged to a cluster whose data is to be kept: the same with --yes, or --nodes ${there.join(',')}.`,
+    `If ${nodesText(absent)} never belonged to a cluster whose data you need, run the command again with --yes or --nodes ${there.join(',')}.`,
   );
 }
 
@@ -121,7 +121,7 @@ async function form(
   signal: AbortSignal,
 ): Promise<FormationRecord> {
   const founder = seen.map(({ node }) => node).find(({ id }) => chosen.includes(id));
-  if (founder === undefined) throw new UsageError('--nodes has no node of the list');
+  if (founder === undefined) throw new UsageError('--nodes names no node of cluster.nodes');
   const untilMs = performance.now() + patienceMs;
   for (;;) {
     const outcome = await operator.init(founder, chosen);
@@ -130,7 +130,7 @@ async function form(
       throw new CommandError(
         'CLUSTER_NOT_FORMED',
         outcome.because,
-        'Nothing was formed. Run it again when that is mended.',
+        'No cluster was formed. Fix the cause, then run the command again.',
       );
     await sleep(askAgainMs, undefined, { signal });
     // Somebody else may have formed it meanwhile.
@@ -145,9 +145,9 @@ function listing(seen: readonly FormationAnswer[]): string {
   const rows = seen.map((answer) => [
     answer.node.id,
     answer.node.linkAddress,
-    'state' in answer ? 'waits for a cluster' : `does not answer: ${answer.failure}`,
+    'state' in answer ? 'waiting to form a cluster' : `does not answer: ${answer.failure}`,
   ]);
-  return formatTable(['NODE', 'LINKS', 'STATE'], rows);
+  return formatTable(['NODE', 'PEER ADDRESS', 'STATE'], rows);
 }
 
 async function writeRecord(
@@ -160,10 +160,10 @@ async function writeRecord(
   const others = seen.map(({ node }) => node.id).filter((id) => !members.some((member) => member.id === id));
   if (context.format === 'json')
     return context.output.write(toJsonLine({ clusterId, members: ids, others, replicationFactor }));
-  await context.output.write(`cluster ${clusterId} ${what}, of ${nodesText(ids)}\n`);
+  await context.output.write(`cluster ${clusterId} ${what}, with ${nodesText(ids)}\n`);
   if (others.length === 0) return;
   context.note(
-    `Start ${nodesText(others)} with the same configuration to join it; \`logboom cluster status\` shows who waits to be let in. ` +
-      `Partitions have ${replicationFactor} replicas until \`logboom cluster set replication-factor\` says otherwise.`,
+    `Start ${nodesText(others)} with the same configuration to join it; \`logboom cluster status\` shows the nodes that are waiting to join. ` +
+      `Partitions have ${replicationFactor} replicas; change that with \`logboom cluster set replication-factor\`.`,
   );
 }

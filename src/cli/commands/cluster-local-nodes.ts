@@ -46,11 +46,11 @@ const actions: readonly Action[] = [
     help: 'The node keeps its data and its addresses.',
     run: async ({ file, list, entry, io, note, processes }) => {
       if (processes.processOf(entry))
-        throw new CommandError('NODE_RUNNING', `node ${entry.name} runs already (pid ${entry.pid})`);
+        throw new CommandError('NODE_RUNNING', `node ${entry.name} is already running (pid ${entry.pid})`);
       if (!list.supervisor || !processes.isRunning(list.supervisor))
         throw new CommandError(
           'CLUSTER_NOT_RUNNING',
-          `no cluster runs in ${file.directory}`,
+          `no cluster is running in ${file.directory}`,
           'Start it with `logboom cluster local`.',
         );
       const { child, process: started } = await processes.spawnNode(entry, list.nodes, list.flags, io.env);
@@ -58,7 +58,7 @@ const actions: readonly Action[] = [
       child.unref();
       const change = { pid: started.pid, process_start: started.start };
       const starting = await file.update(entry.name, () => ({ ...change, state: 'starting' }));
-      const onWait = (line: string): void => note(`${entry.name} does not serve yet; its log says: ${line}`);
+      const onWait = (line: string): void => note(`${entry.name} is not ready yet; its log says: ${line}`);
       await processes.untilReady(starting, startMs, io.interrupted, onWait);
       return file.update(entry.name, (now) => (now.pid === started.pid ? { state: 'running' } : {}));
     },
@@ -210,14 +210,14 @@ function paused({ name }: NodeEntry): CommandError {
   return new CommandError(
     'NODE_PAUSED',
     `node ${name} is paused`,
-    `Let it go on first: \`logboom cluster local resume ${name}\`.`,
+    `Resume it first: \`logboom cluster local resume ${name}\`.`,
   );
 }
 
 function notRunning({ name, state }: NodeEntry): CommandError {
   return new CommandError(
     'NODE_NOT_RUNNING',
-    `node ${name} does not run (${state})`,
+    `node ${name} is not running (${state})`,
     `Start it with \`logboom cluster local start ${name}\`.`,
   );
 }
@@ -229,7 +229,7 @@ function findNode({ nodes }: NodeList, name: string, directory: string): NodeEnt
   throw new CommandError(
     'NODE_NOT_FOUND',
     `there is no node ${name} in ${directory}`,
-    `There are ${nodes.map((node) => node.name).join(', ')}.`,
+    `The nodes are ${nodes.map((node) => node.name).join(', ')}.`,
   );
 }
 
@@ -261,5 +261,5 @@ async function showNodes(io: CommandIo, options: NodeOptions): Promise<void> {
 
 async function requireOthers(file: NodeListFile): Promise<void> {
   if ((await file.read())?.nodes.length === 1)
-    throw new UsageError('a cluster of one node has no links to cut or heal');
+    throw new UsageError('a cluster of one node has no peer connections to cut or heal');
 }

@@ -71,7 +71,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
       `cluster local has no command "${first}": it has start, kill, stop, pause, resume, cut, heal and list`,
     );
   if (options.nodes !== undefined && options.nodes > nodesMax)
-    throw new UsageError(`-n is ${options.nodes}: a machine takes at most ${nodesMax} nodes here`);
+    throw new UsageError(`-n is ${options.nodes}: a local cluster has at most ${nodesMax} nodes`);
   const context = makeContext(io, options.output);
   const signal = hangUpAlso(io.interrupted);
   // Loaded late: a help text needs no processes.
@@ -163,6 +163,6 @@ function changeText(context: CommandContext, entry: NodeEntry): string {
   const { name, state, pid, log } = entry;
   const { palette } = context;
   const pidText = pid === null ? '' : ` (pid ${pid})`;
-  const why = state === 'exited' ? `, by itself: see ${log}` : '';
+  const why = state === 'exited' ? ` unexpectedly: see ${log}` : '';
   return `${name} ${state === 'running' ? palette.green(state) : palette.yellow(state)}${pidText}${why}\n`;
 }

@@ -76,7 +76,7 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
       io,
       options,
       (client) => client.cluster.addNode(id),
-      ({ name }) => `${name} is let in`,
+      ({ name }) => `${name} is approved to join`,
     ),
   );
   withNode('drain', 'move all replicas off a node, to decommission it', drainExamples)
@@ -98,7 +98,7 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
         io,
         options,
         (client) => client.cluster.replaceNode(id),
-        ({ name }) => `${name} is replaced, and gets its replicas`,
+        ({ name }) => `${name} is replaced; its replicas will be rebuilt`,
       ),
   );
   const set = cluster
@@ -139,14 +139,14 @@ async function writeMember(
 
 async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<void> {
   const { cancel = false, wait = false } = options;
-  if (cancel && wait) throw new UsageError('--wait is for a node that is emptied, not with --cancel');
+  if (cancel && wait) throw new UsageError('--wait cannot be used with --cancel');
   const context = makeContext(io, options.output);
   const { signal } = context;
   await withMetadata(options, async (client) => {
     let member: MemberInfo = await client.cluster.drainNode(id, { cancel, signal });
     if (!wait) {
       return writeMember(context, member, ({ name, replicas }) =>
-        cancel ? `${name} is used again` : `${name} is emptied, ${plural(replicas, 'replica')} to go`,
+        cancel ? `${name} is active again` : `${name} is draining, ${plural(replicas, 'replica')} to go`,
       );
     }
     let told = -1;
@@ -157,7 +157,7 @@ async function drain(io: CommandIo, id: number, options: DrainOptions): Promise<
       member = memberOf(await client.cluster.membership({ signal }), id) ?? member;
     }
     await writeMember(context, member, ({ name, state }) =>
-      state === 'draining' ? `${name} is empty` : `${name} is ${state}`,
+      state === 'draining' ? `${name} is drained` : `${name} is ${state}`,
     );
   });
 }
@@ -176,8 +176,8 @@ async function setOrShow(
   value: string | undefined,
 ): Promise<void> {
   const toDefault = options.default === true;
-  if (toDefault && name === undefined) throw new UsageError('--default is for one setting: give its name');
-  if (toDefault && value !== undefined) throw new UsageError('give a value, or --default');
+  if (toDefault && name === undefined) throw new UsageError('--default needs the name of a setting');
+  if (toDefault && value !== undefined) throw new UsageError('give either a value or --default');
   const context = makeContext(io, options.output);
   const { signal } = context;
   await withMetadata(options, async ({ cluster }) => {

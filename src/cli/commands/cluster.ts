@@ -140,5 +140,7 @@ function replicaTable(
   });
   const table = formatTable(['PARTITION', 'LEADER', 'TERM', 'COMMIT', 'REPLICAS', 'LAG', 'STREAMS'], rows, columns);
   const hasSilent = rows.some((row) => String(row[4]).includes('?'));
-  return hasSilent ? `${table}?: does not answer, or nobody leads whom it could be compared with\n` : table;
+  return hasSilent
+    ? `${table}?: lag unknown, because the replica does not answer or the partition has no leader\n`
+    : table;
 }

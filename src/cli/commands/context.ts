@@ -61,7 +61,7 @@ async function context(io: CommandIo, stream: string, seq: number, options: Cont
       const isCut = (moreBefore && beforeCount < before) || (moreAfter && afterCount < after);
       if (isCut)
         commandContext.note(
-          `only ${beforeCount} before it and ${afterCount} after it: more did not fit into one answer`,
+          `only ${beforeCount} before it and ${afterCount} after it: more would exceed the size limit of a response`,
         );
       return;
     }

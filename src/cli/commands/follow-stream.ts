@@ -20,7 +20,7 @@ function flagBehind({ batches, shardCount, nextPageToken }: TailPage, unprinted:
   if (shardCount > 1)
     return unprinted === 0
       ? `--page-token ${nextPageToken}`
-      : 'no token begins exactly here; `logboom read --limit` always ends with one';
+      : 'no page token for this exact position; `logboom read --limit` always prints one';
   const last = batches.at(-1);
   return last && `--from ${last.firstSeq + last.windowOffset + last.recordCount - unprinted}`;
 }
@@ -68,6 +68,6 @@ export async function followStream(
       if (!context.signal.aborted) throw inTermsOfFlags(error);
     }
     const isRead = options.output === 'text' && !context.output.closed.aborted;
-    if (isRead && goOn !== undefined) context.note(context.messagePalette.dim(`what comes later: ${goOn}`));
+    if (isRead && goOn !== undefined) context.note(context.messagePalette.dim(`to continue: ${goOn}`));
   });
 }

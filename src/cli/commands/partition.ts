@@ -207,7 +207,7 @@ async function verify(
       throw new CommandError(
         'DATA_CORRUPT',
         `${plural(damaged, 'stored value')} damaged`,
-        'What is damaged is not served. Keep the data directory, and see the server’s log.',
+        'Corrupt values are not served. Keep the data directory, and see the server’s log.',
       );
     if (failure !== undefined) throw failure;
   });
@@ -291,8 +291,8 @@ async function transfer(io: CommandIo, partition: number, options: TransferOptio
     const { node: leader, formerNode, term } = outcome;
     const what =
       leader === formerNode
-        ? `${nameOf(leader)} leads it already`
-        : `${palette.green(nameOf(leader))} leads it, ${nameOf(formerNode)} did before; it took ${tookMs} ms`;
+        ? `${nameOf(leader)} is already the leader`
+        : `${palette.green(nameOf(leader))} took over as leader from ${nameOf(formerNode)} in ${tookMs} ms`;
     await context.output.write(`partition ${partition}: ${what}, term ${term}\n`);
   });
 }

@@ -49,8 +49,9 @@ A read includes every acknowledged append, which requires a leader. With --stale
 or --min-lsn any replica can answer, even without a leader. --output json gives
 each record's lsn, and the applied LSN in the last line.
 
---archive reads the files of an export, also what retention has deleted. Page
-tokens pass both ways. The topic may be left out.
+--archive reads the files of an export, including records that retention has
+deleted. Its page tokens also work without it, and the other way round. The
+topic may be left out.
 
 Examples:
   logboom read web --last 20
@@ -147,9 +148,9 @@ function whereItEnded(
 ): string {
   if (end === 'limit') return `more with --page-token ${nextPageToken}${reverse ? ' --reverse' : ''}`;
   if (reverse) return 'that was the oldest';
-  if (archive !== undefined) return `end of the archive; go on without --archive: --page-token ${nextPageToken}`;
+  if (archive !== undefined) return `end of the archive; continue without --archive: --page-token ${nextPageToken}`;
   const place = shardCount > 1 ? 'end of the topic' : `end of the stream, next seq ${nextSeq}`;
-  return `${place}; what comes later: --page-token ${nextPageToken}`;
+  return `${place}; to continue: --page-token ${nextPageToken}`;
 }
 
 /** What the last line of JSON says beside the token. */
@@ -181,7 +182,7 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
       for await (const page of client[isTopic ? 'readTopicPages' : 'readPages'](name, wanted)) {
         if (options.to !== undefined && page.shardCount > 1) throw needsOneShard('--to', name, page.shardCount);
         if (end === undefined && page.filter !== undefined)
-          context.note(`the archive has only what passed its filter: ${escapeControls(page.filter)}`);
+          context.note(`the archive has only the records that passed its filter: ${escapeControls(page.filter)}`);
         const records = isBeyond === undefined ? undefined : [...page];
         beyond = isBeyond && records?.find(isBeyond);
         await printer.print(records?.slice(0, beyond && records.indexOf(beyond)) ?? page, page);

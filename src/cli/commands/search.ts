@@ -84,10 +84,10 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
     .option('--label <key=value>', 'only records with this label or attribute; repeatable', repeated(labelArgument))
     .addOption(new Option('-c, --count', 'print the number of lines').conflicts(withoutLines))
     .addOption(new Option('-q, --quiet', 'print nothing: the exit code tells').conflicts(withoutLines))
-    .addOption(lines('-A, --after-context <n>', 'also so many later lines of the same source'))
-    .addOption(lines('-B, --before-context <n>', 'also so many earlier lines of the same source'))
+    .addOption(lines('-A, --after-context <n>', 'also print this many following lines of the same source'))
+    .addOption(lines('-B, --before-context <n>', 'also print this many preceding lines of the same source'))
     .addOption(lines('-C, --context <n>', 'both'))
-    .addOption(new Option('-m, --limit <n>', 'at most so many matches').argParser(positiveArgument))
+    .addOption(new Option('-m, --limit <n>', 'maximum number of matches').argParser(positiveArgument))
     .addHelpText('after', searchExamples)
     .action(async (topics: string, pattern: string | undefined) => {
       const { runSearch } = await import('../search/run-search.js');
@@ -99,8 +99,8 @@ export function addSearchCommands(program: Command, io: CommandIo): void {
     .command('query')
     .description('run a log query or a metric query in LogQL')
     .argument('<logql>', 'the query')
-    .addOption(new Option('--limit <n>', 'at most so many hits').argParser(positiveArgument))
-    .addOption(new Option('--step <duration>', 'between the values of a metric query').argParser(durationArgument))
+    .addOption(new Option('--limit <n>', 'maximum number of hits').argParser(positiveArgument))
+    .addOption(new Option('--step <duration>', 'time between the values of a metric query').argParser(durationArgument))
     .addOption(new Option('--forward', 'oldest first, which is the default').conflicts('reverse'))
     .addHelpText('after', queryExamples)
     .action(async (text: string) => {
@@ -116,14 +116,14 @@ function addQueryOptions(command: Command, io: CommandIo): void {
     .addOption(new Option('--since <time>', 'only from this time on').argParser(timeArgument))
     .addOption(new Option('--until <time>', 'only before this time').argParser(timeArgument))
     .option('-r, --reverse', 'newest first')
-    .addOption(new Option('-f, --follow', 'go on with new records').conflicts(['reverse', 'until']))
-    .option('--page-token <token>', 'go on where --limit ended')
+    .addOption(new Option('-f, --follow', 'keep searching new records as they arrive').conflicts(['reverse', 'until']))
+    .option('--page-token <token>', 'continue where --limit ended')
     .addOption(
       new Option('--tail-token <token>', 'follow from where --follow was stopped')
         .implies({ follow: true })
         .conflicts('pageToken'),
     )
-    .option('--partial', 'go on without records that cannot be reached, and say which')
+    .option('--partial', 'skip unreachable records, and report which')
     .option('--explain', 'show the LogQL and the work it took')
     .option('-n, --line-number', 'in a pipe too, show topic, shard and seq')
     .option('-t, --timestamps', 'in a pipe too, show the time')

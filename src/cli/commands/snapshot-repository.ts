@@ -119,7 +119,7 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
     if (bad.length > 0) {
       throw new CommandError(
         'SNAPSHOT_CORRUPT',
-        [`not all is well with partition ${bad.join(', ')}`, ...refused].join('; '),
+        [`verification failed for partition ${bad.join(', ')}`, ...refused].join('; '),
         'See "A snapshot is damaged" in docs/recovery.md.',
       );
     }
@@ -150,7 +150,7 @@ async function restoreRefusal(
   const assumed =
     assumedPartitions === undefined
       ? ''
-      : ` Partition 0 has no snapshot that says how many partitions there are; if it is not ${assumedPartitions}, give --partitions.`;
+      : ` No snapshot of partition 0 records the number of partitions; if it is not ${assumedPartitions}, give --partitions.`;
   const hint = `Take the missing snapshots with \`logboom snapshot create --all\`.${assumed}`;
   const isMissing = error.reason === 'SNAPSHOT_NOT_FOUND';
   return new CommandError(error.reason, `a restore would fail: ${error.message}`, isMissing ? hint : undefined);
@@ -217,7 +217,7 @@ function verificationText(
     if (problems.length === 0 && isConfirmed) continue;
     const taken = createdUnixMs === undefined ? '' : ` of ${formatTime(createdUnixMs)}`;
     lines.push(`  LSN ${formatCount(lsn)}${taken}, ${name}`);
-    if (!isConfirmed) lines.push('    no majority has confirmed it: nobody uses it');
+    if (!isConfirmed) lines.push('    not confirmed by a majority, so it is never used');
     for (const problem of problems) lines.push(`    ${problem}`);
   }
   for (const { object } of damaged) lines.push(`  ${removed.includes(object) ? 'removed' : 'damaged'}: ${object}`);
@@ -328,9 +328,9 @@ function planFacts({ partitions: _, ...plan }: RestorePlan, nodeId: number, dryR
 
 function planText(plan: RestorePlan, nodeId: number, url: string, isResumed: boolean): string {
   const { clusterId, sourceClusterId, nodes } = plan;
-  const node = nodes.length === 1 ? 'a node alone' : `node ${nodeId} of ${nodes.map(({ id }) => id).join(', ')}`;
+  const node = nodes.length === 1 ? 'a single node' : `node ${nodeId} of ${nodes.map(({ id }) => id).join(', ')}`;
   const cluster = clusterId === '' ? 'a new cluster' : `cluster ${clusterId}`;
-  return `${isResumed ? 'going on with ' : ''}${cluster} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}\n`;
+  return `${isResumed ? 'resuming the restore of ' : ''}${cluster} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}\n`;
 }
 
 function lossText({ partitions }: RestorePlan): string {
@@ -345,7 +345,7 @@ function lossText({ partitions }: RestorePlan): string {
 
 function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): string {
   const lines: string[] = [];
-  if (snapshot === undefined) lines.push(`partition ${id}: no snapshot, begins empty`);
+  if (snapshot === undefined) lines.push(`partition ${id}: no snapshot, starts empty`);
   else {
     const { lsn, createdUnixMs, bytes } = snapshot;
     const held = streams === undefined ? '' : `, ${plural(streams, 'stream')}`;
@@ -353,7 +353,7 @@ function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): s
       `partition ${id}: as of LSN ${formatCount(lsn)}, ${formatTime(createdUnixMs)}${held}, ${formatBytes(bytes)}`,
     );
   }
-  for (const { lsn, problem } of skipped) lines.push(`  not LSN ${formatCount(lsn)}: ${problem}`);
+  for (const { lsn, problem } of skipped) lines.push(`  skipped LSN ${formatCount(lsn)}: ${problem}`);
   return `${lines.join('\n')}\n`;
 }
 
@@ -363,5 +363,5 @@ function nextSteps({ clusterId, nodes }: RestorePlan, nodeId: number, options: R
   const others = nodes.filter(({ id }) => id !== nodeId).map(({ id }) => id);
   if (options.join !== undefined || others.length === 0) return `Node ${nodeId} is restored. ${start}`;
   const which = `${others.length === 1 ? 'node' : 'nodes'} ${others.join(', ')}`;
-  return `Node ${nodeId} is restored. Run on ${which}, with --join ${clusterId}; then start them all.`;
+  return `Node ${nodeId} is restored. Run the restore on ${which} with --join ${clusterId}; then start them all.`;
 }

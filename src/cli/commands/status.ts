@@ -68,7 +68,7 @@ function statusText(
   else {
     const shown = [...streams].sort((a, b) => (b.lastAppendMs ?? 0) - (a.lastAppendMs ?? 0)).slice(0, streamsShown);
     const rest = streams.length - shown.length;
-    const more = rest > 0 ? palette.dim(`and ${rest} more, appended to longer ago: see \`logboom stream list\`\n`) : '';
+    const more = rest > 0 ? palette.dim(`and ${rest} more with older appends: see \`logboom stream list\`\n`) : '';
     parts.push(`${palette.bold('streams')}\n${streamTable(shown, columns)}${more}`);
   }
   return parts.join('\n');

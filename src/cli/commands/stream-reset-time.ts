@@ -76,7 +76,7 @@ async function resetTimes(
       throw new CommandError(
         'APPEND_TIME_AHEAD',
         `the last append time of stream ${name} is still ${formatTime(after.lastAppendMs ?? 0)}`,
-        "The server's clock is ahead of this machine's, or the server is of version 0.1.0. See `logboom cluster status`.",
+        "The server's clock is ahead of this machine's, or the server runs version 0.1.0. See `logboom cluster status`.",
       );
     }
     const toMs = after?.lastAppendMs ?? Date.now();

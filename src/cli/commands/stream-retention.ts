@@ -127,7 +127,7 @@ async function forecastOf(
   const causes = [
     byAge > 0 ? `those appended before ${formatTime(sinceMs)}` : [],
     isTooLarge
-      ? `the oldest batches, whole, until ${formatBytes(stream.storedBytes)} are down to ${formatBytes(retentionBytes)}`
+      ? `the oldest whole batches, to shrink from ${formatBytes(stream.storedBytes)} to ${formatBytes(retentionBytes)}`
       : [],
   ].flat();
   const deletes = { records, isEstimate };

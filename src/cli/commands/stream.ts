@@ -75,7 +75,7 @@ Examples:
         await print(
           context,
           info,
-          info.created ? `made stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
+          info.created ? `created stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
         );
       }),
     );
@@ -119,8 +119,8 @@ export function noneText(
   { token, tokenFile }: CommonOptions,
 ): string {
   const named = prefix === undefined ? '' : ` with names that begin with "${prefix}"`;
-  if (token !== undefined || tokenFile !== undefined) return `no ${noun}s${named} that this token has a right on`;
-  return named === '' ? `no ${noun}s yet; make one with \`logboom ${noun} create NAME\`` : `no ${noun}s${named}`;
+  if (token !== undefined || tokenFile !== undefined) return `no ${noun}s${named} that this token may see`;
+  return named === '' ? `no ${noun}s yet; create one with \`logboom ${noun} create NAME\`` : `no ${noun}s${named}`;
 }
 
 export function lastAppendText(timeMs: number | undefined, columns: number | undefined): string {

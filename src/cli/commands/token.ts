@@ -135,7 +135,7 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
   const ofAgent = (agent ?? agentGroups) ? [{ streams: [...(agent ?? []), ledgerTopic], rights: ['append'] }] : [];
   const grants = [...options.grant, ...ofAgent];
   if (grants.length === 0 && cluster === undefined)
-    throw new UsageError('a token without --grant and --cluster could do nothing');
+    throw new UsageError('the token would have no rights: give --grant, --cluster, --agent or --agent-group');
   const entry = {
     name,
     sha256: table.digestOf(token).toString('hex'),
@@ -154,10 +154,10 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
     context.note(`the token has expired already: --expires is ${formatTime(expiresUnixMs)}`);
   if (context.format === 'json') return context.output.write(toJsonLine({ token, entry: entryJson(entry) }));
   if (addTo === undefined) {
-    context.note('The token, which is shown this once, and the entry for `tokens` in the tokens file of every node:');
+    context.note('The token is shown only once. Add the entry below it to `tokens` in the tokens file of every node:');
     return context.output.write(`${token}\n\n${text.split('\n').slice(2).join('\n')}`);
   }
-  context.note(`token ${name} is in ${addTo}; the token itself, which is shown this once:`);
+  context.note(`added token ${name} to ${addTo}; the token is shown only once:`);
   return context.output.write(`${token}\n`);
 }
 
@@ -171,7 +171,7 @@ async function addToFile(path: string, entry: TokenEntry): Promise<void> {
   if (before !== '' && file.parseTokensFile(path, before).some(({ name }) => name === entry.name))
     throw new UsageError(
       `${path} has a token ${entry.name} already`,
-      'Take another --name, or remove that entry first.',
+      'Choose another --name, or remove that entry first.',
     );
   const text = file.withTokenEntry(path, before, entry);
   const staging = `${path}.new`;
@@ -192,7 +192,7 @@ async function listTokens(io: CommandIo, path: string, options: FileOptions): Pr
     return;
   }
   const rows = entries.map((entry) => [entry.name, expiryOf(entry), rightsOf(entry).join('; ')]);
-  if (rows.length === 0) context.note('it has no tokens: nobody is let in');
+  if (rows.length === 0) context.note('the file has no tokens, so every client is rejected');
   else await context.output.write(formatTable(['NAME', 'EXPIRES', 'MAY'], rows, context.columns));
 }
 
@@ -201,7 +201,7 @@ async function checkToken(io: CommandIo, path: string, options: FileOptions): Pr
   const token = await givenToken(io, options.tokenFile);
   const entry = new table.TokenTable(await readEntries(path)).find(token);
   if (entry === undefined) {
-    throw new CommandError('TOKEN_INVALID', `${path} does not have the token`, 'It is misspelt, or was withdrawn.');
+    throw new CommandError('TOKEN_INVALID', `${path} does not have the token`, 'It is mistyped, or was revoked.');
   }
   const hasExpired = entry.expiresUnixMs !== undefined && entry.expiresUnixMs <= Date.now();
   if (hasExpired) throw new CommandError('TOKEN_EXPIRED', `token ${entry.name} was valid until ${expiryOf(entry)}`);
@@ -211,7 +211,7 @@ async function checkToken(io: CommandIo, path: string, options: FileOptions): Pr
 
 function describe({ palette }: CommandContext, entry: TokenEntry): string {
   const lines = rightsOf(entry).map((right) => `  ${right}\n`);
-  const until = entry.expiresUnixMs === undefined ? 'it is withdrawn' : expiryOf(entry);
+  const until = entry.expiresUnixMs === undefined ? 'it is revoked' : expiryOf(entry);
   return `token ${palette.bold(entry.name)}, valid until ${until}, may\n${lines.join('') || '  do nothing\n'}`;
 }
 

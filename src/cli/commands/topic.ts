@@ -29,8 +29,8 @@ type Action<Name> = (
 
 /** Where the usual ones speak of `logboom stream`. */
 const hints: Partial<Record<Reason, string>> = {
-  STREAM_NOT_FOUND: 'See `logboom topic list`, or make it with `logboom topic create NAME`.',
-  STREAM_ALREADY_EXISTS: 'Use --if-not-exists to take the existing one, or `logboom topic update` to change it.',
+  STREAM_NOT_FOUND: 'See `logboom topic list`, or create it with `logboom topic create NAME`.',
+  STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing topic, or `logboom topic update` to change it.',
 };
 
 export function addTopicCommands(program: Command, io: CommandIo): void {
@@ -117,7 +117,7 @@ const create: Action<string> = async (client, context, name, options) => {
   await print(
     context,
     info,
-    info.created ? `made topic ${name} with ${shardsText}` : `topic ${name} exists, with ${shardsText}`,
+    info.created ? `created topic ${name} with ${shardsText}` : `topic ${name} exists, with ${shardsText}`,
   );
 };
 

@@ -103,7 +103,7 @@ function explanationText(
 ): string {
   const { palette } = context;
   const { partition, mode, trimPoint, archivedLsn, commitLsn, held, behind } = explanation;
-  const verdict = held.length === 0 ? palette.green('nothing holds it') : palette.yellow('held');
+  const verdict = held.length === 0 ? palette.green('not held') : palette.yellow('held');
   const archived = archivedLsn > 0 ? `, archived to ${formatCount(archivedLsn)}` : '';
   const range = `has LSN ${formatCount(trimPoint + 1)} to ${formatCount(commitLsn)}`;
   const log = `the log ${trimPoint >= commitLsn ? 'is empty' : range}${archived}`;

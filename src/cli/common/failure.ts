@@ -46,88 +46,93 @@ export function isWrongUsage(error: unknown): boolean {
 
 /** What to do next, by reason. */
 const hints: Readonly<Record<string, string>> = {
-  STREAM_NOT_FOUND: 'See `logboom stream list`, or make it with `logboom stream create NAME`.',
-  STREAM_ALREADY_EXISTS: 'Use --if-not-exists to take the existing one, or `logboom stream update` to change it.',
+  STREAM_NOT_FOUND: 'See `logboom stream list`, or create it with `logboom stream create NAME`.',
+  STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing stream, or `logboom stream update` to change it.',
   STREAM_NAME_INVALID: 'Names are 1 to 255 letters, digits and . _ - / : and begin with a letter or digit.',
   RECORD_TRIMMED:
-    'Retention has deleted that part. Read without --from and --page-token to begin at the oldest record.',
+    'Retention has deleted those records. Read without --from and --page-token to start at the oldest record.',
   SEQ_BEYOND_END: 'See `logboom stream describe NAME` for the positions, or follow new records with `logboom tail`.',
   PAGE_TOKEN_INVALID: 'Use a token exactly as it was printed, or read without one.',
   PAGE_TOKEN_WRONG_DIRECTION: 'Continue with the direction the token was made for: add or drop --reverse.',
   PAGE_TOKEN_WRONG_STREAM: 'Use the token with the stream it was printed for.',
-  PRODUCER_CONFLICT: 'The producer id was used for other content. Take another --producer ID for this file.',
-  PRODUCER_OVERLAP: 'Another process appends with this producer id. Let one finish, then run this again.',
+  PRODUCER_CONFLICT: 'The producer id was used for other content. Use a different --producer ID for this file.',
+  PRODUCER_OVERLAP: 'Another process is appending with this producer id. Wait for it to finish, then run this again.',
   PRODUCER_NOT_FOUND: 'Leave --same-producer out to see the records around it in the stream.',
   PRODUCER_LIMIT_REACHED:
-    'A run without --producer is a producer of its own, and counts for producers.expiryMs after its last append: give --producer ID, lower that setting, or raise limits.producersPerStream.',
+    'Each run without --producer creates a new producer, which is kept for producers.expiryMs after its last append. Give --producer ID, lower that setting, or raise limits.producersPerStream.',
   PRODUCER_FENCED: 'Another process took over this producer id. Only one at a time can append with it.',
   FENCING_TOKEN_MISMATCH:
-    'Append with the stream’s token (--fencing-token), or change the one that it has (--expected-fencing-token); `logboom stream describe` shows it.',
-  SEQ_MISMATCH: 'Something else appended in between. See `logboom stream describe NAME` for the position.',
-  NOT_LEADER: 'An election takes about a second: try again, and see `logboom cluster status` if this stays.',
-  LEADERSHIP_LOST: 'Run the command again; see `logboom cluster status` if this stays.',
-  NODE_HAS_NO_REPLICA: 'See `logboom partition list` for the nodes that have one.',
-  REPLICA_IS_LEARNER: 'It votes when it has caught up: see `logboom cluster status`, and try again.',
-  REPLICA_NOT_ANSWERING: 'See `logboom cluster status`; try again when the node is back, or take another one.',
-  REPLICA_BEHIND: 'See `logboom cluster status` for how far it is, and try again, or take another node.',
-  TRANSFER_FAILED: 'Nothing is lost: see `logboom partition list` for who leads, and try again.',
+    'Give the stream’s current token: --fencing-token to append, --expected-fencing-token to update. `logboom stream describe` shows it.',
+  SEQ_MISMATCH: 'Another writer appended in the meantime. See `logboom stream describe NAME` for the position.',
+  NOT_LEADER: 'An election takes about a second. Try again; if this persists, see `logboom cluster status`.',
+  LEADERSHIP_LOST: 'Run the command again; if this persists, see `logboom cluster status`.',
+  NODE_HAS_NO_REPLICA: 'See `logboom partition list` for the nodes that have a replica.',
+  REPLICA_IS_LEARNER:
+    'Only a voter can lead. See `logboom cluster status`, and try again when the replica has caught up and is a voter.',
+  REPLICA_NOT_ANSWERING: 'See `logboom cluster status`; try again when the node is back, or choose another node.',
+  REPLICA_BEHIND: 'See `logboom cluster status` for the lag of the replica. Try again, or choose another node.',
+  TRANSFER_FAILED: 'No data is lost. See `logboom partition list` for the current leader, and try again.',
   QUEUE_FULL: 'The server is busy; try again.',
   DISK_FULL:
-    'Free space on the server’s disk; appends then go on by themselves. See `logboom status` first: if the log is not trimmed, follow `logboom trim explain`, because deleting streams frees no log.',
-  DATA_CORRUPT: 'Run `logboom partition verify` to see what is damaged, and see the server’s log.',
+    'Free space on the server’s disk; appends then resume automatically. See `logboom status` first: if the Raft log is not trimmed, follow `logboom trim explain`. Deleting streams does not shrink the Raft log.',
+  DATA_CORRUPT: 'Run `logboom partition verify` to find the corrupt data, and see the server’s log.',
   PARTITION_STOPPED: 'See `logboom status` and the server’s log for the fault.',
   PIPELINE_NOT_FOUND: 'See `logboom pipeline list`, and `logboom pipeline show NAME --history`.',
   EXPORT_NOT_FOUND: 'See `logboom export list`.',
   EXPORT_ALREADY_EXISTS: 'See `logboom export describe NAME`, or choose another name.',
   EXPORT_LIMIT_REACHED: 'See `logboom export list`, and `logboom export delete NAME`.',
-  EXPORT_LOCATION_NOT_ALLOWED: 'Add the place to export.allowedLocations on every node; see docs/export.md.',
-  EXPORT_LOCATION_UNUSABLE: 'Choose an empty place that all nodes see, or continue earlier files with --adopt.',
-  EXPORT_FAILED: 'See `logboom export describe NAME`. An export that is not paused tries again by itself.',
-  ARCHIVE_INCOMPLETE: 'See `logboom export describe NAME` for its gaps, and go on behind the gap with --from.',
+  EXPORT_LOCATION_NOT_ALLOWED: 'Add the location to export.allowedLocations on every node; see docs/export.md.',
+  EXPORT_LOCATION_UNUSABLE:
+    'Choose an empty location that all nodes can access, or give --adopt to continue the files of an earlier export.',
+  EXPORT_FAILED: 'See `logboom export describe NAME`. The export retries automatically unless it is paused.',
+  ARCHIVE_INCOMPLETE: 'See `logboom export describe NAME` for its gaps, and continue after the gap with --from.',
   SQL_UNAVAILABLE: 'Install Logboom on the node with its optional dependencies; see docs/sql.md.',
-  NODE_NOT_FOUND: 'See `logboom cluster status` for the nodes, and for those that wait.',
-  NODE_HAS_REPLICAS: 'Empty it first: `logboom cluster drain NODE --wait`.',
-  REPLICATION_FACTOR_TOO_HIGH: 'Let another node join first, or lower it: `logboom cluster set replication-factor N`.',
+  NODE_NOT_FOUND: 'See `logboom cluster status` for the members, and for nodes that are waiting to join.',
+  NODE_HAS_REPLICAS: 'Drain the node first: `logboom cluster drain NODE --wait`.',
+  REPLICATION_FACTOR_TOO_HIGH: 'Add a node first, or lower the factor: `logboom cluster set replication-factor N`.',
   QUORUM_WOULD_BE_LOST:
-    'Empty the node with `logboom cluster drain NODE --wait`; where it is lost, bring others back first: see `logboom cluster status`.',
-  PLACEMENT_INVALID: 'See `logboom cluster status` for the nodes that can take replicas, and for those that have one.',
-  PLACEMENT_IN_PROGRESS: 'One replica of a partition moves at a time: see `logboom cluster status`, and try again.',
-  CLUSTER_NOT_FORMED: 'This is for clusters; see docs/cluster.md.',
+    'Drain the node with `logboom cluster drain NODE --wait`. If it is lost, first bring back the other nodes that are down; see `logboom cluster status`.',
+  PLACEMENT_INVALID: 'See `logboom cluster status` for the active nodes and the current replicas of each partition.',
+  PLACEMENT_IN_PROGRESS:
+    'Only one replica of a partition can move at a time. See `logboom cluster status`, and try again when the move is done.',
+  CLUSTER_NOT_FORMED: 'This needs a node that belongs to a cluster; see docs/cluster.md.',
   PARTITION_NOT_FOUND: 'See `logboom partition list`.',
   REPOSITORY_NOT_CONFIGURED:
-    'Set snapshots.repository on every node, to one place that all of them see; see docs/snapshots.md.',
-  REPOSITORY_UNAVAILABLE: 'It is tried again by itself. See docs/object-storage.md, and the log of the node.',
-  REPOSITORY_REFUSED: 'See docs/object-storage.md for permissions and for what a store must be able to do.',
+    'Set snapshots.repository on every node, to one location that all nodes can access; see docs/snapshots.md.',
+  REPOSITORY_UNAVAILABLE: 'The node retries automatically. See its log and docs/object-storage.md.',
+  REPOSITORY_REFUSED: 'See docs/object-storage.md for the permissions and features that the object store must provide.',
   SNAPSHOT_NOT_CONFIRMED:
     'A majority of the replicas must have applied the LSN of the snapshot: see `logboom cluster status`, and try again.',
   SNAPSHOT_EXPIRED:
-    'Run it again: what was uploaded is used. See snapshots.bytesPerSecond and snapshots.collectGraceMs.',
+    'Run the command again; data that was already uploaded is reused. See snapshots.bytesPerSecond and snapshots.collectGraceMs.',
   SNAPSHOT_NOT_FOUND: 'See `logboom snapshot list`, or take one with `logboom snapshot create`.',
-  SNAPSHOT_CORRUPT: 'Take another one with `logboom snapshot create`; see docs/recovery.md.',
+  SNAPSHOT_CORRUPT: 'Take a new snapshot with `logboom snapshot create`; see docs/recovery.md.',
   STATE_DIVERGED:
-    'In a cluster it is made anew by itself: see `logboom cluster status`, and docs/recovery.md for the cause.',
+    'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/recovery.md for possible causes.',
   STATE_DISPUTED: 'Keep all data directories, and see docs/recovery.md.',
-  TOKEN_MISSING: 'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` makes one.',
-  TOKEN_INVALID: 'Is it the right token, and does the tokens file of every node have it? See docs/security.md.',
-  TOKEN_EXPIRED: 'Ask for a new token; `logboom token create` makes one.',
-  PERMISSION_DENIED: 'Use another token, or add the right to this one in the tokens file of every node.',
-  DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or allow more with --deadline.',
+  TOKEN_MISSING: 'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one.',
+  TOKEN_INVALID: 'Check that the token is correct and is in the tokens file of every node. See docs/security.md.',
+  TOKEN_EXPIRED: 'Ask for a new token; `logboom token create` creates one.',
+  PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
+  DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
   UNREACHABLE:
     'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. With TLS: --tls-ca.',
   CERTIFICATE:
-    'See docs/security.md: --tls-ca FILE, and the name in the certificate; a server without TLS needs no --tls.',
-  CONNECTION_LOST: 'The server went away. Run the command again; an append with --producer continues where it was.',
-  PROTOCOL: 'Is that address a Logboom gRPC port? The HTTP port is one higher, that of links between nodes two.',
-  REFUSED: 'Is that address a Logboom gRPC port? The HTTP port is one higher, that of links between nodes two.',
-  OUTCOME_UNKNOWN: 'Use --producer ID: then the append can simply be run again.',
+    'Check --tls-ca FILE, and that the certificate covers the host of --address. If the server does not use TLS, leave out the --tls options. See docs/security.md.',
+  CONNECTION_LOST: 'Run the command again; an append with --producer resumes where it stopped.',
+  PROTOCOL:
+    'Check that the address is a Logboom gRPC port (7400 by default). The ports just above it serve metrics, peer connections and other protocols.',
+  REFUSED:
+    'Check that the address is a Logboom gRPC port (7400 by default). The ports just above it serve metrics, peer connections and other protocols.',
+  OUTCOME_UNKNOWN: 'With --producer ID, an append can be repeated without creating duplicates.',
   ADDRESS_IN_USE:
-    'Another node may be running already: see `logboom status`, or choose another --port (HTTP and links take the two after it).',
-  DATA_DIRECTORY_LOCKED: 'Another node runs on this directory: stop it, or choose another with --data-dir.',
+    'Another node may be running already: see `logboom status`, or choose another --port (by default, the other listeners use up to seven ports above it).',
+  DATA_DIRECTORY_LOCKED: 'Another node is using this directory: stop it, or choose another with --data-dir.',
   STATE_DIRECTORY_LOCKED: 'See `logboom agent status`; stop that agent, or give this one another --state-dir.',
-  WAL_CORRUPT: 'Copy the directory before anything else; see docs/recovery.md.',
-  STATE_STORE_CORRUPT: 'Copy the directory before anything else; see docs/recovery.md.',
+  WAL_CORRUPT: 'Back up the data directory before you do anything else; see docs/recovery.md.',
+  STATE_STORE_CORRUPT: 'Back up the data directory before you do anything else; see docs/recovery.md.',
   CONFIGURATION_INVALID:
-    'See `logboom server --help` for the settings of a node, `logboom cluster set` for those of the cluster.',
+    'See `logboom server --help` for the settings of a node, `logboom cluster set` for cluster-wide settings.',
 };
 
 interface Failure {
@@ -151,12 +156,12 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
   if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')
     return 'Leave the token out: the stream has none. `logboom stream update NAME --fencing-token TOKEN` gives it one.';
   if (reason === 'RECORD_TRIMMED' && facts['archive'] !== undefined)
-    return `An export has that part: read it with \`logboom read --archive ${escapeControls(String(facts['archive']))}\` and the same --from or --page-token.`;
+    return `An export has those records: read them with \`logboom read --archive ${escapeControls(String(facts['archive']))}\` and the same --from or --page-token.`;
   // A file of a data directory, which no running node could look at.
   if (reason === 'DATA_CORRUPT' && facts['file'] !== undefined)
-    return 'Copy the directory before anything else; see docs/recovery.md.';
+    return 'Back up the data directory before you do anything else; see docs/recovery.md.';
   if (reason === 'CONFIGURATION_INVALID' && facts['setting'] === 'security.tokensFile')
-    return 'See docs/security.md for what stands in it; `logboom token list FILE` checks it.';
+    return 'See docs/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
   return hints[reason];
 }
 

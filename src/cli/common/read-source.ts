@@ -29,7 +29,7 @@ export function readSourceOf(name: string, { shard }: ShardOptions): ReadSource 
 
 export function needsOneShard(what: string, topic: string, shardCount: number): UsageError {
   return new UsageError(
-    `${what} counts within one shard, and topic ${topic} has ${shardCount}`,
+    `${what} applies to a single shard, and topic ${topic} has ${shardCount}`,
     `Choose one with --shard N, from 0 to ${shardCount - 1}.`,
   );
 }

@@ -85,15 +85,15 @@ export async function appendFiles(
 function eventText(event: TailerEvent): string {
   switch (event.type) {
     case 'absent':
-      return `${event.file} is not there; waiting for it`;
+      return `${event.file} does not exist; waiting for it`;
     case 'replaced':
       return `${event.file} was replaced or moved; reading it to its end, and the new file from its beginning`;
     case 'truncated':
-      return `${event.file} was cut; going on with its copy, and then from its beginning`;
+      return `${event.file} was truncated; reading the rest from its copy, then the file from its beginning`;
     case 'edited':
       return event.keptLines === undefined
         ? `${event.file} seems to have been edited; reading it from its beginning, so lines may be appended again`
-        : `${event.file} was edited; going on behind its line ${event.keptLines}, the last one that was read before`;
+        : `${event.file} was edited; continuing after line ${event.keptLines}, the last one that was read before`;
     case 'unreadable':
       return describeFileProblem(event.error) ?? `${event.file} cannot be read: ${event.error.message}`;
     case 'loss':
@@ -103,9 +103,9 @@ function eventText(event: TailerEvent): string {
 
 function lossText({ file, cause, bytes, offset, detail }: Loss): string {
   if (cause === 'damaged')
-    return `lost: ${file} (${formatBytes(bytes)}) ${detail}; its content behind byte ${offset} was not appended`;
-  const what = `${file} was ${cause === 'truncated' ? 'cut' : 'deleted or moved away'}, and no complete copy was found`;
+    return `lost: ${file} (${formatBytes(bytes)}) ${detail}; its content after byte ${offset} was not appended`;
+  const what = `${file} was ${cause === 'truncated' ? 'truncated' : 'deleted or moved away'}, and no complete copy was found`;
   return bytes === 0
-    ? `${what}; anything written to it behind byte ${offset} is lost`
-    : `lost: ${what}; at least ${formatBytes(bytes)} behind byte ${offset} were not appended`;
+    ? `${what}; anything written to it after byte ${offset} is lost`
+    : `lost: ${what}; at least ${formatBytes(bytes)} after byte ${offset} were not appended`;
 }

@@ -143,15 +143,15 @@ async function lastLines(
   if (nextRecordNumber === count) return lastValuesOf(client, stream, lastSeq, signal);
   throw new CommandError(
     'PRODUCER_BUSY',
-    `another process is appending as producer ${producerId}, or one that has just ended was; nothing was appended`,
-    'Let it end, or stop it, and run the same command again. Other input needs another --producer ID.',
+    `another process is appending as producer ${producerId}, or did so until a moment ago; nothing was appended`,
+    'Wait for that process or stop it, then run the same command again. Other input needs another --producer ID.',
   );
 }
 
 export function mismatchFailure(producerId: string, { message }: MismatchError): CommandError {
   return new CommandError(
     'PRODUCER_MISMATCH',
-    `the input is not known to go on where producer ${producerId} stopped: ${message}; nothing was appended`,
-    'Give the --state-dir of the earlier runs, or all their files from the first on, in order. Otherwise another --producer ID appends this input from its first line on.',
+    `cannot tell where in the input producer ${producerId} stopped: ${message}; nothing was appended`,
+    'Give the --state-dir of the earlier runs, or all of their files in order. To append this input from its first line instead, use another --producer ID.',
   );
 }

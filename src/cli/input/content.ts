@@ -14,7 +14,7 @@ export function parseEncoding(label: string): string {
   if (name !== undefined) return name;
   throw new UsageError(
     `--encoding: '${label}' is not a known encoding`,
-    'Known are those of the WHATWG Encoding Standard, such as latin1, windows-1251, shift_jis, gbk and utf-16le.',
+    'Use a name from the WHATWG Encoding Standard, such as latin1, windows-1251, shift_jis, gbk and utf-16le.',
   );
 }
 
@@ -41,9 +41,9 @@ export function admitLine(
   if (longLines === 'fail')
     throw new CommandError(
       'LINE_TOO_LONG',
-      `${problem}; everything before it was appended, nothing from it on`,
+      `${problem}; only the lines before it were appended`,
       isBehindHole
-        ? "To keep the text behind them, pipe the input through: tr -d '\\0'"
+        ? "To keep the text after them, pipe the input through: tr -d '\\0'"
         : 'Give --long-lines skip or --long-lines cut, or raise limits.recordBytes of the server.',
     );
   onNotice(`${problem}; it was ${longLines === 'cut' ? 'cut' : 'skipped'}`);

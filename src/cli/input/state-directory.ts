@@ -31,7 +31,7 @@ export async function openCheckpoints(
     if (stateDir !== undefined)
       throw new CommandError('STATE_DIRECTORY_UNUSABLE', problem, 'Give a --state-dir that this user can write.');
     // A job in a read-only container, or on a full disk, still runs. Each batch tries again.
-    if (!isTold) onNotice(`${problem}; without a --state-dir the next run cannot go on after a rotation`);
+    if (!isTold) onNotice(`${problem}; without a --state-dir the next run cannot resume after a rotation`);
     isTold = true;
   };
   let directory: string;

@@ -77,7 +77,7 @@ export class NodeListFile {
     if (list) return list;
     throw new CommandError(
       'NODES_FILE_INVALID',
-      `${this.#path} is not a list of nodes that this version has written`,
+      `${this.#path} is not a node list that this version can read`,
       'Choose another directory with --data-dir, or remove this one.',
     );
   }

@@ -141,12 +141,12 @@ export async function untilReady(
   let tellMs = performance.now() + longStartMs;
   while (!(await isReady(entry))) {
     signal?.throwIfAborted();
-    if (!processOf(entry)) throw await startFailure(entry, 'ended while it started');
+    if (!processOf(entry)) throw await startFailure(entry, 'exited during startup');
     if (onWait !== undefined && performance.now() >= tellMs) {
       tellMs += longStartMs;
       onWait((await logEnd(entry)).at(-1) ?? '');
     }
-    if (performance.now() >= untilMs) throw await startFailure(entry, `does not serve after ${timeoutMs / 1000} s`);
+    if (performance.now() >= untilMs) throw await startFailure(entry, `is not ready after ${timeoutMs / 1000} s`);
     await sleep(pollMs, undefined, { signal });
   }
 }

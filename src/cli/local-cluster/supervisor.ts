@@ -97,7 +97,7 @@ export class LocalCluster {
     if (existing?.supervisor && isRunning(existing.supervisor)) {
       throw new CommandError(
         'CLUSTER_RUNNING',
-        `the cluster of ${directory} runs already, by process ${existing.supervisor.pid}`,
+        `the cluster of ${directory} is already running, under process ${existing.supervisor.pid}`,
         'See `logboom cluster local list`, or choose another --data-dir and --port.',
       );
     }
@@ -105,8 +105,8 @@ export class LocalCluster {
     if (left.length > 0) {
       throw new CommandError(
         'CLUSTER_RUNNING',
-        `nodes of ${directory} were left behind and still run: ${left.map(({ name, pid }) => `${name} (${pid})`).join(', ')}`,
-        'End them with `logboom cluster local stop --all`.',
+        `nodes of ${directory} were left behind and are still running: ${left.map(({ name, pid }) => `${name} (${pid})`).join(', ')}`,
+        'Stop them with `logboom cluster local stop --all`.',
       );
     }
     const supervisor = { pid: process.pid, start: findProcess(process.pid)?.start ?? '' };
@@ -211,7 +211,7 @@ async function checkPorts(nodes: readonly NodeEntry[]): Promise<void> {
       throw new CommandError(
         'ADDRESS_IN_USE',
         `port ${portOf(address)} of node ${name} is in use`,
-        'Another cluster may run already. Choose another --port, with another --data-dir.',
+        'Another cluster may be running. Choose another --port, with another --data-dir.',
       );
     }
   }

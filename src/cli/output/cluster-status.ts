@@ -28,7 +28,7 @@ export async function diagnoseCluster({ cluster }: LogboomClient, signal: AbortS
 /** A severity that this build does not know counts as needing attention. */
 export function verdictText(findings: readonly Finding[], palette: Palette): string {
   if (findings.some(({ severity }) => severity === 'blocked')) return palette.red('something is blocked, see below');
-  if (findings.some(({ severity }) => severity !== 'note')) return palette.yellow('it serves, and needs attention');
+  if (findings.some(({ severity }) => severity !== 'note')) return palette.yellow('serving, but needs attention');
   return palette.green('all is well');
 }
 

@@ -129,7 +129,7 @@ class Printing {
     }
     if (this.#query.isTerse && !options.follow && context.io.stderr.isTTY !== true) return;
     if (this.count === 0 && !options.follow) {
-      const nothing = ': no topic that you may read has records and fits; see `logboom topic list`';
+      const nothing = ': the query selects no readable topic that has records; see `logboom topic list`';
       run.remark(`no matches${run.searchedNothing ? nothing : run.timeFlags && ` with${run.timeFlags}`}`);
     }
     this.tellHowToGoOn();
@@ -144,8 +144,9 @@ class Printing {
     // With the times as instants: `10m` will mean another one.
     if (this.#pageToken !== undefined)
       tell(`more with --page-token ${this.#pageToken}${run.timeFlags}${reverse ? ' --reverse' : ''}`);
-    else if (follow && this.#tailToken !== undefined) tell(`what comes later: --tail-token ${this.#tailToken}`);
-    else if (follow && this.count > 0) tell('no token begins exactly here: --limit ended within a portion');
+    else if (follow && this.#tailToken !== undefined) tell(`to continue: --tail-token ${this.#tailToken}`);
+    else if (follow && this.count > 0)
+      tell('no tail token for this exact position: --limit was reached in the middle of a response');
   }
 
   /** @param areLast no hit comes after these */

@@ -81,7 +81,7 @@ function translate(pattern: string, edge: EdgeGroup): string {
 /** Refuses what would mean something else once the pattern is put into a group, or beside another one. */
 function check(pattern: string, tokens: readonly string[]): void {
   const refuse = (problem: string): never => {
-    const hint = 'Put a backslash before a character that stands for itself, or leave -E out.';
+    const hint = 'Put a backslash before a special character to match it literally, or leave -E out.';
     throw new UsageError(`the pattern ${JSON.stringify(pattern)} ${problem}`, hint);
   };
   let depth = 0;
@@ -89,7 +89,7 @@ function check(pattern: string, tokens: readonly string[]): void {
     if (token === '\\') refuse('ends with a backslash');
     if (token === '[') refuse('has a [ that is not closed');
     if (/^\[:[a-z]+:\]$/.test(token))
-      throw new UsageError(`a character class stands in two pairs of brackets: [${token}], not ${token}`);
+      throw new UsageError(`a character class needs two pairs of brackets: [${token}], not ${token}`);
     depth += Number(opens(token)) - Number(closes(token));
     if (depth < 0) refuse('has a ) without a (');
   }

@@ -215,13 +215,14 @@ export async function withQueryRun(
 async function hintOf(error: LogboomError, { client, lastQuery, options }: QueryRun): Promise<string | undefined> {
   const { reason, facts } = error;
   if ('line' in facts && 'column' in facts) return pointAt(lastQuery, Number(facts['line']), Number(facts['column']));
-  if ('shard' in facts && !options.partial) return 'With --partial the rest is shown, and what is missing is told.';
+  if ('shard' in facts && !options.partial)
+    return 'Give --partial to see the remaining results and a list of what is missing.';
   if (reason === 'STREAM_NOT_FOUND')
     return (
       (await suggestName(client, error, 'topic')) ?? 'The topic comes before the pattern. See `logboom topic list`.'
     );
   if (reason === 'DEADLINE_EXCEEDED')
-    return 'Narrow the query with --since or with labels, or allow more: --deadline, and query.timeoutMs of the server.';
+    return 'Narrow the query with --since or with labels, or raise --deadline and the server’s query.timeoutMs.';
   if (reason.startsWith('PAGE_TOKEN_'))
     return 'Give the token as it was printed, with the same query, --since, --until and direction.';
   return undefined;

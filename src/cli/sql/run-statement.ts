@@ -96,7 +96,7 @@ async function hintOf(error: LogboomError, client: LogboomClient, statement: str
       'See `logboom topic list`. A name with - . / or : needs double quotes: FROM "app-logs".'
     );
   if (reason === 'DEADLINE_EXCEEDED')
-    return 'Narrow the statement by time, or allow more: --deadline, and sql.timeoutMs of the server.';
+    return 'Narrow the statement by time, or raise --deadline and the server’s sql.timeoutMs.';
   const isGap = 'shard' in facts && (reason === 'RECORD_TRIMMED' || reason === 'ARCHIVE_INCOMPLETE');
-  return isGap ? 'With --partial the result counts without them, and what is missing is told.' : undefined;
+  return isGap ? 'Give --partial to accept the result without those records; the gaps are then listed.' : undefined;
 }

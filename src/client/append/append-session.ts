@@ -184,7 +184,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     const batch = this.#queue[this.#refusedCount] as Batch;
     if (answer.ok) this.#stored(batch, answer.ok);
     else if (answer.error) this.#refused(batch, errorOfAppend(answer.error));
-    else return this.#fatal(new ClientError('PROTOCOL', `an answer without a result to request ${answer.requestId}`));
+    else return this.#fatal(new ClientError('PROTOCOL', `no result in the answer to request ${answer.requestId}`));
     if (this.#refusedCount > 0 && this.#refusedCount === this.#sentCount) this.#sendAgainLater(undefined);
     else this.pump();
   }

@@ -309,7 +309,7 @@ export class Appender {
     }
     if (this.#closing || this.#closed) return new ClientError('CLOSED', 'the appender is closed');
     if (!this.full) return undefined;
-    const message = `${this.pendingRecords} records with ${this.#pendingBytes} bytes are pending; await ready() while it is full`;
+    const message = `${this.pendingRecords} records with ${this.#pendingBytes} bytes are pending; the appender is full, so await ready() first`;
     return new ClientError('APPENDER_FULL', message);
   }
 

@@ -119,7 +119,7 @@ export class Credentials {
     if (this.#tls === undefined) return credentials.createInsecure();
     const { caFile, certFile, keyFile } = this.#tls;
     if ((certFile === undefined) !== (keyFile === undefined))
-      throw invalid('tls: the certificate of the client and its key (certFile, keyFile) come together');
+      throw invalid('tls: the client certificate and its key (certFile, keyFile) must be given together');
     const [ca, key, certificate] = [caFile, keyFile, certFile].map((file) =>
       file === undefined ? null : readBytes(file),
     ) as [Buffer | null, Buffer | null, Buffer | null];
@@ -148,8 +148,8 @@ function readBytes(file: string): Buffer {
 
 function plaintextMessage(address: string): string {
   return (
-    `the token is not sent to ${address} unencrypted, where whoever listens on the way would have it: use TLS, ` +
-    'or allow it in so many words (allowPlaintextToken)'
+    `the token is not sent to ${address} unencrypted, because it could be intercepted: use TLS, ` +
+    'or allow it explicitly (allowPlaintextToken)'
   );
 }
 

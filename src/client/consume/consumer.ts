@@ -151,7 +151,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
   }
 
   #iterator<Item>(take: (lease: Lease) => Item | undefined): AsyncIterableIterator<Item> {
-    if (this.#hasLoop) throw new TypeError('a consumer serves one loop: call consume again for another');
+    if (this.#hasLoop) throw new TypeError('a consumer can be iterated only once: call consume again for another loop');
     this.#hasLoop = true;
     const isAuto = this.#settings.commit !== 'manual';
     const iterator: AsyncIterableIterator<Item> = {
@@ -386,7 +386,7 @@ function leaseOf({ batch: { origin } }: LogRecord): Lease {
 }
 
 function lossError(group: string, { topic, shard, firstSeq, nextSeq }: RecordLoss): LogboomError {
-  const message = `retention deleted seq ${firstSeq} to ${nextSeq - 1} of shard ${shard} of topic ${topic} before group ${group} got them; to go on behind them, give onLoss or reset the group`;
+  const message = `retention deleted seq ${firstSeq} to ${nextSeq - 1} of shard ${shard} of topic ${topic} before group ${group} got them; to continue after them, give onLoss or reset the group`;
   return new LogboomError('RECORD_TRIMMED', message, {
     facts: { group, topic, shard, seq: firstSeq, first_seq: nextSeq },
   });

@@ -167,7 +167,7 @@ export class Membership {
   async #sitOut(): Promise<void> {
     const { logger, ports } = this.#connection.options;
     const { group, processingTimeoutMs } = this.#settings;
-    logger.warn('the consumer is busy with one record for too long, and leaves its group until it goes on', {
+    logger.warn('the consumer took too long over one record; it leaves its group until it asks for the next', {
       group,
       processingTimeoutMs,
     });

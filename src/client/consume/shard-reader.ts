@@ -133,7 +133,7 @@ export class ShardReader {
       this.#lease.streamEpoch = Number(error.facts['stream_epoch']);
       return;
     }
-    const message = `${error.message} This member of group ${group} was at seq ${seq}; a new one goes on with the records that are there now.`;
+    const message = `${error.message} This member of group ${group} was at seq ${seq}; a new member continues with the records that exist now.`;
     throw new LogboomError(error.reason, message, { facts: { ...error.facts, group, topic, shard }, cause: error });
   }
 }

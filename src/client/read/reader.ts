@@ -131,7 +131,7 @@ export const pageRecordsMax = 10_000;
 /** @throws RangeError when more than one start is given */
 export function checkStart(start: ReadStart): void {
   const given = (['fromSeq', 'sinceMs', 'last', 'pageToken'] as const).filter((name) => start[name] !== undefined);
-  if (given.length > 1) throw new RangeError(`a read begins at one place, given are ${given.join(' and ')}`);
+  if (given.length > 1) throw new RangeError(`a read takes only one start position, but got ${given.join(' and ')}`);
 }
 
 export async function readPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<Page> {

@@ -19,7 +19,7 @@ export const isBounded = ({ minLsn, stale }: ReadBound): boolean => minLsn !== u
 
 /** As requests carry it. @throws RangeError when both are given */
 export function boundMessage({ minLsn, stale }: ReadBound): MessageValue<typeof readBound> | undefined {
-  if (minLsn !== undefined && stale === true) throw new RangeError('a read is either stale or has a minLsn');
+  if (minLsn !== undefined && stale === true) throw new RangeError('a read cannot have both stale and minLsn');
   return isBounded({ minLsn, stale }) ? { atLeastLsn: minLsn, stale: stale ? true : undefined } : undefined;
 }
 

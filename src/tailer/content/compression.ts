@@ -45,7 +45,10 @@ export async function* decompressed(chunks: AsyncIterable<Buffer>, nesting = 0):
     const compression = compressionOf(head);
     if (compression === undefined) yield* whole;
     else if (!isSupported(compression))
-      throw new ContentError('FORMAT_UNSUPPORTED', `is compressed with ${compression}; only gzip and zstd are read`);
+      throw new ContentError(
+        'FORMAT_UNSUPPORTED',
+        `is compressed with ${compression}; only gzip and zstd are supported`,
+      );
     else if (nesting === nestingMax)
       throw new ContentError('FORMAT_UNSUPPORTED', `is compressed more than ${nestingMax} times over`);
     else yield* decompressed(compression === 'gzip' ? gunzip(whole) : unzstd(whole), nesting + 1);

@@ -36,7 +36,7 @@ export function encodingOf(head: Buffer, declared = 'utf-8'): { name: string; ma
   const found = markOf(head);
   if (!found) return { name: declared, markBytes: 0 };
   const [name, mark] = found;
-  if (name === 'utf-32') throw new ContentError('FORMAT_UNSUPPORTED', 'is in UTF-32, which is not read');
+  if (name === 'utf-32') throw new ContentError('FORMAT_UNSUPPORTED', 'is in UTF-32, which is not supported');
   return { name, markBytes: name === 'utf-8' ? 0 : mark.length };
 }
 

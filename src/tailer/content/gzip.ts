@@ -14,7 +14,7 @@ const truncated = (): ContentError => new ContentError('ARCHIVE_TRUNCATED', 'end
 const damaged = (what: string, options?: ErrorOptions): ContentError =>
   new ContentError('ARCHIVE_DAMAGED', `has damaged gzip data: ${what}`, options);
 const otherBytes = (): ContentError =>
-  new ContentError('ARCHIVE_DAMAGED', 'has other bytes behind the end of its gzip data');
+  new ContentError('ARCHIVE_DAMAGED', 'has extra bytes after the end of its gzip data');
 
 /**
  * The content of all members of a gzip file.

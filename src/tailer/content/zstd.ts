@@ -21,7 +21,7 @@ function* partsOfFrames(): Generator<Part, never, number> {
       continue;
     }
     if (magic !== frameMagic)
-      throw new ContentError('ARCHIVE_DAMAGED', 'has other bytes behind the end of its zstd data');
+      throw new ContentError('ARCHIVE_DAMAGED', 'has extra bytes after the end of its zstd data');
     const descriptor = yield { bytes: 1, isField: true };
     const isSingleSegment = (descriptor & 0x20) !== 0;
     const windowBytes = isSingleSegment ? 0 : 1;

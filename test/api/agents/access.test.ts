@@ -104,7 +104,7 @@ test('by default, a token that may only append finds topics and creates none but
   const tokens = { append: tokenOf('append'), admin: tokenOf('admin') };
   const { node } = await startSecuredNode(tokens);
   const { topics } = clientOf(node.addresses.grpc, 'append');
-  await expect(topics.ensure('web')).rejects.toThrow(/right admin \(newTopics.right\).*`logboom topic create web`/);
+  await expect(topics.ensure('web')).rejects.toThrow(/admin right \(newTopics.right\).*`logboom topic create web`/);
   await clientOf(node.addresses.grpc, 'admin').topics.ensure('web');
   expect(await topics.ensure('web')).toMatchObject({ created: false });
   expect(await topics.ensure(ledgerTopic)).toMatchObject({ created: true });

@@ -29,7 +29,7 @@ test('history is bounded, and never at the cost of a version that is to run', ()
   expect(history.state.entries.size).toBe(500 + 2000);
   expect(history.versionsOf('old')).toMatchObject([{ version: 1 }]);
   expect(history.versionsOf('p400').map(({ version }) => version)).toEqual([7, 6, 5, 4, 3]);
-  expect(() => history.rollback('p400', 1, stamp)).toThrow('has no version 1 to go back to (kept: 7, 6, 5, 4, 3)');
+  expect(() => history.rollback('p400', 1, stamp)).toThrow('has no version 1 to roll back to (kept: 7, 6, 5, 4, 3)');
   expect(() => applied(history, ['one-more'], 0)).toThrow('at most 500 pipelines');
   history = applied(after(history, history.delete('old', stamp)), ['one-more'], 0);
   expect(() => history.rollback('old', undefined, stamp)).toThrow(/old/);

@@ -67,14 +67,14 @@ describe('what a cluster lacks', () => {
         partitions: [2],
         details: { hold: 'NO_REPOSITORY' },
         severity: 'note',
-        what: 'partition 2: the log is not trimmed: no snapshot repository is configured on node 4 (n4), which leads',
+        what: 'partition 2: the Raft log is not trimmed: no snapshot repository is configured on node 4 (n4), which leads',
         action:
-          'Set snapshots.repository on node 4 (n4) to the one place that all nodes see, and restart it; see docs/snapshots.md.',
+          'Set snapshots.repository on node 4 (n4) to the location that the other nodes use, and restart it; see docs/snapshots.md.',
       },
     ]);
     const all = [1, 2].map((id) => partition(id, replica(id, 'leader', heldBy(trimHolds.noRepository))));
     expect(diagnose([node(1), node(2)], all)).toMatchObject([
-      { what: `all partitions: the log is not trimmed: ${trimHeldBecause}` },
+      { what: `all partitions: the Raft log is not trimmed: ${trimHeldBecause}` },
     ]);
   });
 
@@ -94,7 +94,7 @@ describe('what a cluster lacks', () => {
       code: 'NO_RESERVE',
       nodes: [3],
       partitions: [2],
-      what: 'partition 2: one more node that fails takes the majority of the replicas',
+      what: 'partition 2: one more node failure would lose the quorum',
       action: 'Bring n3 back.',
     });
   });
@@ -103,7 +103,7 @@ describe('what a cluster lacks', () => {
     const lost = partition(2, replica(1, 'pre-candidate'), silent(2), silent(3));
     expect(findingsText(diagnose([], [whole, lost]), makePalette(false))).toBe(
       'blocked: partition 2: a majority of the replicas does not answer, so appends and reads wait\n' +
-        '  Start enough of node 2, node 3 for a majority of each partition; if their data is gone for good, see docs/recovery.md.\n',
+        '  Start enough of node 2, node 3 for a majority of each partition; if their data is permanently lost, see docs/recovery.md.\n',
     );
   });
 
@@ -117,7 +117,7 @@ describe('what a cluster lacks', () => {
       partitions: [0],
       details: {},
       severity: 'blocked',
-      what: 'partition 0 (metadata): a majority of the replicas does not answer, so no node comes or goes, and no replica moves',
+      what: 'partition 0 (metadata): a majority of the replicas does not answer, so nodes cannot join or leave, and replicas cannot move',
       action: expect.stringMatching(/^Start enough of n2, n3 for a majority.*docs\/recovery\.md/) as string,
     });
     expect(diagnose(nodes, [metadata, whole])[0]).toEqual(block);
@@ -172,8 +172,8 @@ describe('what a cluster lacks', () => {
       "blocked: partition 2 on n2: at LSN 100 its content differs from the leader's",
       'degraded: partition 1 on n2: I/O',
       'degraded: partition 3 on n2 is 59,900 entries behind',
-      'degraded: node 1 (n1): its log has 64.0 MiB and grows until the disk is full: no repository',
-      'note: partition 1: the log is not trimmed: no repository',
+      'degraded: node 1 (n1): its write-ahead log takes 64.0 MiB and will grow until the disk is full: no repository',
+      'note: partition 1: the Raft log is not trimmed: no repository',
     ]);
     expect(findings.map(({ code, nodes, partitions, details }) => [code, nodes, partitions, details])).toEqual([
       ['NODE_REFUSES_APPENDS', [1], [], { problem: 'DISK_FULL', cause: 'disk full: 1 MiB free' }],
@@ -220,9 +220,9 @@ describe('snapshots and trimming', () => {
       ])[0]!.action;
     expect(actionFor('NO_REPOSITORY')).toMatch(/^Set snapshots\.repository on that node/);
     expect(actionFor('NO_SNAPSHOT')).toMatch(/create 4/);
-    expect(actionFor('DISK_FULL')).toMatch(/^Make room/);
+    expect(actionFor('DISK_FULL')).toMatch(/^Free space/);
     expect(actionFor('NO_MAJORITY')).toMatch(/^Bring back nodes/);
-    expect(actionFor('LEADER_DAMAGED')).toMatch(/^The data of/);
+    expect(actionFor('LEADER_DAMAGED')).toMatch(/^The leader’s data is corrupt/);
     for (const code of ['OTHER', '', 'OF_A_LATER_RELEASE']) expect(actionFor(code)).toMatch(/docs\/recovery\.md/);
     expect(diagnose(nodes, [fetching({ ...plain, neededLsn: 80, progress: undefined, problem: 'x' })])[0]!.what).toBe(
       'partition 4 on n3 needs a snapshot of LSN 80 or a later one; the last attempt failed: x',
@@ -237,9 +237,11 @@ describe('snapshots and trimming', () => {
       / is fetching the state of replica 1 of LSN 120, 512 B of 1\.0 KiB \(50 %\)$/,
     );
     expect(what({ fromReplica: 1, preparing: true, problem: 'gone' })).toMatch(
-      / waits for replica 1 to read its state of LSN 120, .*; the last attempt failed: gone$/,
+      / is waiting for replica 1 to read its state of LSN 120, .*; the last attempt failed: gone$/,
     );
-    expect(what({ progress: undefined, waiting: true })).toMatch(/, and waits for its turn on that node$/);
+    expect(what({ progress: undefined, waiting: true })).toMatch(
+      /, and is queued behind other snapshot installs on that node$/,
+    );
   });
 
   test('a snapshot that is taken, and how far it is', () => {
@@ -251,7 +253,7 @@ describe('snapshots and trimming', () => {
         partitions: [1],
         details: { lsn: '120', bytes_done: '512', bytes_total: '1024' },
         severity: 'note',
-        what: 'partition 1: a snapshot is taken of LSN 120, 512 B of 1.0 KiB (50 %)',
+        what: 'partition 1: taking a snapshot of LSN 120, 512 B of 1.0 KiB (50 %)',
         action: '',
       },
     ]);
@@ -276,8 +278,8 @@ describe('snapshots and trimming', () => {
         partitions: [1, 2],
         details: { hold: 'REPOSITORY_NOT_PROVED', replicas: '2' },
         severity: 'note',
-        what: `all partitions: the log is not trimmed: replica 2: ${reason}`,
-        action: expect.stringMatching(/same place/) as string,
+        what: `all partitions: the Raft log is not trimmed: replica 2: ${reason}`,
+        action: expect.stringMatching(/same storage/) as string,
       },
     ]);
   });
@@ -304,8 +306,8 @@ describe('snapshots and trimming', () => {
     const full = { ...node(2), walBytes: 30 * 2 ** 30, diskFreeBytes: 20 * 2 ** 30 };
     const held = led(1, heldBy(trimHolds.modeNone));
     expect(diagnose([node(1), full, node(3)], [held]).map(({ severity, what }) => `${severity}: ${what}`)).toEqual([
-      'degraded: node 2 (n2): its log has 30.0 GiB, and 20.0 GiB of its disk are free',
-      'note: partition 1: the log is not trimmed: trim.mode is none',
+      'degraded: node 2 (n2): its write-ahead log takes 30.0 GiB, and only 20.0 GiB of its disk is free',
+      'note: partition 1: the Raft log is not trimmed: trim.mode is none',
     ]);
     expect(diagnose([full], [led(1, {})])[0]!.action).toMatch(/partition list/);
     // Of a node that does not answer nothing is known.
@@ -323,7 +325,11 @@ test('reports of the first release have no codes, and are findings all the same'
   expect(diagnose(nodes, [held])).toMatchObject([
     { code: 'NODE_REFUSES_APPENDS', severity: 'blocked', what: 'node 2 (n2): disk full: 1 MiB free' },
     { code: 'NODE_UNREACHABLE', severity: 'degraded', nodes: [3] },
-    { code: 'TRIM_HELD', what: 'partition 1: the log is not trimmed: trim.mode is none', details: { hold: 'OTHER' } },
+    {
+      code: 'TRIM_HELD',
+      what: 'partition 1: the Raft log is not trimmed: trim.mode is none',
+      details: { hold: 'OTHER' },
+    },
   ]);
 });
 
@@ -334,7 +340,7 @@ test('during an upgrade, the one node that sends codes is not blamed for a repos
     partition(2, replica(2, 'leader', { ...held, trimHolds: [] })),
   ];
   expect(diagnose([node(1), node(2)], partitions)).toMatchObject([
-    { what: `all partitions: the log is not trimmed: ${trimHolds.noRepository.message}` },
+    { what: `all partitions: the Raft log is not trimmed: ${trimHolds.noRepository.message}` },
   ]);
 });
 

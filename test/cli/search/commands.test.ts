@@ -183,14 +183,14 @@ describe('following', () => {
     const { code, errors } = await first.stop();
     expect(code).toBe(0);
     await fill('live', ['skip', 'new 1']);
-    const token = /what comes later: --tail-token (\S+)/.exec(errors)?.[1] ?? '';
+    const token = /to continue: --tail-token (\S+)/.exec(errors)?.[1] ?? '';
     expect(await search('live', '-v', 'skip', '--tail-token', token, '-m1')).toEqual(['new 1']);
   });
 
   test('tells its token also after raw lines, and never one that was refused', async () => {
     const raw = follow(['search', 'web', 'disk', '-f', '-o', 'raw']);
     await raw.shows('error: disk\n');
-    expect((await raw.stop()).errors).toContain('what comes later: --tail-token ');
+    expect((await raw.stop()).errors).toContain('to continue: --tail-token ');
     expect((await run(['query', '{topic="many"}', '--limit=1', '-oraw'])).errors).toContain('more with --page-token ');
     const refused = await run(['search', 'web', 'disk', '--tail-token', 'wrong']);
     expect(refused.errors).toMatch(/^error: The tail token is not valid/);
@@ -202,7 +202,7 @@ describe('following', () => {
     await server.client.topics.delete('gone-1');
     const args = ['search', 'gone-*', 'x', '--tail-token', String(last?.['tail_token'])];
     const strict = await run(args);
-    expect(strict.errors).toMatch(/lacks records of topic gone-1.*\nWith --partial/);
+    expect(strict.errors).toMatch(/lacks records of topic gone-1.*\nGive --partial/);
     expect(strict.code).toBe(2);
     let errors = '';
     const partial = follow([...args, '--partial'], { onError: (more) => (errors += more) });
@@ -247,7 +247,7 @@ describe('query', () => {
     expect(await run(['query', '{topic="none"}'])).toMatchObject({
       code: 0,
       text: '',
-      errors: 'no matches: no topic that you may read has records and fits; see `logboom topic list`\n',
+      errors: 'no matches: the query selects no readable topic that has records; see `logboom topic list`\n',
     });
     expect(await run(['query', '{topic="web"} |= "none"'])).toMatchObject({
       code: 0,

@@ -68,7 +68,7 @@ test('what cannot be used is refused at once, by name', () => {
   expect(() => new LogboomClient({ token: 'two words' })).toThrow(/printable ASCII/);
   expect(() => new LogboomClient({ token: 'a', tokenFile: 'b' })).toThrow(/both given/);
   expect(() => new LogboomClient({ tls: { caFile: '/nowhere/ca.pem' } })).toThrow(/\/nowhere\/ca.pem cannot be read/);
-  expect(() => new LogboomClient({ tls: { certFile: file('a', '') } })).toThrow(/come together/);
+  expect(() => new LogboomClient({ tls: { certFile: file('a', '') } })).toThrow(/must be given together/);
   const [certFile, keyFile] = [file('cert', 'no'), file('key', 'no')];
   expect(() => new LogboomClient({ tls: { certFile, keyFile } })).toThrow(/cannot be used/);
 });

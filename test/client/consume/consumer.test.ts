@@ -198,7 +198,7 @@ describe.concurrent('one member', () => {
     expect(() => client.consume('t', { group: 'g', commit: 'never' as 'auto' })).toThrow('auto or manual');
     const consumer = client.consume('nowhere', { group: 'g' });
     await expect(all(consumer)).rejects.toMatchObject({ reason: 'STREAM_NOT_FOUND' });
-    expect(() => consumer.pages()).toThrow('one loop');
+    expect(() => consumer.pages()).toThrow('iterated only once');
   });
 });
 

@@ -169,20 +169,23 @@ test('a listed node that never comes: an operator forms the cluster without it, 
   const asked = await init(cluster);
   expect(asked.code).toBe(1);
   expect(asked.output).toMatch(
-    /^ *1 +127\.0\.0\.1:\d+ +does not answer: .*\n *2 .* waits for a cluster\n *3 .* waits for a cluster\n/m,
+    /^ *1 +127\.0\.0\.1:\d+ +does not answer: .*\n *2 .* waiting to form a cluster\n *3 .* waiting to form a cluster\n/m,
   );
-  expect(asked.output).toContain('the same with --yes, or --nodes 2,3');
+  expect(asked.output).toContain('again with --yes or --nodes 2,3');
   expect([two, three].map(recordOf)).toEqual([undefined, undefined]);
 
   const formed = await init(cluster, '--nodes', '2,3');
-  expect(formed).toMatchObject({ code: 0, output: expect.stringContaining('is formed, of nodes 2, 3') as string });
+  expect(formed).toMatchObject({ code: 0, output: expect.stringContaining('was formed, with nodes 2, 3') as string });
   await cluster.ready([two, three]);
   const { clusterId = '' } = recordOf(two) ?? {};
   const client = cluster.client({}, 2);
   await client.streams.create('without-one');
   await client.append('without-one', [Buffer.from('a')]);
   const again = await init(cluster, '--yes');
-  expect(again).toMatchObject({ code: 0, output: expect.stringContaining(`cluster ${clusterId} is there`) as string });
+  expect(again).toMatchObject({
+    code: 0,
+    output: expect.stringContaining(`cluster ${clusterId} already exists`) as string,
+  });
 
   one.spawn();
   await one.process.started();

@@ -132,7 +132,7 @@ async function withoutMajority(cluster: RunningCluster, addresses: string): Prom
   const isLeaderless = async (): Promise<boolean> => {
     const seen = json(await run(['cluster', 'status', '--output', 'json'], addresses)) as Status;
     return seen.findings.some(({ what }) =>
-      /^partition 0 \(metadata\): a majority .* no node comes or goes/.test(what),
+      /^partition 0 \(metadata\): a majority .* nodes cannot join or leave/.test(what),
     );
   };
   await expect.poll(isLeaderless).toBe(true);
@@ -170,7 +170,9 @@ async function watchedWhileOneHangs(cluster: RunningCluster, addresses: string):
   expect(await cluster.act('pause', 'n3')).toMatchObject({ state: 'paused', pid });
   await expect
     .poll(lastLook)
-    .toMatch(/ unreachable [^]*\ndegraded: node 3 \(n3\): it does not answer at \S+ within \d+ ms\n {2}Is it running/);
+    .toMatch(
+      / unreachable [^]*\ndegraded: node 3 \(n3\): it does not answer at \S+ within \d+ ms\n {2}Start the node if it is down/,
+    );
   expect(await cluster.act('resume', 'n3')).toMatchObject({ state: 'running', pid });
   await expect.poll(lastLook).not.toMatch(/unreachable|does not answer/);
   const ended = once(watching, 'close');
@@ -199,7 +201,7 @@ async function settingsAreShownAndChanged(addresses: string): Promise<void> {
   expect(await set('moves-max', '--default')).toBe('moves-max is 2, the default\n');
   expect(await set('moves-max')).toBe('moves-max is 2, the default\n');
   await expect(set('nonsense')).rejects.toThrow(/no cluster setting "nonsense"; there are .*moves-max/);
-  await expect(set('--default')).rejects.toThrow(/give its name/);
+  await expect(set('--default')).rejects.toThrow(/needs the name of a setting/);
 }
 
 /** Nobody will ever lead it: no node waits for that, and no client tries again. */
@@ -351,9 +353,7 @@ test('start of a node that was removed from the cluster does not say that it run
   await run(['cluster', 'drain', '3', '--wait'], addresses.slice(0, 2).join(','));
   await run(['cluster', 'remove', '3'], addresses.slice(0, 2).join(','));
   await expect.poll(() => cluster.nodes()[2]?.state).toBe('exited');
-  await expect(cluster.act('start', 'n3')).rejects.toThrow(
-    /node n3 ended while it started: .*removed from the cluster/,
-  );
+  await expect(cluster.act('start', 'n3')).rejects.toThrow(/node n3 exited during startup: .*removed from the cluster/);
   await expect.poll(() => cluster.nodes()[2]?.state).toBe('exited');
   expect(await cluster.interrupt()).toBe(0);
 });

@@ -257,5 +257,5 @@ test('strangers on links: without a certificate, of another authority, or not on
   const cluster3 = other.settings['cluster'] as object;
   const refused = other.spawn({ cluster: { ...cluster3, ...files, linkCaFile: caFile } });
   expect((await refused.exited).code).toBe(2);
-  expect(refused.log).toContain('is not signed by an authority of');
+  expect(refused.log).toContain('is not signed by a CA in');
 });

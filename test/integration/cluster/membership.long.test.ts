@@ -140,7 +140,7 @@ test('a node joins, another is emptied and removed, a third is wiped and replace
   for (const command of [['status'], ['partition', 'list'], ['cluster', 'status']]) {
     const { text } = await runHere([...command, '--address', cluster.node(3).address]);
     expect(text, command.join(' ')).toContain('`logboom cluster replace 2`');
-    expect(text, command.join(' ')).not.toContain('Is it running');
+    expect(text, command.join(' ')).not.toContain('Start the node if it is down');
   }
   await loaded.progress(100);
   await client.cluster.replaceNode(2);

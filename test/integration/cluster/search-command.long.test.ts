@@ -51,7 +51,7 @@ test('a search and a follower print every match once, in order, through the loss
   await expect.poll(() => following.byShard().flat().length, { timeout: 30_000 }).toBeGreaterThanOrEqual(9000);
   following.child.kill('SIGINT');
   const { code, errors } = await following.exit;
-  expect(errors).toMatch(/resumed\n(.*\n)*what comes later: --tail-token /);
+  expect(errors).toMatch(/resumed\n(.*\n)*to continue: --tail-token /);
   expect(code).toBe(0);
   expect(following.byShard()).toEqual(written);
 });

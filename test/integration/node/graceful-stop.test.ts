@@ -79,7 +79,7 @@ test('a second signal ends the node at once, with code 1; what was acknowledged 
   const { writers } = await underLoad(host, testSeed());
   const stopping = host.process;
   stopping.signal('SIGTERM');
-  await stopping.logged('the node drains');
+  await stopping.logged('the node is draining calls in flight');
   stopping.signal('SIGINT');
   expect(await stopping.exited, stopping.log).toEqual({ code: 1, signal: null });
   expect(stopping.log).toContain('second signal received');

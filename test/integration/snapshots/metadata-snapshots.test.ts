@@ -29,10 +29,8 @@ test('snapshots of the metadata alone that fail are named wherever somebody look
     expect(created.errors).toMatch(/^partition 0: .*\nerror: no snapshot of 1 partition: 0/);
 
     const explained = await run('trim', 'explain', '0');
-    expect(explained.text).toMatch(
-      /^partition 0: held; .*\n {2}held: the last snapshot failed: .*\n {4}Remove the cause/,
-    );
-    const finding = /^degraded: partition 0 \(metadata\): the last snapshot failed: .*\n {2}Remove the cause\./m;
+    expect(explained.text).toMatch(/^partition 0: held; .*\n {2}held: the last snapshot failed: .*\n {4}Fix the cause/);
+    const finding = /^degraded: partition 0 \(metadata\): the last snapshot failed: .*\n {2}Fix the cause\./m;
     for (const command of [['partition', 'list'], ['status'], ['cluster', 'status']]) {
       expect((await run(...command)).text, command.join(' ')).toMatch(finding);
     }

@@ -59,7 +59,7 @@ export function addExportCommands(program: Command, io: CommandIo): void {
         return withClient(options, (client) => action(client, makeContext(io, options.output), name, command));
       });
 
-  const creating = parent.command('create').description('begin an export').argument('<name>', 'name of the export');
+  const creating = parent.command('create').description('create an export').argument('<name>', 'name of the export');
   finish(withDefinitionOptions(creating), create, createHelp);
   const listing = parent.command('list').alias('ls').description('list exports with their lag');
   finish(
@@ -68,9 +68,13 @@ export function addExportCommands(program: Command, io: CommandIo): void {
     listHelp,
   );
   finish(named('describe', 'show an export: positions, lag, gaps and failures'), describe, describeHelp);
-  finish(named('pause', 'begin no further files'), pause, pauseHelp);
-  finish(named('resume', 'go on after a pause'), resume, '\nExamples:\n  logboom export resume lake\n');
-  const { options } = finish(named('flush', 'write all records now, and wait for it'), flush, flushHelp);
+  finish(named('pause', 'pause an export: start no new files'), pause, pauseHelp);
+  finish(named('resume', 'resume a paused export'), resume, '\nExamples:\n  logboom export resume lake\n');
+  const { options } = finish(
+    named('flush', 'export all pending records now, and wait until they are written'),
+    flush,
+    flushHelp,
+  );
   const deadline = options.find(({ long }) => long === '--deadline');
   if (deadline) deadline.defaultValueDescription = 'none';
   finish(named('delete', 'delete an export, but not its files'), remove, deleteHelp);
@@ -83,17 +87,25 @@ function withDefinitionOptions(command: Command): Command {
   return command
     .addOption(new NameOption('--topic <name>', 'the topic', 'topic').makeOptionMandatory())
     .requiredOption('--to <location>', 'an absolute path on the servers, or s3://BUCKET/PREFIX')
-    .addOption(choice('--format <format>', 'of the files', 'parquet', 'csv', 'json').default('parquet'))
-    .addOption(choice('--compression <codec>', 'instead of the format’s default', 'none', 'gzip', 'snappy', 'zstd'))
+    .addOption(choice('--format <format>', 'file format', 'parquet', 'csv', 'json').default('parquet'))
+    .addOption(
+      choice('--compression <codec>', 'compression (default: depends on the format)', 'none', 'gzip', 'snappy', 'zstd'),
+    )
     .option('--filter <logql>', 'only records that pass this log query')
     .option('--column <name,...>', 'attributes, or fields that the filter extracts, as columns; repeatable', names)
     .option('--raw-csv', 'in CSV, do not guard cells that a spreadsheet would run as formulas')
-    .option('--file-size <size>', 'end a file at about this size (default: 64MiB)', sizeArgument)
+    .option('--file-size <size>', 'close a file at about this size (default: 64MiB)', sizeArgument)
     .option('--file-age <duration>', 'write a file when its oldest record is this old (default: 5m)', durationArgument)
-    .addOption(choice('--partition-by <unit>', 'of the folders, by append time', 'hour', 'day').default('hour'))
-    .option('--hold <size>', 'most that retention keeps of each shard for it; 0 for none (default: 1GiB)', sizeArgument)
-    .addOption(choice('--start <end>', 'where in the topic it begins', 'oldest', 'newest').default('oldest'))
-    .option('--adopt', 'go on after the files of an export that is gone');
+    .addOption(
+      choice('--partition-by <unit>', 'time span of each folder, by append time', 'hour', 'day').default('hour'),
+    )
+    .option(
+      '--hold <size>',
+      'unexported bytes per shard that retention may not delete; 0 for none (default: 1GiB)',
+      sizeArgument,
+    )
+    .addOption(choice('--start <end>', 'where in the topic the export starts', 'oldest', 'newest').default('oldest'))
+    .option('--adopt', 'continue after the files of an export that no longer exists');
 }
 
 const createHelp = `
@@ -140,7 +152,7 @@ const list: Action = async (client, context, _, command) => {
   if (exports.length > 0) return context.output.write(exportTable(exports, context.columns));
   const which = topic === undefined ? '' : ` of topic ${topic}`;
   const isLimited = token !== undefined || tokenFile !== undefined;
-  context.note(`no exports${which}${isLimited ? ' that this token may see' : '; `logboom export create` makes one'}`);
+  context.note(`no exports${which}${isLimited ? ' that this token may see' : '; `logboom export create` creates one'}`);
 };
 
 const describeHelp = `
@@ -158,7 +170,7 @@ const describe: Action = async (client, context, name) => {
 };
 
 const pauseHelp = `
-A file that is being uploaded may still appear. Retention goes on waiting for
+A file that is being uploaded may still appear. Retention still waits for
 the export, up to its --hold.
 
 Examples:
@@ -187,7 +199,7 @@ const flush: Action = async (client, context, name, command) => {
   const deadlineMs = isLimited ? command.opts<CommonOptions>().deadline : undefined;
   const flushed = await client.exports.flush(name, { signal: context.signal, deadlineMs }).catch((error: unknown) => {
     if (isLogboomError(error) || !context.io.interrupted.aborted) throw error;
-    throw new CommandError('INTERRUPTED', 'interrupted: not everything may be exported yet');
+    throw new CommandError('INTERRUPTED', 'interrupted: some records may not be exported yet');
   });
   const { objects, objectBytes, lostRecords } = flushed;
   await print(
@@ -200,8 +212,8 @@ const flush: Action = async (client, context, name, command) => {
 };
 
 const deleteHelp = `
-Retention waits for it no longer, and its archive cannot be read through
-Logboom. \`logboom export create --adopt\` takes the files up again.
+Retention stops waiting for the export, and its archive cannot be read through
+Logboom. \`logboom export create --adopt\` reuses the files.
 
 Examples:
   logboom export delete lake
@@ -209,5 +221,5 @@ Examples:
 
 const remove: Action = async (client, context, name) => {
   await client.exports.delete(name, { signal: context.signal });
-  await print(context, { name }, `deleted export ${name}; its files stay`);
+  await print(context, { name }, `deleted export ${name}; its files are kept`);
 };

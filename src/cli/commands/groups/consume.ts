@@ -63,7 +63,7 @@ export function addConsumeCommand(program: Command, io: CommandIo): void {
         .default('oldest'),
     )
     .option('-n, --limit <n>', 'exit after this many records', positiveArgument)
-    .option('--until-end', 'exit when the group has all that is stored now')
+    .option('--until-end', 'exit when the group has consumed all records stored so far')
     .addOption(
       new Option('--session-timeout <duration>', 'how long the group waits for this member if it dies')
         .argParser(durationArgument)

@@ -72,7 +72,9 @@ export function addGroupCommands(program: Command, io: CommandIo): void {
   finish(named('describe', 'show a group: members, checkpoints and lag'), describe, describeHelp);
   const resetting = named('reset', 'move the checkpoints of a group')
     .addOption(
-      new Option('--to <end>', 'an end of each shard').choices(['oldest', 'newest']).conflicts(['toSeq', 'toTime']),
+      new Option('--to <end>', 'the start or the end of each shard')
+        .choices(['oldest', 'newest'])
+        .conflicts(['toSeq', 'toTime']),
     )
     .addOption(new Option('--to-seq <seq>', 'this record').argParser(countArgument).conflicts('toTime'))
     .option('--to-time <time>', 'the first record appended at or after this time', timeArgument)
@@ -80,9 +82,9 @@ export function addGroupCommands(program: Command, io: CommandIo): void {
     .option('--shard <n,...>', 'only these shards of --topic', shardsArgument)
     .option('--dry-run', 'only show where the checkpoints would go');
   finish(resetting, reset, resetHelp);
-  const holding = named('hold', 'keep records from retention until a group has them')
+  const holding = named('hold', 'protect records from retention until a group has consumed them')
     .addOption(topicOption('the topic').makeOptionMandatory())
-    .requiredOption('--bytes <size>', 'most that is kept of each shard; 0 ends the hold', sizeArgument);
+    .requiredOption('--bytes <size>', 'maximum bytes protected per shard; 0 removes the hold', sizeArgument);
   finish(holding, hold, holdHelp);
   finish(named('delete', 'delete a group with its checkpoints'), remove, deleteHelp);
 }
@@ -113,7 +115,7 @@ async function list(
   const which = topic === undefined ? '' : ` of topic ${topic}`;
   const isLimited = token !== undefined || tokenFile !== undefined;
   context.note(
-    `no groups${which}${isLimited ? ' that this token may see' : '; `logboom consume TOPIC --group NAME` makes one'}`,
+    `no groups${which}${isLimited ? ' that this token may see' : '; `logboom consume TOPIC --group NAME` creates one'}`,
   );
 }
 
@@ -133,7 +135,7 @@ const describe: Action = async (client, context, group) => {
 };
 
 const resetHelp = `
-Running members go on from the new checkpoints; Kafka consumers must be stopped
+Running members continue from the new checkpoints; Kafka consumers must be stopped
 first. With --topic, a missing group is created. TIME is as for read --since.
 
 Examples:
@@ -147,7 +149,7 @@ function targetOf({ to, toSeq, toTime }: GroupOptions): ResetGroupOptions['to'] 
   if (toSeq !== undefined) return { seq: toSeq };
   if (toTime !== undefined) return { timeMs: toTime };
   if (to !== undefined) return to;
-  throw new UsageError('say where to: give --to oldest, --to newest, --to-seq or --to-time');
+  throw new UsageError('no target position: give --to oldest, --to newest, --to-seq or --to-time');
 }
 
 const reset: Action = async (client, context, group, options) => {

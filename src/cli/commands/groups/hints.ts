@@ -7,8 +7,8 @@ import { setHint } from '../../common/failure.js';
 import { suggestGroupName, suggestName } from '../../common/stream-names.js';
 
 const hints: Partial<Record<Reason, string>> = {
-  STREAM_NOT_FOUND: 'See `logboom topic list`, or make it with `logboom topic create NAME`.',
-  STREAM_EPOCH_MISMATCH: 'Run the command again to go on; `logboom group describe NAME` shows from where.',
+  STREAM_NOT_FOUND: 'See `logboom topic list`, or create it with `logboom topic create NAME`.',
+  STREAM_EPOCH_MISMATCH: 'Run the command again to resume; `logboom group describe NAME` shows the checkpoints.',
   GROUP_NOT_FOUND: 'See `logboom group list`.',
   GROUP_IN_USE: 'See `logboom group describe NAME` for its members.',
   GROUP_LIMIT_REACHED: 'See `logboom group list`, and `logboom group delete NAME`.',
