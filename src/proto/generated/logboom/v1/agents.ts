@@ -75,7 +75,7 @@ export interface DeletePipelineResponse {
 
 export interface RollbackPipelineRequest {
   readonly name: string;
-  /** Without it, the last version before the newest that is no deletion. */
+  /** Without it, the last version before the newest that is not a deletion. */
   readonly version?: number | undefined;
 }
 
@@ -89,7 +89,7 @@ export interface PipelineReport {
   readonly version: number;
   /** The version that could not be started; 0 for none. */
   readonly failedVersion: number;
-  /** Why not. At most 500 characters. */
+  /** Why it could not be started. At most 500 characters. */
   readonly error: string;
 }
 
@@ -124,7 +124,7 @@ export interface HeartbeatResponse {
   readonly pipelines: readonly PipelineVersion[];
   /** Differs between clusters, and after a restore. 0 until the first pipeline is applied. */
   readonly epoch: number;
-  /** Whether any version that is kept names the group. If not, an empty list may be owed to a wrong or restored cluster. */
+  /** Whether any version that is kept names the group. If not, an empty list may be caused by a wrong or restored cluster. */
   readonly groupKnown: boolean;
 }
 
@@ -153,7 +153,7 @@ export interface Agent {
   readonly lastHeartbeatUnixMs: number;
   /** No heartbeat has come for a minute. */
   readonly silent: boolean;
-  /** What it reported, and what else its group has; ascending by name. */
+  /** The pipelines that the agent reported, and the others of its group; ascending by name. */
   readonly pipelines: readonly AgentPipeline[];
   /** At its last heartbeat. Missing if it sent none. */
   readonly progress: AgentProgress | undefined;
@@ -1816,7 +1816,7 @@ export const AgentServiceDefinition = {
   name: "AgentService",
   fullName: "logboom.v1.AgentService",
   methods: {
-    /** Stores all of the pipelines or none. One that is as its newest version gets no new version. */
+    /** Stores all of the pipelines or none. A pipeline that equals its newest version gets no new version. */
     applyPipelines: {
       name: "ApplyPipelines",
       requestType: ApplyPipelinesRequest as typeof ApplyPipelinesRequest,

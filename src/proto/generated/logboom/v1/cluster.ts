@@ -22,7 +22,7 @@ export interface DiagnoseRequest {
 }
 
 export interface DiagnoseResponse {
-  /** The worst first; empty when all is well. */
+  /** The worst first; empty if there are no problems. */
   readonly findings: readonly Finding[];
   /** As DescribeCluster answers, without slot_partitions. */
   readonly cluster:
@@ -37,7 +37,7 @@ export interface DiagnoseResponse {
 export interface Finding {
   /** For programs; docs/api.md lists the codes and their details. Codes are only added: expect unknown ones. */
   readonly code: string;
-  /** blocked: something is refused or waits. degraded: all works, with less in reserve. note: worth knowing. */
+  /** blocked: requests fail or wait. degraded: everything works, but needs attention. note: for information. */
   readonly severity: string;
   /** For people. */
   readonly what: string;
@@ -57,14 +57,14 @@ export interface Finding_DetailsEntry {
 export interface TransferLeadershipRequest {
   /** 0 is the partition of the cluster's metadata. */
   readonly partition: number;
-  /** 0: whichever voter lacks least. */
+  /** 0 picks the most up-to-date voter. */
   readonly node: number;
 }
 
 export interface TransferLeadershipResponse {
   /** The node that leads now. */
   readonly node: number;
-  /** The node that led before; the same when it was to lead and did already. */
+  /** The previous leader. Equal to the new one if the target was already the leader. */
   readonly formerNode: number;
   readonly term: number;
 }
@@ -76,15 +76,15 @@ export interface DescribeMembershipResponse {
   readonly clusterId: string;
   /** Grows with every change. */
   readonly tableVersion: number;
-  /** Those that were removed included. */
+  /** Includes removed nodes. */
   readonly members: readonly Member[];
-  /** Nodes that have asked to join in the last seconds and are not let in. */
+  /** Nodes that have asked to join in the last few seconds and have not been admitted. */
   readonly pending: readonly PendingNode[];
   /** Partition 0, the metadata itself, included. */
   readonly placements: readonly PartitionPlacement[];
-  /** All of them, those that have their default included. */
+  /** All settings, including those that have their default value. */
   readonly settings: readonly ClusterSetting[];
-  /** Commands and formats that may be written: what every member supports. */
+  /** The feature level in effect, which every member supports. It decides which commands and formats may be written. */
   readonly featureLevel: number;
 }
 
@@ -97,16 +97,19 @@ export interface Member {
   readonly stateSinceUnixMs: number;
   readonly linkAddress: string;
   readonly incarnation: string;
-  /** Of streams, those that leave included; and that of the metadata, where the node cannot be removed before it has left it. */
+  /**
+   * The node's replicas of stream partitions, including those that are leaving. Its metadata replica counts too if that
+   * has to go before the node can be removed.
+   */
   readonly replicas: number;
-  /** The highest that its build supports. */
+  /** The highest feature level that the node's build supports. */
   readonly featureLevel: number;
 }
 
 export interface PendingNode {
   readonly id: number;
   readonly name: string;
-  /** add or replace: the call that lets it in; none: there is none */
+  /** add or replace: the call that admits the node. none: no call does. */
   readonly kind: string;
   readonly linkAddress: string;
   readonly incarnation: string;
@@ -117,7 +120,7 @@ export interface PendingNode {
 export interface PartitionPlacement {
   readonly partition: number;
   readonly replicas: readonly PlacedReplica[];
-  /** What the group waits for on its way to this placement; empty when it has it, or does not wait. */
+  /** What the Raft group is waiting for to reach this placement; empty if it is not waiting. */
   readonly waitsFor: string;
   /** The same as a code. Not set by a server of the first release. */
   readonly wait: Cause | undefined;
@@ -144,7 +147,7 @@ export interface AddNodeRequest {
 
 export interface DrainNodeRequest {
   readonly node: number;
-  /** It is to be used again. */
+  /** Cancels the drain. */
   readonly cancel: boolean;
 }
 
@@ -158,9 +161,9 @@ export interface ReplaceNodeRequest {
 
 export interface MovePartitionRequest {
   readonly partition: number;
-  /** Has a replica of it. */
+  /** A node with a replica of the partition. */
   readonly fromNode: number;
-  /** Has none. */
+  /** A node without a replica of the partition. */
   readonly toNode: number;
 }
 
@@ -199,14 +202,14 @@ export interface Snapshot {
 
 export interface TrimRequest {
   readonly partition: number;
-  /** Only says what would be done. */
+  /** Only reports what would be done. */
   readonly dryRun: boolean;
 }
 
 export interface TrimResponse {
   /** Where the group's log may begin, after the call. */
   readonly trimPoint: number;
-  /** What it would be, or has become, when nothing but margin and delay held it. */
+  /** The LSN of the newest archived snapshot. */
   readonly archivedLsn: number;
   /** archived, persisted or none */
   readonly mode: string;
@@ -218,8 +221,8 @@ export interface TrimResponse {
 
 export interface DescribeClusterRequest {
   /**
-   * Only what the node that answers knows by itself: no other node is asked, and of others nothing is told but where they
-   * are. For clients, which look for leaders with it.
+   * Answers from this node's own knowledge. No other node is asked, and only the addresses of other nodes are
+   * returned. Clients use it to find leaders.
    */
   readonly ownView: boolean;
 }
@@ -234,11 +237,11 @@ export interface DescribeClusterResponse {
   readonly limits:
     | Limits
     | undefined;
-  /** Who leads which partition, as far as the node that answers knows; partitions without a known leader are left out. */
+  /** The leader of each partition, as far as the node that answers knows; partitions without a known leader are left out. */
   readonly leaders: readonly PartitionLeader[];
   /**
-   * Of the table that nodes and slots are from, as the node that answers knows it: of two answers of one cluster, the one
-   * with the higher version is newer. 0: it knows no table.
+   * Version of the routing table that nodes and slots come from. Of two answers from one cluster, the one
+   * with the higher version is newer. 0 if the node knows no table.
    */
   readonly tableVersion: number;
 }
@@ -255,7 +258,7 @@ export interface Node {
   readonly name: string;
   readonly zone: string;
   readonly version: string;
-  /** What clients are to connect to. */
+  /** The addresses that clients connect to. */
   readonly advertisedAddresses: readonly string[];
   readonly incarnation: string;
   readonly startedUnixMs: number;
@@ -273,11 +276,11 @@ export interface Node {
     | undefined;
   /** The node's clock when it answered; 0 from a server of the first release. */
   readonly clockUnixMs: number;
-  /** For so much longer it deletes nothing by age, because its clock has leapt; otherwise 0. */
+  /** How much longer retention by age is paused because the node's clock jumped; 0 if it is not paused. */
   readonly retentionPausedMs: number;
 }
 
-/** Limits in force, for clients that cut their batches by them. */
+/** The limits in effect, which clients use to size their batches. */
 export interface Limits {
   readonly recordBytes: number;
   readonly batchBytes: number;
@@ -316,11 +319,11 @@ export interface ListPartitionsRequest {
 }
 
 export interface ListPartitionsResponse {
-  /** Those that hold streams. */
+  /** The partitions that hold streams. */
   readonly partitions: readonly Partition[];
   /**
-   * Partition 0, the cluster's own metadata, which holds no streams: its log takes disk like any other. Not set as long as
-   * a node of an older build, which does not tell of it, belongs to the cluster.
+   * Partition 0, the cluster's own metadata, which holds no streams: its log takes disk like any other. Not set while
+   * a node of an older build, which does not report it, belongs to the cluster.
    */
   readonly metadata: Partition | undefined;
 }
@@ -347,7 +350,7 @@ export interface Replica {
   readonly archivedLsn?:
     | number
     | undefined;
-  /** Durable: a restart does not take it back. */
+  /** Durable: it survives a restart. */
   readonly trimPoint: number;
   /** archived, persisted or none */
   readonly trimMode: string;
@@ -357,7 +360,7 @@ export interface Replica {
   readonly stateHash: string;
   readonly dirtyBytes: number;
   readonly storeBytes: number;
-  /** Empty when the replica is well. */
+  /** Empty if the replica is healthy. */
   readonly fault: string;
   /** Of the group, as applied by this replica, whose own log may still begin earlier. */
   readonly groupTrimPoint: number;
@@ -373,7 +376,7 @@ export interface Replica {
   readonly bootstrap:
     | Bootstrap
     | undefined;
-  /** It gets every entry, and has no vote: so it is to be, or not a member of its group yet. */
+  /** The replica does not vote: it is a learner, or is not a member of its Raft group yet. */
   readonly learner: boolean;
   /** trim_held_because as codes. Empty from a server of the first release. */
   readonly trimHolds: readonly Cause[];
@@ -390,18 +393,18 @@ export interface SnapshotProgress {
 }
 
 export interface Bootstrap {
-  /** The log of the group begins behind it. */
+  /** The group's Raft log starts after this LSN, so the snapshot must reach it. */
   readonly neededLsn: number;
   readonly progress:
     | SnapshotProgress
     | undefined;
   /** Why the last attempt failed; empty before one has. */
   readonly problem: string;
-  /** The replica whose own state is fetched, because no snapshot was found; 0: a snapshot of the repository is, or nothing yet. */
+  /** The replica that sends its state directly, because no snapshot was found. 0 if the source is the repository, or not chosen yet. */
   readonly fromReplica: number;
-  /** That replica reads its state, to see what there is to send; progress is that of it. */
+  /** The sending replica is still scanning its state, and progress refers to that scan. */
   readonly preparing: boolean;
-  /** It waits until other imports of its node have ended. */
+  /** The install is queued behind other snapshot installs on this node. */
   readonly waiting: boolean;
   /** problem as a code. Empty without a problem, and from a server of the first release. */
   readonly problemCode: string;
@@ -411,8 +414,8 @@ export interface VerifyPartitionRequest {
   /** 0 is the partition of the cluster's metadata. */
   readonly partition: number;
   /**
-   * The node whose replica is meant; any other passes the request on to it. 0: the node that is asked, or the leader where
-   * that has none.
+   * The node whose replica is verified; other nodes forward the request to it. 0: the node that is asked, or the leader if
+   * that node has no replica.
    */
   readonly node: number;
 }
@@ -420,7 +423,7 @@ export interface VerifyPartitionRequest {
 export interface VerifyPartitionResponse {
   readonly values: number;
   readonly bytes: number;
-  /** Roughly, of all that is to be read; 0 when unknown. */
+  /** An estimate of the total to read; 0 when unknown. */
   readonly totalBytes: number;
   readonly done: boolean;
   /** Only when done: digest of the logical content, at applied_lsn. */
@@ -4674,7 +4677,7 @@ export const ClusterServiceDefinition = {
       options: {},
     },
     /**
-     * What keeps the cluster from working as it should and what to do about it, with the reports that this was concluded from.
+     * The cluster's problems, each with advice, and the node reports that they were derived from.
      * Any node answers, also without a majority. A server of the first release answers UNIMPLEMENTED.
      */
     diagnose: {
@@ -4695,8 +4698,8 @@ export const ClusterServiceDefinition = {
       options: {},
     },
     /**
-     * Takes a snapshot of a partition, and answers when it is complete in the repository, confirmed by a quorum, and
-     * committed. Joins one that is under way.
+     * Takes a snapshot of a partition, and returns when it is complete in the repository, confirmed by a quorum, and
+     * committed. If a snapshot is already in progress, waits for that one.
      */
     createSnapshot: {
       name: "CreateSnapshot",
@@ -4706,7 +4709,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Of a partition, as the repository lists them, the newest first. */
+    /** Lists a partition's snapshots in the repository, newest first. */
     listSnapshots: {
       name: "ListSnapshots",
       requestType: ListSnapshotsRequest as typeof ListSnapshotsRequest,
@@ -4715,7 +4718,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lets the log go as far as is safe now, and answers where it begins and what holds the rest. */
+    /** Trims the Raft log as far as is safe now. Returns the new trim point and what blocks further trimming. */
     trim: {
       name: "Trim",
       requestType: TrimRequest as typeof TrimRequest,
@@ -4725,8 +4728,8 @@ export const ClusterServiceDefinition = {
       options: {},
     },
     /**
-     * Lets another node lead a partition, and answers when it does. Appends under way are finished before, those that come
-     * meanwhile wait for the new leader.
+     * Transfers a partition's leadership, and returns when the new leader has taken over. Appends in flight finish first,
+     * and new ones wait for the new leader.
      */
     transferLeadership: {
       name: "TransferLeadership",
@@ -4737,8 +4740,8 @@ export const ClusterServiceDefinition = {
       options: {},
     },
     /**
-     * Who belongs to the cluster, where replicas are to be, and what is on its way there: as its metadata has it. Of a node
-     * alone: CLUSTER_NOT_FORMED, as of all methods below.
+     * The members, the desired placement of replicas and the moves in progress, according to the metadata. On a single
+     * node, this and all methods below fail with CLUSTER_NOT_FORMED.
      */
     describeMembership: {
       name: "DescribeMembership",
@@ -4748,7 +4751,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Lets in a node that waits to be approved. */
+    /** Approves a node that is waiting to join. */
     addNode: {
       name: "AddNode",
       requestType: AddNodeRequest as typeof AddNodeRequest,
@@ -4757,7 +4760,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Moves everything off a node, or lets it be used again. */
+    /** Moves all replicas off a node, or cancels that. */
     drainNode: {
       name: "DrainNode",
       requestType: DrainNodeRequest as typeof DrainNodeRequest,
@@ -4766,7 +4769,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Takes a node that holds no replicas of streams out of the cluster, for good. */
+    /** Permanently removes a drained node from the cluster. */
     removeNode: {
       name: "RemoveNode",
       requestType: RemoveNodeRequest as typeof RemoveNodeRequest,
@@ -4775,7 +4778,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Gives up the data of a node for an empty one that waits under its id. */
+    /** Abandons a node's data, and admits the empty node that is waiting with the same id. */
     replaceNode: {
       name: "ReplaceNode",
       requestType: ReplaceNodeRequest as typeof ReplaceNodeRequest,
@@ -4784,7 +4787,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Moves a replica from one node to another; answers when it is decided, not when it is done. */
+    /** Moves a replica from one node to another; returns when the move is recorded, not when it is done. */
     movePartition: {
       name: "MovePartition",
       requestType: MovePartitionRequest as typeof MovePartitionRequest,

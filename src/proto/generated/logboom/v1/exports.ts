@@ -23,7 +23,7 @@ export interface ExportDefinition {
   readonly columns: readonly string[];
   /** CSV only: cells that a spreadsheet would run as a formula are written as they are. */
   readonly rawCsv: boolean;
-  /** A file ends at about this size, and is begun as soon as so many stored bytes wait. 1 KiB to 1 GiB; 0 is 64 MiB. */
+  /** A file is closed at about this size, and is started once this many stored bytes are pending. 1 KiB to 1 GiB; 0 is 64 MiB. */
   readonly fileBytes: number;
   /** A file is written at the latest when its oldest record is this old. 1 s to 24 h; 0 is 5 min. */
   readonly fileAgeMs: number;
@@ -99,7 +99,7 @@ export interface CreateExportRequest {
   /** Leaves out the records that the topic has already. */
   readonly fromNewest: boolean;
   /**
-   * Continues after the objects of an export that is gone, which had the same topic, format, filter and columns. Without it
+   * Continues after the objects of an export that no longer exists, which had the same topic, format, filter and columns. Without it
    * the location must be empty. Do not use it while that export still runs in another cluster.
    */
   readonly adopt: boolean;
@@ -1657,7 +1657,7 @@ export const ExportServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** No further object is begun. One that is being uploaded may still appear. The retention hold stays. */
+    /** No new object is started. One that is being uploaded may still appear. The retention hold stays. */
     pauseExport: {
       name: "PauseExport",
       requestType: PauseExportRequest as typeof PauseExportRequest,

@@ -81,7 +81,7 @@ export interface GroupHeartbeatRequest {
 }
 
 export interface GroupHeartbeatResponse {
-  /** All that the member is to own. It commits and gives up every other lease, and then sends a heartbeat at once. */
+  /** The member's complete assignment. It commits and gives up every other lease, and then sends a heartbeat at once. */
   readonly shards: readonly AssignedShard[];
 }
 
@@ -238,7 +238,7 @@ export interface ResetGroupRequest {
   readonly end?:
     | GroupStart
     | undefined;
-  /** Answers, but stores nothing. */
+  /** Returns the result, but stores nothing. */
   readonly dryRun: boolean;
 }
 
@@ -2541,7 +2541,7 @@ export const GroupServiceDefinition = {
   name: "GroupService",
   fullName: "logboom.v1.GroupService",
   methods: {
-    /** Joins the group or renews the member's lease, and returns the shards that it is to own. */
+    /** Joins the group or renews the member's lease, and returns the shards assigned to it. */
     groupHeartbeat: {
       name: "GroupHeartbeat",
       requestType: GroupHeartbeatRequest as typeof GroupHeartbeatRequest,
@@ -2568,7 +2568,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The checkpoints as they apply now: after a restore they are at most the fork, and a topic that was created again has none. */
+    /** The checkpoints in effect. After a restore none is beyond the restored end of its shard. A re-created topic has none. */
     getCheckpoints: {
       name: "GetCheckpoints",
       requestType: GetCheckpointsRequest as typeof GetCheckpointsRequest,
@@ -2605,8 +2605,8 @@ export const GroupServiceDefinition = {
       options: {},
     },
     /**
-     * Moves checkpoints in either direction, and creates the group if it is missing. Native members go on from the new positions.
-     * It is refused while Kafka consumers are members, for they would not notice.
+     * Moves checkpoints in either direction, and creates the group if it is missing. Native members continue from the new positions.
+     * It is refused while Kafka consumers are members, because they would not notice.
      */
     resetGroup: {
       name: "ResetGroup",

@@ -59,7 +59,7 @@ export interface Gap {
    */
   readonly reason: string;
   readonly message: string;
-  /** With RECORD_TRIMMED: the positions from from_seq up to, but without, to_seq. */
+  /** With RECORD_TRIMMED: the positions from from_seq up to, but not including, to_seq. */
   readonly fromSeq: number;
   readonly toSeq: number;
 }
@@ -89,8 +89,8 @@ export interface QueryRequest {
   /** Only these topics, each of which must exist and be readable. Empty: all that the caller may read. */
   readonly topics: readonly string[];
   /**
-   * Log query: from start up to, but without, end; not set means no bound.
-   * Metric query with a step: evaluated at start, start + step ... up to and with end. Start is required.
+   * Log query: from start up to, but not including, end; not set means no bound.
+   * Metric query with a step: evaluated at start, start + step ... up to and including end. Start is required.
    * Metric query without a step: evaluated at end. For both, end is the present when it is not set.
    */
   readonly startUnixNanos?: string | undefined;
@@ -123,7 +123,7 @@ export interface QueryResponse {
   readonly done: boolean;
   /** Empty after the last page. */
   readonly nextPageToken: string;
-  /** Of a log query: TailQuery goes on from it with exactly the records that this query did not see. */
+  /** Of a log query: TailQuery continues from it with exactly the records that this query did not see. */
   readonly tailToken: string;
   /** The answer is complete when there is none. */
   readonly gaps: readonly Gap[];
@@ -143,7 +143,7 @@ export interface TailQueryRequest {
 /** The first message comes at once, and one at least every read.tailKeepaliveMs. */
 export interface TailQueryResponse {
   readonly hits: readonly Hit[];
-  /** Goes on behind this message. */
+  /** Continues after this message. */
   readonly tailToken: string;
   readonly gaps: readonly Gap[];
 }
@@ -206,11 +206,11 @@ export interface GetSourceContextResponse {
   readonly truncated: boolean;
 }
 
-/** Any replica answers that has applied the range. */
+/** Any replica that has applied the range can answer. */
 export interface SearchShardRequest {
   readonly stream: string;
   readonly epoch: number;
-  /** The records from from_seq up to, but without, to_seq. */
+  /** The records from from_seq up to, but not including, to_seq. */
   readonly fromSeq: number;
   readonly toSeq: number;
   /** LogQL; for sources, a selector. */

@@ -99,7 +99,7 @@ export interface ExecuteSqlResponse {
 export interface SelectShardRangesRequest {
   readonly stream: string;
   readonly epoch: number;
-  /** The records from from_seq up to, but without, to_seq. */
+  /** The records from from_seq up to, but not including, to_seq. */
   readonly fromSeq: number;
   readonly toSeq: number;
   /** A LogQL log query. */
@@ -112,7 +112,7 @@ export interface SelectShardRangesRequest {
 export interface SelectShardRangesResponse {
   /** Ascending. They hold every record below next_seq that may match. */
   readonly ranges: readonly ShardSeqRange[];
-  /** Where to go on, if it is below to_seq. */
+  /** Where to continue, if it is below to_seq. */
   readonly nextSeq: number;
 }
 

@@ -26,7 +26,7 @@ export namespace Codec {
 
 export const Durability = {
   DURABILITY_UNSPECIFIED: 0,
-  /** DURABILITY_QUORUM_SYNCED - On the disks of a quorum (fdatasync returned) and applied. */
+  /** DURABILITY_QUORUM_SYNCED - The append is on the disks of a quorum (fdatasync returned) and applied. */
   DURABILITY_QUORUM_SYNCED: 1,
 } as const;
 
@@ -77,7 +77,7 @@ export namespace ContextScope {
 
 export interface Record {
   readonly value: Buffer;
-  /** The producer's own time. The server stores it and does not look at it. */
+  /** The producer's own time. The server stores it unchanged. */
   readonly timestampUnixNanos?: number | undefined;
   readonly attributes: readonly Attribute[];
   /** Only with CODEC_ZSTD_LABELS: which of the batch's label sets it has, counted from 1; 0 for none. */
@@ -120,8 +120,8 @@ export interface RecordBatch {
 }
 
 /**
- * Who sends a record, and the record's place in that producer's own numbering: 0, 1, 2 ... without gaps. Numbers go on
- * over restarts and epochs of a producer.
+ * Who sends a record, and the record's place in that producer's own numbering: 0, 1, 2 ... without gaps. Numbers continue
+ * across restarts and epochs of a producer.
  */
 export interface ProducerPosition {
   /** 1 to 128 bytes of UTF-8. */
@@ -161,7 +161,7 @@ export interface Stream {
   /** Empty when none is set. */
   readonly fencingToken: string;
   readonly producerCount: number;
-  /** Of the topic, on its first shard: 1 for a stream on its own. 0 on further shards, and from servers that know no topics. */
+  /** The topic's number of shards, set on its first shard; 1 for a plain stream. 0 on other shards, and from servers without topics. */
   readonly shardCount: number;
   /** It is the first shard of a topic whose deletion has begun. Only ListStreams shows such a stream. */
   readonly deleting: boolean;
@@ -172,7 +172,7 @@ export interface CreateStreamRequest {
   readonly name: string;
   readonly config: StreamConfig | undefined;
   readonly fencingToken: string;
-  /** Answers the existing stream, whatever its configuration, in place of STREAM_ALREADY_EXISTS. */
+  /** Returns the existing stream, whatever its configuration, instead of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists: boolean;
 }
 
@@ -182,14 +182,14 @@ export interface CreateStreamResponse {
 }
 
 /**
- * How new the state must be that answers a read. Without it the answer shows everything that was acknowledged before the
- * call, which takes a leader. With it any replica of the stream's partition may answer, also while nobody leads; what a
- * replica lacks for a bound, and only that, the leader is asked for.
+ * How fresh a read must be. Without a bound the answer shows everything that was acknowledged before the
+ * call, which requires a leader. With a bound any replica of the stream's partition may answer, even without a leader. The
+ * leader is asked only if the replica cannot satisfy the bound.
  */
 export interface ReadBound {
   /**
    * As soon as this LSN is applied: the `lsn` of an append, to read one's own writes, or the `applied_lsn` of an earlier
-   * answer, never to go back behind it. LSNs count within a partition: that of one stream says nothing of another.
+   * answer, for monotonic reads. LSNs count within a partition: that of one stream says nothing of another.
    */
   readonly atLeastLsn?:
     | number
@@ -234,7 +234,7 @@ export interface UpdateStreamRequest {
   readonly retentionBytes?:
     | number
     | undefined;
-  /** Sets the fencing token; empty removes it. Appends under way with another token are refused from then on. */
+  /** Sets the fencing token; empty removes it. Appends in flight with another token are refused from then on. */
   readonly fencingToken?:
     | string
     | undefined;
@@ -264,7 +264,7 @@ export interface DeleteStreamRequest {
 }
 
 export interface DeleteStreamResponse {
-  /** Positions that went with it. */
+  /** The positions of the deleted records. */
   readonly firstSeq: number;
   readonly nextSeq: number;
 }
@@ -274,7 +274,7 @@ export interface GetProducerRequest {
   readonly producerId: string;
 }
 
-/** Of a producer that the stream does not know: epoch 0 and next_record_number 0. */
+/** For a producer that the stream does not know: epoch 0 and next_record_number 0. */
 export interface GetProducerResponse {
   readonly epoch: number;
   readonly nextRecordNumber: number;
@@ -287,7 +287,7 @@ export interface GetProducerResponse {
 export interface FenceProducerRequest {
   readonly stream: string;
   readonly producerId: string;
-  /** A lower one than the producer has is refused with PRODUCER_FENCED. */
+  /** An epoch below the producer's current one is refused with PRODUCER_FENCED. */
   readonly epoch: number;
   /** As in AppendRequest. */
   readonly fencingToken?: string | undefined;
@@ -372,7 +372,7 @@ export interface AppendRequest {
   readonly checkpointedBatch: RecordBatch | undefined;
 }
 
-/** Of a change of a checkpoint without records, the positions are 0. */
+/** For a checkpoint change without records, the positions are 0. */
 export interface AppendResponse {
   readonly firstSeq: number;
   readonly lastSeq: number;
@@ -381,7 +381,7 @@ export interface AppendResponse {
   /** The time the server gave to the records; it never goes back within a stream, unless an operator resets it (UpdateStream). */
   readonly appendTimeUnixMs: number;
   readonly durability: Durability;
-  /** These records were stored before; the positions are those of then. */
+  /** These records were already stored; the positions are the original ones. */
   readonly repeated: boolean;
 }
 
@@ -452,7 +452,7 @@ export interface ReadRequest {
   readonly sinceUnixMs?:
     | number
     | undefined;
-  /** The newest so many records. */
+  /** The newest N records. */
   readonly last?:
     | number
     | undefined;
@@ -479,7 +479,7 @@ export interface ReadRequest {
    */
   readonly wholeBatches: boolean;
   /**
-   * A replica that has not got as far as a page token for reading forward answers an empty page, which goes on from the same
+   * A replica that has not reached the position of a forward page token returns an empty page, which continues from the same
    * position: no record is skipped or repeated when pages come from different replicas.
    */
   readonly bound: ReadBound | undefined;
@@ -495,7 +495,7 @@ export interface BatchSlice {
     | RecordBatch
     | undefined;
   /**
-   * The records that belong to the page: so many, after skipping so many. Without a codec the whole of `batch`,
+   * The page has window_count records of `batch`, after skipping window_offset. Without a codec that is the whole of `batch`,
    * unless the request has whole_batches.
    */
   readonly windowOffset: number;
@@ -541,12 +541,12 @@ export interface TailRequest {
     | undefined;
   /** As in ReadRequest. */
   readonly wholeBatches: boolean;
-  /** Holds for the beginning; what comes later comes as the replica applies it. */
+  /** Applies to the start of the tail. Later records are sent as the replica applies them. */
   readonly bound: ReadBound | undefined;
 }
 
 /**
- * A message without batches is a sign of life. The call ends with RECORD_TRIMMED when retention overtakes the reader, and
+ * A message without batches is a keepalive. The call ends with RECORD_TRIMMED when retention overtakes the reader, and
  * with STREAM_NOT_FOUND when the stream is deleted.
  */
 export interface TailResponse {
@@ -4933,7 +4933,7 @@ export const StreamServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Where a producer stands: what a restarted producer asks before it goes on. */
+    /** A producer's epoch and next record number. A restarted producer calls this before it resumes. */
     getProducer: {
       name: "GetProducer",
       requestType: GetProducerRequest as typeof GetProducerRequest,
@@ -4943,7 +4943,7 @@ export const StreamServiceDefinition = {
       options: {},
     },
     /**
-     * Raises a producer's epoch without appending: once it has answered, nothing of a lower epoch is stored any more. Makes the
+     * Raises a producer's epoch without appending: once it has answered, nothing of a lower epoch is stored any more. Creates the
      * producer if the stream does not know it. Needs feature level 2.
      */
     fenceProducer: {
@@ -4974,7 +4974,7 @@ export const StreamServiceDefinition = {
     },
     /**
      * Appends pipelined on one stream of messages; answers come in the order of the requests, one each. A refused append
-     * does not end the session; what else was sent is judged on its own. A session may carry appends to many streams.
+     * does not end the session; the other appends succeed or fail independently. A session may carry appends to many streams.
      */
     appendSession: {
       name: "AppendSession",

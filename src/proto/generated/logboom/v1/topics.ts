@@ -24,7 +24,7 @@ export interface CreateTopicRequest {
   readonly config:
     | StreamConfig
     | undefined;
-  /** Answers the existing topic, whatever its shards and configuration, in place of STREAM_ALREADY_EXISTS. */
+  /** Returns the existing topic, whatever its shards and configuration, instead of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists: boolean;
 }
 
@@ -97,7 +97,7 @@ export interface ReadTopicRequest {
   readonly sinceUnixMs?:
     | number
     | undefined;
-  /** The newest so many records of all shards together. */
+  /** The newest N records of all shards together. */
   readonly last?:
     | number
     | undefined;
@@ -127,7 +127,7 @@ export interface ReadTopicResponse {
 }
 
 /**
- * As ReadTopicRequest. The archive ends where the export stands: a page token beyond that is SEQ_BEYOND_END backward, and
+ * As ReadTopicRequest. The archive ends at the export's position: a page token beyond that is SEQ_BEYOND_END backward, and
  * answers an empty page forward.
  */
 export interface ReadArchiveRequest {
@@ -2442,7 +2442,7 @@ export const SyncShardResponse: MessageFns<SyncShardResponse> = {
 };
 
 /**
- * A topic is a name over 1 to 256 shards. Topic "web" of three shards is the streams "web", "web#1" and "web#2", and every
+ * A topic consists of 1 to 256 shards. Topic "web" of three shards is the streams "web", "web#1" and "web#2", and every
  * stream without a "#" is a topic. A right on a topic is that right on its shards. A missing topic is STREAM_NOT_FOUND.
  *
  * Changes span partitions and are not atomic. One that fails halfway (TOPIC_CHANGE_INTERRUPTED, a deadline, a crash) is
@@ -2453,7 +2453,7 @@ export const TopicServiceDefinition = {
   name: "TopicService",
   fullName: "logboom.v1.TopicService",
   methods: {
-    /** A topic that exists with the same shards and configuration is answered, not refused. */
+    /** Succeeds if the topic already exists with the same shards and configuration. */
     createTopic: {
       name: "CreateTopic",
       requestType: CreateTopicRequest as typeof CreateTopicRequest,
@@ -2463,7 +2463,7 @@ export const TopicServiceDefinition = {
       options: {},
     },
     /**
-     * For senders: answers the topic, and creates a missing one as the server's settings newTopics.* say. If these demand a right
+     * For senders: returns the topic, and creates a missing one as the server's settings newTopics.* say. If these demand a right
      * that the token lacks, the topic stays missing: STREAM_NOT_FOUND.
      */
     ensureTopic: {
@@ -2527,8 +2527,8 @@ export const TopicServiceDefinition = {
       options: {},
     },
     /**
-     * One page of what an export has stored, also after retention has deleted it. Its page tokens are those of ReadTopic and Read,
-     * and pass both ways. Where an export has the record, RECORD_TRIMMED names it in the fact `archive`.
+     * One page of what an export has stored, also after retention has deleted it. Its page tokens are interchangeable with those of
+     * ReadTopic and Read. If an export has a deleted record, RECORD_TRIMMED names it in the fact `archive`.
      */
     readArchive: {
       name: "ReadArchive",
@@ -2538,7 +2538,7 @@ export const TopicServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** What the first shard says of the others. */
+    /** The topic's plan for its other shards, as the first shard stores it. */
     getShardPlan: {
       name: "GetShardPlan",
       requestType: GetShardPlanRequest as typeof GetShardPlanRequest,
@@ -2547,7 +2547,7 @@ export const TopicServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Creates, changes or deletes one further shard, so that it is as the plan says. */
+    /** Creates, changes or deletes one shard other than the first, to match the plan. */
     syncShard: {
       name: "SyncShard",
       requestType: SyncShardRequest as typeof SyncShardRequest,
