@@ -176,11 +176,7 @@ export class Cluster {
     return this.#connection.unary(methods.TransferLeadership, request, { ...bounds, idempotent: false });
   }
 
-  /**
-   * Who belongs to the cluster, and where replicas are to be.
-   *
-   * @throws LogboomError CLUSTER_NOT_FORMED of a node alone, as all that follow
-   */
+  /** The members of the cluster, and the desired placement of replicas. */
   async membership(options: CallOptions = {}): Promise<Membership> {
     return this.#connection.unary(methods.DescribeMembership, {}, { ...options, idempotent: true });
   }

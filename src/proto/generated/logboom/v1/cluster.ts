@@ -4739,10 +4739,7 @@ export const ClusterServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /**
-     * The members, the desired placement of replicas and the moves in progress, according to the metadata. On a single
-     * node, this and all methods below fail with CLUSTER_NOT_FORMED.
-     */
+    /** The members, the desired placement of replicas and the moves in progress, according to the metadata. */
     describeMembership: {
       name: "DescribeMembership",
       requestType: DescribeMembershipRequest as typeof DescribeMembershipRequest,
