@@ -1,6 +1,66 @@
+import './explore.css';
 import type { JSX } from 'preact';
-import { Page } from '../ui/layout.js';
+import { useState } from 'preact/hooks';
+import { listAll } from '../lib/api.js';
+import { hrefOf } from '../lib/router.js';
+import { session } from '../lib/session.js';
+import { useLoad } from '../lib/use-load.js';
+import { CodeBlock } from '../ui/controls.js';
+import { Empty } from '../ui/states.js';
+import { modeOf } from './logql.js';
+import { LogsView } from './logs-view.js';
+import { MetricView } from './metric-view.js';
+import { SqlView } from './sql-view.js';
+import { Toolbar } from './toolbar.js';
+import { useView } from './view.js';
 
 export function ExplorePage(): JSX.Element {
-  return <Page title="Explore">{null}</Page>;
+  const view = useView();
+  const [round, setRound] = useState(0);
+  const [hasNoTopics, setHasNoTopics] = useState(false);
+  const topics = useLoad(
+    async (signal) => {
+      const all = await listAll<{ name: string }>('/v1/topics', 'topics', { signal });
+      setHasNoTopics(all.length === 0);
+      return all.map(({ name }) => name);
+    },
+    [],
+    // A new user sends the first line while this page is open.
+    { refreshMs: hasNoTopics ? 2000 : 60_000 },
+  );
+  const names = topics.data ?? [];
+  if (view.tab === 'sql') return <SqlView view={view} topics={names} />;
+  const { topic, text, filters, from, to, isOldestFirst, allowsPartial } = view;
+  const key = JSON.stringify([
+    round,
+    topic,
+    text,
+    filters,
+    from,
+    to,
+    isOldestFirst,
+    allowsPartial,
+    view.live === 'off',
+  ]);
+  const Answer = modeOf(text) === 'metric' ? MetricView : LogsView;
+  return (
+    <div class="explore">
+      <Toolbar view={view} topics={names} onRefresh={() => setRound(round + 1)} />
+      {hasNoTopics && topic === '' ? <Welcome /> : <Answer key={key} view={view} />}
+    </div>
+  );
+}
+
+function Welcome(): JSX.Element {
+  const hasToken = session.value.token !== undefined;
+  return (
+    <Empty icon="topics" title={hasToken ? 'There are no topics that your token may see' : 'No logs yet'}>
+      <p>Fill the node with the logs of a made-up shop, and they appear here:</p>
+      <CodeBlock code="npx logboom demo" />
+      <p>Or begin with logs of your own.</p>
+      <a class="button primary" href={hrefOf(['topics'])}>
+        Send a line or drop a file
+      </a>
+    </Empty>
+  );
 }

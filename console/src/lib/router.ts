@@ -34,20 +34,23 @@ function decoded(segment: string): string {
   }
 }
 
-function currentRoute(): Route {
-  const [, path = '', query = ''] = /^#?([^?]*)\??(.*)$/s.exec(location.hash) ?? [];
+function routeOf(hash: string): Route {
+  const [, path = '', query = ''] = /^#?([^?]*)\??(.*)$/s.exec(hash) ?? [];
   return { segments: path.split('/').filter(Boolean).map(decoded), params: new URLSearchParams(query) };
 }
 
-const route = new Store(currentRoute());
-addEventListener('hashchange', () => route.set(currentRoute()));
+const route = new Store(routeOf(location.hash));
+addEventListener('hashchange', () => route.set(routeOf(location.hash)));
 
 export const useRoute = (): Route => useStore(route);
 
 /** @param replace leaves no entry in the history */
 export function navigate(href: string, { replace = false } = {}): void {
-  if (href === location.hash) return;
-  if (replace) history.replaceState(null, '', href);
-  else history.pushState(null, '', href);
-  route.set(currentRoute());
+  try {
+    if (replace || href === location.hash) history.replaceState(null, '', href);
+    else history.pushState(null, '', href);
+  } catch {
+    // Browsers refuse more than about ten changes a second, as when a key is held down. The next one catches up.
+  }
+  route.set(routeOf(href));
 }

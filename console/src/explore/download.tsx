@@ -1,0 +1,100 @@
+/** Saves all hits of a search, and not only those that are loaded. */
+import type { JSX } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import { asApiError, type ApiError } from '../lib/api.js';
+import { counted, formatBytes, formatTime } from '../lib/format.js';
+import { Button, Dialog } from '../ui/controls.js';
+import { ErrorNotice, Notice, Spinner } from '../ui/states.js';
+import { bytesOf, type Hit } from './hits.js';
+import { loadHits, type Run } from './queries.js';
+
+/** The browser holds the file until it is whole. */
+const bytesMax = 512 * 1024 * 1024;
+
+const formats = {
+  log: (hit: Hit): BlobPart => hit.line ?? bytesOf(hit.line_base64 ?? ''),
+  jsonl: (hit: Hit): BlobPart => JSON.stringify(hit),
+};
+type Format = keyof typeof formats;
+
+export function save(parts: BlobPart[], name: string, extension: string): void {
+  const link = document.createElement('a');
+  // As bytes: no browser may show it as a page of the node's origin.
+  link.href = URL.createObjectURL(new Blob(parts, { type: 'application/octet-stream' }));
+  link.download = `${`${name}-${formatTime(Date.now())}`.replace(/[^\w-]+/g, '-')}.${extension}`;
+  link.click();
+  setTimeout(() => URL.revokeObjectURL(link.href), 60_000);
+}
+
+interface Progress {
+  readonly records: number;
+  readonly bytes: number;
+  readonly end?: 'all' | 'limit' | 'gaps';
+  readonly error?: ApiError;
+}
+
+async function download(
+  run: Run,
+  format: Format,
+  signal: AbortSignal,
+  tell: (progress: Progress) => void,
+): Promise<void> {
+  const view = { ...run.view, isOldestFirst: true };
+  const nowMs = view.live === 'off' ? run.nowMs : Date.now();
+  const parts: Blob[] = [];
+  let [records, bytes, gaps, pageToken] = [0, 0, 0, ''];
+  try {
+    do {
+      tell({ records, bytes });
+      const page = await loadHits({ view, nowMs }, { limit: 10_000, pageToken }, signal);
+      const part = new Blob(page.hits.flatMap((hit) => [formats[format](hit), '\n']));
+      parts.push(part);
+      records += page.hits.length;
+      bytes += part.size;
+      gaps += page.gaps.length;
+      pageToken = page.next_page_token;
+    } while (pageToken !== '' && bytes < bytesMax);
+    const end = pageToken !== '' ? 'limit' : gaps > 0 ? 'gaps' : 'all';
+    save(parts, `${view.topic || 'logs'}${end === 'all' ? '' : '-incomplete'}`, format);
+    tell({ records, bytes, end });
+  } catch (error) {
+    if (!signal.aborted) tell({ records, bytes, error: asApiError(error) });
+  }
+}
+
+export function Download({ run, onClose }: { readonly run: Run; readonly onClose: () => void }): JSX.Element {
+  const [job, setJob] = useState<{ readonly format: Format }>();
+  const [progress, setProgress] = useState<Progress>();
+  useEffect(() => {
+    const controller = new AbortController();
+    if (job !== undefined) void download(run, job.format, controller.signal, setProgress);
+    return () => controller.abort();
+  }, [job]);
+  const { records = 0, bytes = 0, end, error } = progress ?? {};
+  const amount = `${counted(records, 'record')}, ${formatBytes(bytes)}`;
+  return (
+    <Dialog title="Download" onClose={onClose}>
+      <p class="muted">
+        All records of this search, oldest first, up to {formatBytes(bytesMax)}. JSON Lines also has their times, labels
+        and attributes.
+      </p>
+      <div class="row">
+        <Button kind="primary" icon="download" onClick={() => setJob({ format: 'log' })}>
+          Text
+        </Button>
+        <Button icon="download" onClick={() => setJob({ format: 'jsonl' })}>
+          JSON Lines
+        </Button>
+      </div>
+      {progress !== undefined && end === undefined && error === undefined && <Spinner label={amount} />}
+      {error !== undefined && <ErrorNotice error={error} />}
+      {end === 'all' && <Notice tone="good">Saved {amount}.</Notice>}
+      {end === 'gaps' && <Notice tone="warn">Saved {amount}. Some shards could not be searched completely.</Notice>}
+      {end === 'limit' && (
+        <Notice tone="warn">
+          Saved the first {amount}. For all of them, use <code>logboom query</code> or an export.
+        </Notice>
+      )}
+    </Dialog>
+  );
+}

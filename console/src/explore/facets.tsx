@@ -1,0 +1,161 @@
+/** The labels and fields of the hits, with the counts of their values. */
+import type { JSX } from 'preact';
+import { useMemo, useState } from 'preact/hooks';
+import { formatCompact, formatCount } from '../lib/format.js';
+import { useLoad } from '../lib/use-load.js';
+import { Button } from '../ui/controls.js';
+import { Icon } from '../ui/icon.js';
+import { ErrorNotice, Spinner } from '../ui/states.js';
+import { Text, visible } from '../ui/text.js';
+import { fieldsOf, labelsOf, levelField, type FieldValue, type Hit } from './hits.js';
+import type { Field } from './logql.js';
+import { loadCounts, loadLabelNames, type Run, type ValueCount } from './queries.js';
+import { toggleFilter, type View } from './view.js';
+
+/** Names of fields are taken from so many hits. */
+const sampleMax = 500;
+const namesMax = 200;
+const valuesAtFirst = 6;
+/** Each open name costs the node a query. */
+const openAtFirst = 3;
+const liveRefreshMs = 15_000;
+
+interface Sampled extends Field {
+  readonly counts: Map<string, number>;
+  hits: number;
+}
+
+/** The most frequent first. Where a name is an attribute here and a part of the line there, the parser finds both. */
+function sampled(lists: readonly FieldValue[][]): Sampled[] {
+  const byName = new Map<string, Sampled>();
+  for (const { name, value, parser } of lists.flat()) {
+    const known = byName.get(name) ?? { name, counts: new Map<string, number>(), hits: 0 };
+    known.counts.set(value, (known.counts.get(value) ?? 0) + 1);
+    byName.set(name, { ...known, parser: known.parser ?? parser, hits: known.hits + 1 });
+  }
+  return [...byName.values()].sort((a, b) => b.hits - a.hits).slice(0, namesMax);
+}
+
+/** What the user has opened or closed; it outlasts a search. */
+const chosen = new Map<string, boolean>();
+
+interface FacetsProps {
+  readonly run: Run;
+  readonly view: View;
+  readonly hits: readonly Hit[];
+}
+
+export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
+  // Not for every event of a live tail: the names would jump.
+  const sample = useMemo(() => hits.slice(0, sampleMax), [Math.ceil(Math.log2(Math.min(hits.length, sampleMax) + 1))]);
+  const fields = useMemo(() => sampled(sample.map(fieldsOf)), [sample]);
+  const ofSample = useMemo(() => sampled(sample.map(labelsOf)), [sample]);
+  const names = useLoad((signal) => loadLabelNames(run, signal), []).data ?? [];
+  const rare = names.filter((name) => !ofSample.some((label) => label.name === name));
+  const labels = [...ofSample, ...rare.slice(0, namesMax).map((name) => ({ name, counts: new Map(), hits: 0 }))].filter(
+    ({ name }) => name !== levelField && (name !== 'topic' || view.topic === ''),
+  );
+  const rank = ({ name }: Field): number => (name === 'topic' ? 0 : name.startsWith('service') ? 1 : 2);
+  labels.sort((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name));
+  const facetOf = (field: Sampled, isOpen: boolean): JSX.Element => (
+    <Facet key={field.name} {...{ run, view, field }} isOpenAtFirst={isOpen} sampleSize={sample.length} />
+  );
+  return (
+    <div class="facets">
+      <h2>Labels</h2>
+      {labels.map((label, at) => facetOf(label, at < openAtFirst))}
+      {labels.length === 0 && <p class="faint">None in these records.</p>}
+      <h2>Fields</h2>
+      {fields.toSorted((a, b) => a.name.localeCompare(b.name)).map((field) => facetOf(field, false))}
+      {fields.length === 0 && <p class="faint">Attributes, and the keys of JSON and logfmt lines, appear here.</p>}
+    </div>
+  );
+}
+
+interface FacetProps extends Omit<FacetsProps, 'hits'> {
+  readonly field: Sampled;
+  readonly sampleSize: number;
+}
+
+function Facet({ isOpenAtFirst, ...props }: FacetProps & { readonly isOpenAtFirst: boolean }): JSX.Element {
+  const { name } = props.field;
+  const [choice, setChoice] = useState(chosen.get(name));
+  const isOpen = choice ?? isOpenAtFirst;
+  const toggle = (): void => {
+    chosen.set(name, !isOpen);
+    setChoice(!isOpen);
+  };
+  return (
+    <section aria-label={name}>
+      <button class="facet-name" aria-expanded={isOpen} onClick={toggle}>
+        <Icon name={isOpen ? 'down' : 'right'} />
+        <span class="ellipsis">{name}</span>
+      </button>
+      {isOpen && <Values {...props} />}
+    </section>
+  );
+}
+
+function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
+  const [shown, setShown] = useState(valuesAtFirst);
+  const isLive = view.live === 'on';
+  const { data, error } = useLoad(
+    (signal) => loadCounts(view.live === 'off' ? run : { ...run, nowMs: Date.now() }, field, signal),
+    [],
+    { refreshMs: isLive ? liveRefreshMs : undefined },
+  );
+  // An id has more values than a query may have series.
+  const isSample = data === undefined && error?.reason === 'QUERY_LIMIT_EXCEEDED';
+  const counts = useMemo(
+    (): ValueCount[] | undefined => (isSample ? [...field.counts] : data)?.toSorted((a, b) => b[1] - a[1]),
+    [data, isSample],
+  );
+  if (counts === undefined)
+    return (
+      <div class="facet-note">
+        {error === undefined || error.retryable ? <Spinner label="Counting" /> : <ErrorNotice error={error} />}
+      </div>
+    );
+  const { name, parser } = field;
+  const filterOf = (value: string): boolean | undefined =>
+    view.filters.find((filter) => filter.name === name && filter.value === value)?.isExcluded;
+  return (
+    <ul>
+      {counts.slice(0, shown).map(([value, count]) => (
+        <li key={value} class={filterOf(value) === true ? 'facet-value excluded' : 'facet-value'}>
+          <button
+            aria-pressed={filterOf(value) === false}
+            title={`${visible(value)}: ${formatCount(count)}`}
+            onClick={() => toggleFilter(view, { name, parser, value, isExcluded: false })}
+          >
+            <span class="share" style={{ width: `${(100 * count) / (counts[0]?.[1] ?? 1)}%` }} />
+            <span class="grow ellipsis">
+              <Text value={value} max={80} />
+            </span>
+            <span class="number faint">{count < 100_000 ? formatCount(count) : formatCompact(count)}</span>
+          </button>
+          <Button
+            kind="quiet"
+            small
+            icon="minus"
+            label={`Exclude ${visible(value, 40)}`}
+            onClick={() => toggleFilter(view, { name, parser, value, isExcluded: true })}
+          />
+        </li>
+      ))}
+      {counts.length === 0 && <li class="facet-note">No record here has it.</li>}
+      {counts.length > shown && (
+        <li class="facet-note">
+          <button class="link" onClick={() => setShown(shown + 30)}>
+            {formatCount(counts.length - shown)} more
+          </button>
+        </li>
+      )}
+      {isSample && (
+        <li class="facet-note" title={error.message}>
+          Too much to count. These are of the first {formatCount(sampleSize)} records.
+        </li>
+      )}
+    </ul>
+  );
+}

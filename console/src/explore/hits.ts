@@ -1,0 +1,100 @@
+/** A record as a search gives it, and what the console reads out of one. */
+import type { Field, Parser } from './logql.js';
+
+type Values = Readonly<Record<string, string>>;
+
+export interface Hit {
+  readonly topic: string;
+  readonly shard: number;
+  readonly seq: number;
+  /** RFC 3339 in UTC, always with nine digits of fraction, so that these sort as text. */
+  readonly time: string;
+  readonly line?: string;
+  /** In place of `line`, when that is not UTF-8. */
+  readonly line_base64?: string;
+  readonly labels: Values;
+  readonly attributes?: Values;
+  readonly parsed?: Values;
+}
+
+export interface FieldValue extends Field {
+  readonly value: string;
+}
+
+export const levelField = 'detected_level';
+/** From the bottom of a bar to its top. */
+export const levels = ['fatal', 'critical', 'error', 'warn', 'info', 'debug', 'trace', 'unknown'];
+
+export function colorOfLevel(level: string): string {
+  const shared = level === 'critical' ? 'fatal' : level === 'trace' ? 'debug' : level;
+  return `--level-${levels.includes(shared) ? shared : 'unknown'}`;
+}
+
+export const levelOf = (hit: Hit): string => hit.labels[levelField] ?? hit.attributes?.[levelField] ?? 'unknown';
+
+/** `web#0:17`, as the command line prints it. */
+export const placeOf = ({ topic, shard, seq }: Hit): string => `${topic}#${shard}:${seq}`;
+
+export const timeMsOf = (hit: Hit): number => Date.parse(`${hit.time.slice(0, 23)}Z`);
+
+export const bytesOf = (base64: string): Uint8Array<ArrayBuffer> =>
+  Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0));
+
+/** Bytes that are not UTF-8 become U+FFFD. @param lengthMax a long line may be cut anywhere beyond it */
+export function lineOf({ line, line_base64: base64 = '' }: Hit, lengthMax = Infinity): string {
+  return line?.slice(0, lengthMax + 4) ?? new TextDecoder().decode(bytesOf(base64.slice(0, lengthMax * 8)));
+}
+
+/** The label that best tells one sender from another. */
+export function sourceOf({ labels, topic }: Hit): string {
+  const names = ['service_name', 'service', 'app', 'container', 'job', 'host'];
+  return names.map((name) => labels[name]).find(Boolean) ?? topic;
+}
+
+const parsedLengthMax = 64 * 1024;
+const fieldsMax = 300;
+
+/** Numbers stay the text that they were, where the browser can tell it: `1.50`, or an id of 19 digits. */
+export function parseKeepingNumbers(json: string, kept: (source: string) => unknown): unknown {
+  return JSON.parse(json, (_, value: unknown, context?: { source: string }) =>
+    typeof value === 'number' ? kept(context?.source ?? String(value)) : value,
+  );
+}
+
+function pairsOfJson(value: unknown, name: string): [string, string][] {
+  if (typeof value === 'string' || typeof value === 'boolean') return [[name, String(value)]];
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
+  return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}_${key}`));
+}
+
+function pairsOf(line: string, parser: Parser): [string, string][] {
+  try {
+    if (parser === 'json') return pairsOfJson(parseKeepingNumbers(line, String), '');
+    // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
+    return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:("(?:[^"\\]|\\.)*")|([^\s"=]*))(?=\s|$)/g)].map(
+      ([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : (JSON.parse(quoted) as string)],
+    );
+  } catch {
+    return [];
+  }
+}
+
+export const labelsOf = (hit: Hit): FieldValue[] =>
+  Object.entries(hit.labels).map(([name, value]) => ({ name, value }));
+
+/** Attributes, fields of a JSON or logfmt line under the names that `| json` and `| logfmt` give them, and what the query parsed. */
+export function fieldsOf(hit: Hit): FieldValue[] {
+  const own = new Map(Object.entries(hit.attributes ?? {}));
+  const fields = new Map<string, FieldValue>([...own].map(([name, value]) => [name, { name, value }]));
+  const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
+  const parser = /^\s*\{/.test(line) ? 'json' : 'logfmt';
+  for (const [key, value] of line.length > parsedLengthMax ? [] : pairsOf(line, parser)) {
+    const plain = key.replace(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
+    const name = own.has(plain) || Object.hasOwn(hit.labels, plain) ? `${plain}_extracted` : plain;
+    if (value !== '' && !fields.has(name)) fields.set(name, { name, value, parser });
+  }
+  for (const [name, value] of Object.entries(hit.parsed ?? {}))
+    if (fields.get(name)?.value !== value) fields.set(name, { name, value });
+  fields.delete(levelField);
+  return [...fields.values()].slice(0, fieldsMax);
+}

@@ -1,0 +1,209 @@
+/** The answer to a log query: facets, histogram, hits and details. It is made anew for each search. */
+import type { JSX } from 'preact';
+import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { counted, formatCount, formatDuration } from '../lib/format.js';
+import { useStore } from '../lib/store.js';
+import { useLoad } from '../lib/use-load.js';
+import { Chart, Swatch } from '../ui/chart.js';
+import { Button, Dialog } from '../ui/controls.js';
+import { Badge } from '../ui/layout.js';
+import { Empty, Spinner } from '../ui/states.js';
+import { Text } from '../ui/text.js';
+import { Details } from './details.js';
+import { Download } from './download.js';
+import { Facets } from './facets.js';
+import { Gaps, SearchError } from './gaps.js';
+import { HitList } from './hit-list.js';
+import { colorOfLevel, levelField, placeOf } from './hits.js';
+import { markOf } from './logql.js';
+import { loadHistogram, type Histogram } from './queries.js';
+import { Results } from './results.js';
+import { rangeOf } from './time-range.js';
+import { adjust, search, toggleFilter, type View } from './view.js';
+
+const liveRefreshMs = 3000;
+const levelsMax = 12;
+
+export function LogsView({ view }: { readonly view: View }): JSX.Element {
+  const [run] = useState(() => ({ view, nowMs: Date.now() }));
+  const [results] = useState(() => new Results(run));
+  const { hits, added, paging, pageError, tailError, gaps } = useStore(results.state);
+  const [dialog, setDialog] = useState<'download' | 'facets'>();
+  const mark = useMemo(() => markOf(view.text), []);
+  const isLive = view.live === 'on';
+  useLayoutEffect(() => {
+    void results.more();
+    return () => results.close();
+  }, []);
+  useEffect(() => {
+    const controller = new AbortController();
+    if (isLive) void results.follow(controller.signal);
+    return () => controller.abort();
+  }, [isLive]);
+  const histogram = useLoad(
+    (signal) => loadHistogram(view.live === 'off' ? run : { view, nowMs: Date.now() }, signal),
+    [],
+    {
+      refreshMs: isLive ? liveRefreshMs : undefined,
+    },
+  );
+  const openHit = useMemo(
+    () => (view.record === '' ? undefined : hits.find((hit) => placeOf(hit) === view.record)),
+    [view.record, hits.length === 0],
+  );
+  const isEmpty = hits.length === 0;
+  const error =
+    pageError ?? (isLive ? tailError : undefined) ?? (isEmpty && paging !== 'end' ? undefined : histogram.error);
+  const total = histogram.data?.levels.reduce((sum, level) => sum + level.total, 0);
+  return (
+    <div class={view.record === '' ? 'logs' : 'logs with-details'}>
+      <aside class="side" aria-label="Labels and fields">
+        {!isEmpty && <Facets run={run} view={view} hits={hits} />}
+      </aside>
+      <section class="results" aria-label="Results" aria-busy={isEmpty && paging === 'loading'}>
+        <div class="problems">
+          {error !== undefined && <SearchError view={view} error={error} />}
+          <Gaps gaps={[...gaps, ...(histogram.data?.gaps ?? [])]} />
+        </div>
+        {!isEmpty && (
+          <div class="overview">
+            <div class="row summary">
+              <strong class="nowrap total">
+                {paging === 'end' && view.live === 'off'
+                  ? counted(hits.length, 'record')
+                  : total === undefined
+                    ? 'Records'
+                    : counted(total, 'record')}
+              </strong>
+              {view.live !== 'off' && (
+                <Badge tone={isLive && tailError === undefined ? 'good' : 'warn'}>
+                  {!isLive
+                    ? 'Paused'
+                    : tailError === undefined
+                      ? 'Live'
+                      : tailError.retryable
+                        ? 'Reconnecting'
+                        : 'Stopped'}
+                </Badge>
+              )}
+              {histogram.data && <Levels view={view} histogram={histogram.data} />}
+              <span class="grow" />
+              <span class="facets-button">
+                <Button
+                  kind="quiet"
+                  small
+                  icon="filter"
+                  label="Labels and fields"
+                  onClick={() => setDialog('facets')}
+                />
+              </span>
+              <Button
+                kind="quiet"
+                small
+                icon={view.isOldestFirst ? 'up' : 'down'}
+                onClick={() => search(view, { isOldestFirst: !view.isOldestFirst, live: 'off' })}
+              >
+                {view.isOldestFirst ? 'Oldest first' : 'Newest first'}
+              </Button>
+              <Button kind="quiet" small icon="download" label="Download" onClick={() => setDialog('download')} />
+            </div>
+            <div class="histogram">
+              {histogram.data && <Bars view={view} histogram={histogram.data} />}
+              {histogram.isLoading && <Spinner label="Counting" />}
+            </div>
+          </div>
+        )}
+        {isEmpty && paging === 'end' && <NoHits view={view} />}
+        {isEmpty && paging === 'loading' && (
+          <div class="empty">
+            <Spinner label={pageError === undefined ? 'Searching' : 'Trying again'} />
+          </div>
+        )}
+        {(!isEmpty || paging === 'more') && (
+          <HitList
+            {...{ hits, added, mark }}
+            open={view.record}
+            onOpen={(hit, showsContext = false) => adjust(view, { record: placeOf(hit), showsContext })}
+            onNearEnd={() => void results.more()}
+          >
+            <div class="list-end">
+              {(paging === 'loading' || paging === 'more') && <Spinner label={`${formatCount(hits.length)} loaded`} />}
+              {paging === 'end' && 'No more records in this time range'}
+              {paging === 'failed' && 'The next records could not be loaded'}
+              {paging === 'full' && `The page is full at ${counted(hits.length, 'record')}. Zoom in, or download them.`}
+            </div>
+          </HitList>
+        )}
+      </section>
+      {view.record !== '' && <Details view={view} hit={openHit} mark={mark} />}
+      {dialog === 'download' && <Download run={run} onClose={() => setDialog(undefined)} />}
+      {dialog === 'facets' && (
+        <Dialog title="Labels and fields" onClose={() => setDialog(undefined)}>
+          <Facets run={run} view={view} hits={hits} />
+        </Dialog>
+      )}
+    </div>
+  );
+}
+
+interface HistogramProps {
+  readonly view: View;
+  readonly histogram: Histogram;
+}
+
+function Levels({ view, histogram }: HistogramProps): JSX.Element {
+  return (
+    <div class="legend" role="group" aria-label="Levels">
+      {histogram.levels.slice(0, levelsMax).map(({ level, total }) => (
+        <button
+          key={level}
+          title="Only this level"
+          onClick={() => toggleFilter(view, { name: levelField, value: level, isExcluded: false })}
+        >
+          <Swatch color={colorOfLevel(level)} />
+          <Text value={level || 'none'} max={20} /> <span class="faint">{formatCount(total)}</span>
+        </button>
+      ))}
+    </div>
+  );
+}
+
+function Bars({ view, histogram }: HistogramProps): JSX.Element {
+  const { xs, stepMs, fromMs, toMs } = histogram;
+  const series = useMemo(
+    () => histogram.levels.map(({ level, values }) => ({ label: level || 'none', values, color: colorOfLevel(level) })),
+    [histogram],
+  );
+  const zoom = (first: number, last: number): void =>
+    search(view, {
+      ...rangeOf({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) }),
+      live: 'off',
+    });
+  const label = `Records by level, ${formatDuration(stepMs)} a bar`;
+  return <Chart kind="bars" height={124} hasLegend={false} onSelect={zoom} {...{ label, xs, series, stepMs }} />;
+}
+
+function NoHits({ view }: { readonly view: View }): JSX.Element {
+  const isNarrowed = view.text !== '' || view.filters.length > 0;
+  if (view.live !== 'off')
+    return (
+      <Empty icon="clock" title={view.live === 'on' ? 'Waiting for records' : 'Paused'}>
+        <p>New records{isNarrowed && ' that match'} appear here as they are stored.</p>
+      </Empty>
+    );
+  return (
+    <Empty title={isNarrowed ? 'No records match' : 'No records'}>
+      {view.from !== 'all' && (
+        <p>The time range applies to a record’s own timestamp, so an old log file may lie outside of it.</p>
+      )}
+      <div class="row">
+        {view.from !== 'all' && (
+          <Button kind="primary" onClick={() => search(view, { from: 'all', to: '' })}>
+            Search all time
+          </Button>
+        )}
+        {isNarrowed && <Button onClick={() => search(view, { text: '', filters: [] })}>Clear the search</Button>}
+      </div>
+    </Empty>
+  );
+}

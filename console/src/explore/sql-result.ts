@@ -1,0 +1,139 @@
+/** The first rows of a statement's result, and the chart that its columns suggest. */
+import { ApiError, lostConnection, request, type ErrorJson } from '../lib/api.js';
+import type { ChartProps } from '../ui/chart.js';
+import { parseKeepingNumbers } from './hits.js';
+
+const rowsMax = 1000;
+const charactersMax = 16 * 1024 * 1024;
+const seriesMax = 24;
+const namesMax = 50;
+
+export interface Column {
+  readonly name: string;
+  readonly type: string;
+}
+
+export interface SqlResult {
+  readonly columns: readonly Column[];
+  /** Null is NULL. */
+  readonly rows: readonly (readonly (string | null)[])[];
+  /** The result has more rows than these. */
+  readonly isCut: boolean;
+}
+
+/** Reads the answer until it has enough rows, and then hangs up, which ends the statement. */
+export async function runSql(statement: string, signal: AbortSignal): Promise<SqlResult> {
+  const response = await request('/v1/sql', { json: { statement }, signal });
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let text = '';
+  let [depth, lists, rows, isInString, isEscaped] = [0, 0, 0, false, false];
+  for (;;) {
+    const chunk = await reader?.read().catch((error: unknown) => {
+      // A statement that fails late writes its error as a last line, and the connection is cut.
+      const [, line] = /\n(\{"error":.*)\n$/.exec(text.slice(-100_000)) ?? [];
+      throw line === undefined
+        ? lostConnection(error)
+        : new ApiError(200, (JSON.parse(line) as { error: ErrorJson }).error);
+    });
+    if (chunk?.value === undefined) return resultOf(text, false);
+    const { value } = chunk;
+    // The answer is {"columns":[...],"rows":[{...},{...}],...}: a comma of the second list stands between rows.
+    for (let at = 0; at < value.length; at++) {
+      const character = value[at];
+      if (isEscaped) isEscaped = false;
+      else if (isInString) [isEscaped, isInString] = [character === '\\', character !== '"'];
+      else if (character === '"') isInString = true;
+      else if (character === '{' || character === '[') lists += ++depth === 2 ? 1 : 0;
+      else if (character === '}' || character === ']') depth--;
+      else if (character === ',' && depth === 2 && lists === 2 && (++rows >= rowsMax || text.length > charactersMax)) {
+        await reader?.cancel();
+        return resultOf(`${text}${value.slice(0, at)}]}`, true);
+      }
+    }
+    text += value;
+  }
+}
+
+/** A number with all the digits that the node sent. */
+class Digits {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
+}
+
+function jsonOf(value: unknown): string {
+  if (value instanceof Digits) return value.text;
+  if (Array.isArray(value)) return `[${value.map(jsonOf).join(',')}]`;
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value);
+  return `{${Object.entries(value)
+    .map(([key, each]) => `${JSON.stringify(key)}:${jsonOf(each)}`)
+    .join(',')}}`;
+}
+
+function resultOf(json: string, isCut: boolean): SqlResult {
+  const { columns, rows } = parseKeepingNumbers(json, (text) => new Digits(text)) as {
+    columns: Column[];
+    rows: Record<string, unknown>[];
+  };
+  // Of columns with one name, later ones have the keys `name:1`, `name:2`.
+  const keys = new Set<string>();
+  for (const { name } of columns) {
+    let key = name;
+    for (let count = 1; keys.has(key); count++) key = `${name}:${count}`;
+    keys.add(key);
+  }
+  const cellOf = (value: unknown): string | null =>
+    value === null || typeof value === 'string' ? value : jsonOf(value);
+  return { columns, rows: rows.map((row) => [...keys].map((key) => cellOf(row[key] ?? null))), isCut };
+}
+
+export const isNumeric = ({ type }: Column): boolean =>
+  /^(U?(TINY|SMALL|BIG|HUGE)INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL\(.*\))$/.test(type);
+const isTime = ({ type }: Column): boolean => /^(TIMESTAMP[^[]*|DATE)$/.test(type);
+
+/** A time without a zone is UTC. */
+const timeMsOf = (text: string): number => Date.parse(text.replace(' ', 'T').replace(/(:\d\d(\.\d+)?)$/, '$1Z'));
+
+export interface SqlChart extends Pick<ChartProps, 'xs' | 'series' | 'kind'> {
+  /** Some names or series are left out. */
+  readonly isCut: boolean;
+}
+
+/**
+ * The first column is the x axis: lines over times, bars over anything else. Numbers follow; or a name and a number, which give a
+ * series for each name. Undefined for other shapes, and when two rows fall on one point.
+ */
+export function chartOf({ columns, rows }: SqlResult): SqlChart | undefined {
+  const [x, second, ...rest] = columns;
+  if (x === undefined || second === undefined || rows.length === 0) return undefined;
+  const isSplit = !isNumeric(second);
+  if (!rest.every(isNumeric) || (isSplit && rest.length !== 1)) return undefined;
+  // Stacked bars of different measures would mean nothing.
+  const measures = isTime(x) ? [second, ...rest] : [second];
+  const points = new Map<string, Map<number | string, number | null>>();
+  const places = new Set<number | string>();
+  for (const [first = null, ...cells] of rows) {
+    const place = isTime(x) ? timeMsOf(first ?? '') : (first ?? 'NULL');
+    if (Number.isNaN(place)) continue;
+    places.add(place);
+    const pairs = isSplit ? [[cells[0] ?? 'NULL', cells[1]]] : measures.map(({ name }, at) => [name, cells[at]]);
+    for (const [label, cell] of pairs) {
+      const values = points.get(String(label)) ?? new Map<number | string, number | null>();
+      if (values.has(place)) return undefined;
+      points.set(String(label), values.set(place, Number.isFinite(Number(cell ?? NaN)) ? Number(cell) : null));
+    }
+  }
+  if (places.size === 0) return undefined;
+  const xs = isTime(x) ? ([...places] as number[]).sort((a, b) => a - b) : ([...places] as string[]).slice(0, namesMax);
+  const series = [...points]
+    .slice(0, seriesMax)
+    .map(([label, values]) => ({ label, values: xs.map((at) => values.get(at) ?? null) }));
+  return {
+    xs,
+    series,
+    kind: isTime(x) ? 'lines' : 'bars',
+    isCut: xs.length < places.size || series.length < points.size,
+  };
+}

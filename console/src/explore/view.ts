@@ -1,0 +1,73 @@
+/** All that Explore shows is decided by the URL. docs/console.md lists its parameters. */
+import { hrefOf, navigate, useRoute } from '../lib/router.js';
+import { filterText, parseFilter, toggled, type Filter, type Search } from './logql.js';
+import { isValidRange, type TimeRange } from './time-range.js';
+
+export interface View extends Search, TimeRange {
+  readonly tab: 'logs' | 'sql';
+  /** Empty: all that the token may read. */
+  readonly topic: string;
+  readonly isOldestFirst: boolean;
+  readonly live: 'off' | 'on' | 'paused';
+  readonly allowsPartial: boolean;
+  /** The one whose details are open, as `topic#shard:seq`; or empty. */
+  readonly record: string;
+  readonly showsContext: boolean;
+  readonly sql: string;
+}
+
+const defaultRange = { from: '1h', to: '' };
+
+export function useView(): View {
+  const { params } = useRoute();
+  const text = (name: string): string => params.get(name) ?? '';
+  const asked = { from: text('from'), to: text('to') };
+  const range = isValidRange(asked) ? asked : defaultRange;
+  const isOldestFirst = text('order') === 'oldest';
+  const live = text('live');
+  return {
+    tab: text('tab') === 'sql' ? 'sql' : 'logs',
+    topic: text('topic'),
+    text: text('q'),
+    filters: params.getAll('where').flatMap((filter) => parseFilter(filter) ?? []),
+    ...range,
+    isOldestFirst,
+    // New records have no place in a range that has ended, or above the oldest.
+    live: (live === 'on' || live === 'paused') && range.to === '' && !isOldestFirst ? live : 'off',
+    allowsPartial: params.has('partial'),
+    record: text('record'),
+    showsContext: params.has('context'),
+    sql: text('sql'),
+  };
+}
+
+export function hrefOfView(view: View): string {
+  return hrefOf(['explore'], {
+    tab: view.tab === 'sql' ? 'sql' : undefined,
+    topic: view.topic,
+    q: view.text,
+    where: view.filters.map(filterText),
+    from: view.from === defaultRange.from ? undefined : view.from,
+    to: view.to,
+    order: view.isOldestFirst ? 'oldest' : undefined,
+    live: view.live === 'off' ? undefined : view.live,
+    partial: view.allowsPartial ? 1 : undefined,
+    record: view.record,
+    context: view.showsContext ? 1 : undefined,
+    sql: view.sql,
+  });
+}
+
+/** Another search: Back returns from it. */
+export function search(view: View, change: Partial<View>): void {
+  navigate(hrefOfView({ ...view, record: '', showsContext: false, ...change }));
+}
+
+/** Another look at the same search, which leaves no entry in the history. */
+export function adjust(view: View, change: Partial<View>): void {
+  navigate(hrefOfView({ ...view, ...change }), { replace: true });
+}
+
+export function toggleFilter(view: View, filter: Filter): void {
+  search(view, { filters: toggled(view.filters, filter) });
+}
