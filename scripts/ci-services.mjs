@@ -8,8 +8,9 @@
 //
 //   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
 //                   nginx, ripgrep, victoria-logs, kcat, confluent, kafkajava, franzgo, franztests, flink, pyspark, sparkkafka,
-//                   pyarrow, sparks3, psql, psycopg, jdbc, helm, apiserver, kubenode, containers or faults
+//                   pyarrow, sparks3, psql, psycopg, jdbc, helm, apiserver, kubenode, chromium, containers or faults
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
+import * as chromium from './services/chromium.mjs';
 import * as containerEngine from './services/container-engine.mjs';
 import { kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
@@ -60,6 +61,7 @@ const services = new Map([
   ['helm', kubernetes.helm],
   ['apiserver', kubernetes.apiServer],
   ['kubenode', kubernetes.node],
+  ['chromium', chromium],
   ['containers', containerEngine],
   ['faults', faultTools],
 ]);

@@ -121,6 +121,12 @@ const parts = {
     services: ['s3', 'pyspark', 'sparks3'],
     commands: [`${fullRounds} --project exports --maxWorkers 1`],
   },
+  console: {
+    about: 'the console in Chromium, with 100,000 rows and a killed node',
+    lane: 'rest',
+    services: ['chromium'],
+    commands: [`${fullRounds} --project console --maxWorkers 1`],
+  },
   upgrade: {
     about: 'a rolling upgrade from the released build, and its client against this server',
     lane: 'rest',

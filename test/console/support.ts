@@ -13,14 +13,16 @@ export class ConsoleNode {
   /** Of gRPC. */
   port = 0;
   #process: ServerProcess | undefined;
+  #settings: Settings = {};
 
   /** Of the console and the HTTP API, without a slash at its end. */
   get url(): string {
     return `http://127.0.0.1:${this.port + 3}`;
   }
 
-  /** Also after `kill`, with the same data and ports. */
-  async start(settings: Settings = {}): Promise<void> {
+  /** Also after `kill`, with the same data, ports and settings. */
+  async start(settings = this.#settings): Promise<void> {
+    this.#settings = settings;
     this.port ||= await freeDevPorts();
     const file = path.join(this.directory, 'server.json');
     const base = { port: this.port, dataDir: path.join(this.directory, 'data'), partitions: 2, api: { enabled: true } };

@@ -139,7 +139,7 @@ function readyText(
   const above = (offset: number): string =>
     nodes[0]?.grpc.replace(/\d+$/, (port) => String(Number(port) + offset)) ?? '';
   const senders = hasUsualListeners
-    ? `  senders, on n1: API http://${above(3)}, Kafka ${above(4)}, syslog ${above(6)}, Beats ${above(7)}\n  SQL, on n1: postgresql://${above(5)}/logboom\n`
+    ? `  senders, on n1: API http://${above(3)}, Kafka ${above(4)}, syslog ${above(6)}, Beats ${above(7)}\n  SQL, on n1: postgresql://${above(5)}/logboom\n  console, on n1: http://${above(3)}\n`
     : '';
   const appends = hasUsualListeners ? [append, curlToTry(`http://${above(3)}`)] : [append];
   return `${palette.bold(`a cluster of ${plural(nodes.length, 'node')}`)}, ready in ${formatDuration(startMs)}

@@ -171,7 +171,7 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
   return `${palette.bold(`logboom ${node.version}`)}, ready in ${formatDuration(node.startMs)}${replayed}
 
   ${table.join('\n  ')}
-
+${api === undefined ? '' : `\nOpen the console: ${palette.bold(api)}\n`}
 Try, in another terminal:
 
   ${trials.join('\n  ')}

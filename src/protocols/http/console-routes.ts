@@ -37,7 +37,11 @@ async function sendPage(exchange: Exchange): Promise<void> {
   const content = await contentOf('index.html');
   if (content === undefined)
     throw new HttpError(404, 'INVALID_ARGUMENT', 'this installation lacks dist/console: run npm run build');
-  const headers = { 'content-security-policy': pagePolicy, 'referrer-policy': 'same-origin' };
+  const headers = {
+    'content-security-policy': pagePolicy,
+    'cross-origin-opener-policy': 'same-origin',
+    'referrer-policy': 'same-origin',
+  };
   exchange.send(200, { type: 'text/html; charset=utf-8', content }, headers);
 }
 

@@ -38,6 +38,21 @@ export function refuseForeignPages(headers: IncomingHttpHeaders, policy: Browser
   );
 }
 
+/**
+ * An image, a frame or a form with GET has no `Origin`. Its page cannot read the answer, but the time that a query takes would tell
+ * it whether a text is in the logs. Not for public routes: a link from anywhere leads to the console.
+ *
+ * @throws LogboomError PERMISSION_DENIED
+ */
+export function refuseForeignLinks(headers: IncomingHttpHeaders): void {
+  const site = headers['sec-fetch-site'];
+  if (site === 'cross-site' || site === 'same-site')
+    throw new LogboomError(
+      'PERMISSION_DENIED',
+      'web pages of other origins may not call this node, or link to its API',
+    );
+}
+
 function isSameOrigin(origin: string, host: string | undefined): boolean {
   return /^https?:\/\/(.+)$/.exec(origin.toLowerCase())?.[1] === (host?.toLowerCase() ?? '');
 }

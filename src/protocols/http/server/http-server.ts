@@ -13,7 +13,7 @@ import { isLoopback } from '../../../base/loopback.js';
 import type { Environment } from '../../../base/ports/environment.js';
 import { formatAddress, listenError } from '../../../platform/listen.js';
 import { BodyReader, type BodyReaderParts } from './body.js';
-import { refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
+import { refuseForeignLinks, refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
 import { errorJson, HttpError, jsonBody, retryAfterSeconds, statusOf } from './errors.js';
 import { Exchange, type ExchangeParts, type Route } from './exchange.js';
 import { requestClass, responseToUpgrade } from './upgrades.js';
@@ -213,6 +213,7 @@ export class HttpServer {
     }
     refuseForeignPages(request.headers, this.#browserPolicy);
     if (route === undefined || route.isPublic) return;
+    refuseForeignLinks(request.headers);
     const refusal = authenticator.refusalOf(`${route.method} ${route.path}`, context.authorization);
     if (refusal === undefined) return;
     // Some clients send a password only when asked for one. A browser would put up a dialog.

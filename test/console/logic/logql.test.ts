@@ -1,0 +1,108 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import {
+  countQueryOf,
+  filterText,
+  logQueryOf,
+  markOf,
+  modeOf,
+  parseFilter,
+  toggled,
+  type Filter,
+} from '../../../console/src/explore/logql.js';
+import {
+  boundsOf,
+  isValidRange,
+  nameOf,
+  spanOf,
+  stepMsFor,
+  zoomedOut,
+} from '../../../console/src/explore/time-range.js';
+import { parseQuery } from '../../../src/query/logql/parse.js';
+
+test.each([
+  ['', 'words'],
+  ['connection refused', 'words'],
+  ['{"status":500}', 'words'],
+  ['{pid=5}', 'words'],
+  ['count(x) failed', 'words'],
+  ['| sort', 'words'],
+  ['{}', 'logql'],
+  ['# why\n {host=~"a.*"} |= "b"', 'logql'],
+  ['{host="a"', 'logql'],
+  ['{host=a} |= "b"', 'logql'],
+  ['|= "a"', 'logql'],
+  ['| json | a > 1', 'logql'],
+  ['rate({} [1m])', 'metric'],
+  ['100 * sum by (a) (rate({a="b"} [1m]))', 'metric'],
+])('%j is taken as %s', (text, mode) => {
+  expect(modeOf(text)).toBe(mode);
+});
+
+test.each([
+  ['a.b "c d" -e -"f g"', String.raw`{} |~ "(?i)a\\.b" |~ "(?i)c d" !~ "(?i)e" !~ "(?i)f g"`],
+  ['-1 --flag', '{} |~ "(?i)-1" |~ "(?i)--flag"'],
+  ['"status":500', String.raw`{} |~ "(?i)\"status\":500"`],
+])('the words %j become %s', (text, query) => {
+  expect(logQueryOf({ text, filters: [] })).toBe(query);
+});
+
+const anyText = fc.string({
+  unit: fc.oneof(fc.constantFrom(...'"`\\{}|# -\n'), fc.string({ unit: 'binary', maxLength: 1 })),
+});
+const anyFilter: fc.Arbitrary<Filter> = fc.record({
+  name: fc.constantFrom('host', 'offset', 'by', 'json', '_1'),
+  parser: fc.constantFrom(undefined, 'json' as const, 'logfmt' as const),
+  isExcluded: fc.boolean(),
+  value: anyText,
+});
+
+test('whatever is typed as words or clicked gives valid LogQL, and comes back from a URL', () => {
+  const texts = fc.oneof(
+    anyText.filter((text) => modeOf(text) === 'words'),
+    fc.constantFrom('{a="b"} # comment', '| json'),
+  );
+  fc.assert(
+    fc.property(texts, anyFilter, anyFilter, (text, filter, field) => {
+      const search = { text, filters: [filter] };
+      expect(parseQuery(logQueryOf(search))).toHaveProperty('stages');
+      expect(parseQuery(countQueryOf(search, field, 1000))).not.toHaveProperty('stages');
+      expect(parseFilter(filterText(filter))).toEqual({ ...filter });
+      expect(text.split(markOf(text) ?? /$^/).join('')).toBe(text);
+    }),
+  );
+});
+
+test('a wanted value replaces the filters of its name, exclusions add up, and a second click undoes', () => {
+  const after = (...clicks: string[]): string[] =>
+    clicks.reduce<Filter[]>((filters, click) => toggled(filters, parseFilter(click)!), []).map(filterText);
+  expect(after('a=1', 'b=1', 'a=2')).toEqual(['b=1', 'a=2']);
+  expect(after('a=1', 'a!=1', 'a!=2')).toEqual(['a!=1', 'a!=2']);
+  expect(after('a=1', 'a=1')).toEqual([]);
+});
+
+test('a range that ends now holds all of its time, in whole bars', () => {
+  const units = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+  const anyNow = fc.integer({ min: 1.7e12, max: 1.9e12 });
+  fc.assert(
+    fc.property(fc.integer({ min: 1, max: 400 }), fc.constantFrom('s', 'm', 'h', 'd'), anyNow, (count, unit, nowMs) => {
+      const range = { from: `${count}${unit}`, to: '' };
+      const { fromMs, toMs } = spanOf(range, nowMs)!;
+      expect(fromMs).toBeLessThanOrEqual(nowMs - count * units[unit]);
+      expect(toMs).toBeGreaterThan(nowMs);
+      expect((toMs - fromMs) / stepMsFor(toMs - fromMs)).toBeLessThanOrEqual(125);
+      expect(boundsOf(range, nowMs).fromMs).toBe(fromMs);
+    }),
+  );
+});
+
+test('zooming out ends at all time, by valid ranges', () => {
+  let range = { from: '2026-01-31T12:00:00.000Z', to: '2026-01-31T12:00:00.001Z' };
+  const names = new Set<string>();
+  while (range.from !== 'all' && !names.has(nameOf(range))) {
+    names.add(nameOf(range));
+    range = zoomedOut(range, Date.parse('2026-01-31T13:00:00Z'));
+    expect(isValidRange(range)).toBe(true);
+  }
+  expect(range.from).toBe('all');
+});
