@@ -173,7 +173,7 @@ export class SimulatedLinks implements NodeLinks {
     { timeoutMs = options.callDeadlineMs }: CallOptions = {},
   ): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
-    if (peer === undefined) throw unreachable(`node ${nodeId} is no peer of this node`, 'not-sent');
+    if (peer === undefined) throw unreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
     await peer.ready();
     return this.#callOn(peer.machine, nodeId, { method, request, timeoutMs });
   }
@@ -303,7 +303,7 @@ export class SimulatedLinks implements NodeLinks {
     if (method === undefined || method.kind !== 'unary') throw new LogboomError('UNIMPLEMENTED', `no method '${name}'`);
     const ending = new AbortController();
     const timer = this.parts.clock.setTimer(timeoutMs, () =>
-      ending.abort(new LogboomError('DEADLINE_EXCEEDED', `${name} was to end within ${timeoutMs} ms`)),
+      ending.abort(new LogboomError('DEADLINE_EXCEEDED', `${name} did not finish within ${timeoutMs} ms`)),
     );
     try {
       return await method.handle(request, { hello, signal: ending.signal, timeoutMs, isCertifiedFor: undefined });
@@ -442,7 +442,7 @@ class Peer {
     this.#timer?.cancel();
     if (this.#session !== undefined) this.#session.isAbandoned = true;
     this.#queue = [];
-    this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the link to node ${this.nodeId} is closed`));
+    this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
   }
 
   #opened(session: Session, hello: Hello, nowMs: number): void {

@@ -19,7 +19,7 @@ const width = axisWidth + clusterWidth + data.nodes * nodeWidth + clientsWidth;
 const left = (nodeId) => nodeId <= 0 ? axisWidth : axisWidth + clusterWidth + (nodeId - 1) * nodeWidth;
 const clientsLeft = left(data.nodes + 1);
 const colors = ['#14508c', '#2e7d32', '#8e24aa', '#ef6c00', '#00838f'];
-const faultWords = /crash|power loss|cut|fails|full|hang|wiped|rot|pause|isolate|one-way|halves|bridge|chain|ring|deaf|mute|slow|BROKEN|jumps|drifts|damaged|stops|reopened|stop/;
+const faultWords = /crash|power loss|cut|fails|full|hang|wiped|rot|pause|isolate|one-way|halves|bridge|chain|ring|deaf|mute|slow|BROKEN|jumps|drifts|damaged|stops|reopen|stop/;
 /** What browsers draw of one picture. */
 const heightMax = 15e6;
 const endMs = Math.max(data.simulatedMs, data.failedAtMs);

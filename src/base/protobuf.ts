@@ -69,7 +69,7 @@ export class ProtobufReader {
     this.#expect(WireType.varint);
     const start = this.position;
     const value = this.#varint64(true);
-    if (value > 0x7fff_ffff || value < -0x8000_0000) throw new ProtobufError(`${value} is no int32`);
+    if (value > 0x7fff_ffff || value < -0x8000_0000) throw new ProtobufError(`${value} is not an int32`);
     if (value >= 0 && this.position - start > varint32BytesMax) {
       throw new ProtobufError(`the int32 at byte ${start} has ${this.position - start} bytes`);
     }
@@ -168,7 +168,7 @@ export class ProtobufReader {
   #longVarint32(what: string): number {
     const start = this.position;
     const value = readVarint32(this.#bytes, start, this.#end);
-    if (value < 0) throw new ProtobufError(`${what} at byte ${start} is truncated or no 32-bit varint`);
+    if (value < 0) throw new ProtobufError(`${what} at byte ${start} is truncated or not a 32-bit varint`);
     this.position = skipVarint(this.#bytes, start, this.#end);
     return value;
   }
@@ -232,7 +232,7 @@ export function skipValue(bytes: Uint8Array, position: number, end: number, wire
       return skipBytes(position, 4, end);
     case WireType.lengthDelimited: {
       const length = readVarint32(bytes, position, end);
-      if (length < 0) throw new ProtobufError(`length at byte ${position} is truncated or no 32-bit varint`);
+      if (length < 0) throw new ProtobufError(`length at byte ${position} is truncated or not a 32-bit varint`);
       return skipBytes(skipVarint(bytes, position, end), length, end);
     }
     default:
@@ -348,7 +348,7 @@ export class ProtobufWriter {
   }
 
   #varint(value: number): this {
-    if (!Number.isSafeInteger(value) || value < 0) throw new ProtobufError(`${value} is no unsigned integer`);
+    if (!Number.isSafeInteger(value) || value < 0) throw new ProtobufError(`${value} is not an unsigned integer`);
     this.#reserve(varintBytesMax);
     const end = writeVarint(this.#scratch, this.#to, value);
     this.length += end - this.#to;

@@ -23,7 +23,7 @@ const blockType = { raw: 0, rle: 1, compressed: 2, reserved: 3 } as const;
 export function zstdContentBytes(bytes: Uint8Array): number {
   if (bytes.byteLength < 6) throw new CompressionError(`${bytes.byteLength} bytes are too few for a zstd frame`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  if (view.getUint32(0, true) !== magic) throw new CompressionError('no zstd frame: its magic number is missing');
+  if (view.getUint32(0, true) !== magic) throw new CompressionError('not a zstd frame: its magic number is missing');
   const header = readHeader(view);
   const end = endOfBlocks(view, header.endsAt, header.contentBytes) + (header.hasChecksum ? 4 : 0);
   if (end !== bytes.byteLength) {

@@ -32,7 +32,7 @@ export async function loadContents(reader: StateReader): Promise<TableContents> 
   if (slots !== undefined) contents.slots = decodeSlots(slots);
   const isEmpty = contents.nodes.size === 0 && contents.partitions.size === 0 && slots === undefined;
   if ((cluster === undefined) !== isEmpty || (cluster === undefined) !== (slots === undefined)) {
-    throw new LogboomError('DATA_CORRUPT', 'The stored state of the cluster is not complete.');
+    throw new LogboomError('DATA_CORRUPT', 'The stored cluster metadata is incomplete.');
   }
   return contents;
 }
@@ -40,7 +40,7 @@ export async function loadContents(reader: StateReader): Promise<TableContents> 
 /** A sound value under another's key would make two of one. */
 function requireKey(what: string, found: Uint8Array, expected: Uint8Array): void {
   if (found.length === expected.length && found.every((byte, at) => byte === expected[at])) return;
-  throw new LogboomError('DATA_CORRUPT', `A stored ${what} lies under the key of another.`);
+  throw new LogboomError('DATA_CORRUPT', `A ${what} is stored under the wrong key.`);
 }
 
 async function forEachEntry(

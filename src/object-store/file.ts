@@ -387,7 +387,7 @@ export class FileObjectStore implements ObjectStore {
   #vanished(cause?: unknown): ObjectStoreError {
     return new ObjectStoreError(
       'UNAVAILABLE',
-      `${this.description}: the directory is not there, or not any more (${this.#mark} is missing); is it mounted?`,
+      `${this.description}: the directory is gone (${this.#mark} is missing); is it mounted?`,
       { cause },
     );
   }

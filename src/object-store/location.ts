@@ -59,7 +59,8 @@ function pathOfFileUrl(field: string, value: string): string {
       value,
       `names the host ${url.hostname}; a path on this machine is file:///path, with three slashes`,
     );
-  if (url.search !== '' || url.hash !== '') throw invalid(field, value, 'has parameters, which a file URL has not');
+  if (url.search !== '' || url.hash !== '')
+    throw invalid(field, value, 'has query parameters, which a file URL does not support');
   try {
     return path.resolve('/', decodeURIComponent(url.pathname));
   } catch {
@@ -79,7 +80,7 @@ function parseS3(field: string, value: string): S3Location {
   const url = parseUrl(field, value, shown);
   const bucket = url.host;
   if (!bucketPattern.test(bucket) || !value.startsWith(`s3://${bucket}`))
-    throw invalid(field, shown, 'has no proper name of a bucket: 3 to 63 of a-z 0-9 . -');
+    throw invalid(field, shown, 'has an invalid bucket name: use 3 to 63 characters of a-z 0-9 . -');
   if (url.hash !== '') throw invalid(field, shown, 'has a fragment (#)');
   const prefix = url.pathname.replace(/^\/+|\/+$/g, '');
   if (prefix !== '' && (!prefixPattern.test(prefix) || prefix.length > prefixCharactersMax))

@@ -27,14 +27,15 @@ export async function probePutIfAbsent(
     const outcomes = await Promise.all(racing);
     const created = outcomes.filter((outcome) => outcome === 'created').length;
     // None: the answer to the one that did was lost, and it was sent again.
-    if (created > 1) throw lacking(store, `${created} of ${racers} puts of one name at once were told they created it`);
+    if (created > 1)
+      throw lacking(store, `${created} of ${racers} concurrent conditional writes to one name succeeded`);
     const before = await readBack(store, name, options);
     if ((await put(contents[racers] as Uint8Array)) !== 'exists')
-      throw lacking(store, 'a second put of a name was told it created it: the store ignores the condition');
+      throw lacking(store, 'a conditional write to an existing object succeeded, so the store ignores the condition');
     const after = await readBack(store, name, options);
-    if (before !== after) throw lacking(store, 'a second put of a name replaced the first');
+    if (before !== after) throw lacking(store, 'a conditional write replaced an existing object');
     if (created === 1 && outcomes[before - 1] !== 'created')
-      throw lacking(store, 'the content is that of a put which was told the name was taken');
+      throw lacking(store, 'the object has the content of a write that was rejected');
   } catch (error) {
     await store.delete([name], options).catch(() => {});
     throw error;

@@ -14,11 +14,11 @@ export interface S3ErrorMeaning {
 }
 
 const clockAdvice =
-  "the clock of this machine and the store's are too far apart; set the clock of this machine right (NTP)";
-const regionAdvice = 'the region of the bucket is another one; name it with the parameter `region`';
-const certificateAdvice = 'the certificate of the store is not trusted; NODE_EXTRA_CA_CERTS names further authorities';
+  "the clocks of this machine and the object store are too far apart; synchronize this machine's clock (NTP)";
+const regionAdvice = 'the bucket is in a different region; set it with the URL parameter `region`';
+const certificateAdvice = 'the certificate of the store is not trusted; add its CA with NODE_EXTRA_CA_CERTS';
 const credentialsAdvice =
-  'no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or a profile or role of the usual chain';
+  'no credentials were found: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use an AWS profile or IAM role';
 const conditionAdvice = 'the store lacks put-if-absent (If-None-Match: *), which snapshots need';
 const checksumAdvice =
   'set AWS_REQUEST_CHECKSUM_CALCULATION=WHEN_REQUIRED for a store that lacks the checksums of the SDK';
@@ -34,7 +34,7 @@ const full: S3ErrorMeaning = { code: 'FULL', passes: false };
 const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
   NoSuchKey: { code: 'NOT_FOUND', passes: false },
   NotFound: { code: 'NOT_FOUND', passes: false },
-  NoSuchBucket: { ...invalid, advice: 'make the bucket first; it is not made by itself' },
+  NoSuchBucket: { ...invalid, advice: 'create the bucket first; Logboom does not create it' },
   InvalidBucketName: invalid,
   AccessDenied: denied,
   AllAccessDisabled: denied,

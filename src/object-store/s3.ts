@@ -265,7 +265,7 @@ export class S3ObjectStore implements ObjectStore {
       if (upload >= this.#limits.attemptsMax)
         throw new ObjectStoreError(
           'UNAVAILABLE',
-          `${this.description}: put ${name}: others write it at the same time, ${upload} times in a row`,
+          `${this.description}: put ${name}: the upload conflicted with a concurrent write ${upload} times in a row`,
         );
     }
   }
@@ -297,7 +297,7 @@ export class S3ObjectStore implements ObjectStore {
     } catch (error) {
       const isCorrected = Math.abs(config.systemClockOffset - offsetMs) > clockToleranceMs;
       if (!isCorrected || describeS3Error(error).status !== 403) throw error;
-      const message = 'the request was refused, and the time of the store is another one than that of the request';
+      const message = "the request was rejected, and its time differs from the object store's clock";
       throw Object.assign(new Error(message, { cause: error }), { name: 'RequestTimeTooSkewed' });
     }
   }
@@ -312,7 +312,7 @@ export class S3ObjectStore implements ObjectStore {
           Metadata,
         });
         const { UploadId } = await this.#client.send(command, { abortSignal });
-        if (UploadId === undefined) throw new Error('the store began an upload without a name for it');
+        if (UploadId === undefined) throw new Error('the store returned no upload id for a multipart upload');
         return UploadId;
       },
       (error) => this.#judge(`begin the upload of ${name}`, error, { checksum: true }),
@@ -342,7 +342,7 @@ export class S3ObjectStore implements ObjectStore {
           ContentLength: Body.length,
         });
         const { ETag, ChecksumCRC32 } = await this.#client.send(command, { abortSignal });
-        if (ETag === undefined) throw new Error('the store took a part without a name for it');
+        if (ETag === undefined) throw new Error('the store returned no ETag for an uploaded part');
         return {
           PartNumber: part.number,
           ETag,

@@ -38,7 +38,7 @@ export async function readChecksummedJson(
       { facts: { file, format_version: version, format_version_max: versionMax } },
     );
   }
-  if (stored !== checksum(crc32, fields)) throw damaged(file, 'its checksum does not fit', advice);
+  if (stored !== checksum(crc32, fields)) throw damaged(file, 'its checksum does not match', advice);
   return fields;
 }
 

@@ -229,5 +229,5 @@ export class WorkerPool implements Workers {
 }
 
 function stopped(): LogboomError {
-  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; send again, to it or to another');
+  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; retry on another node, or later');
 }

@@ -20,7 +20,7 @@ export function decompressZstd(bytes: Uint8Array, bytesMax: number): Uint8Array 
   return withMemory(bytes.length, (source) => {
     wasm.HEAPU8.set(bytes, source);
     const bound = wasm._ZSTD_decompressBound(source, bytes.length) >>> 0;
-    if (bound === noBound) throw new CompressionError('it is no zstd frame, or is cut short');
+    if (bound === noBound) throw new CompressionError('it is not a zstd frame, or is cut short');
     const capacity = Math.min(bound, bytesMax);
     return withMemory(capacity, (target) => {
       const size = wasm._decompress(target, capacity, source, bytes.length);

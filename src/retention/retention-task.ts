@@ -161,7 +161,7 @@ export class RetentionTask {
     if (Math.abs(leapMs) > clockLeapMsMax) {
       this.#distrustedUntilMs = monotonicMs + clockDistrustMs;
       const facts = { partition: this.#replica.partitionId, leapMs, forMs: clockDistrustMs };
-      logger.warn('the clock jumped: retention deletes nothing by age for a while', facts);
+      logger.warn('the clock jumped: retention by age is paused', facts);
     }
     const startEndsMs = this.#startedMs + startDistrustMs;
     if (monotonicMs < startEndsMs && this.#distrustedUntilMs < startEndsMs) {
@@ -169,7 +169,7 @@ export class RetentionTask {
       if (gapMs > startGapMsMax) {
         this.#distrustedUntilMs = startEndsMs;
         const facts = { partition: this.#replica.partitionId, gapMs, forMs: Math.round(startEndsMs - monotonicMs) };
-        logger.info('the clock is far past the last append: retention deletes nothing by age for a while', facts);
+        logger.info('the clock is far past the last append: retention by age is paused', facts);
       }
     }
     return monotonicMs >= this.#distrustedUntilMs ? wallMs : undefined;
@@ -186,7 +186,7 @@ export class RetentionTask {
       // What passes by itself (a full queue, a store that is reopened, leadership that moved) is tried again next time.
       if (!isLogboomError(error) || !error.retryable) {
         const { logger } = this.#environment;
-        logger.warn('a round of retention failed', { partition: this.#replica.partitionId, error });
+        logger.warn('retention check failed', { partition: this.#replica.partitionId, error });
       }
     }
   }

@@ -55,7 +55,7 @@ export class SnapshotRepository {
     if (id !== undefined) return new SnapshotRepository(id, tools);
     throw new LogboomError(
       'SNAPSHOT_NOT_FOUND',
-      `${tools.store.description} is no snapshot repository: it has no ${repositoryName}`,
+      `${tools.store.description} is not a snapshot repository: it has no ${repositoryName}`,
       {
         facts: { repository: tools.store.description, object: repositoryName },
       },
@@ -136,7 +136,7 @@ async function readId({ store }: SnapshotTools, signal: AbortSignal | undefined)
   } catch (error) {
     if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return undefined;
     if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
-    const advice = 'Without it nobody can tell which repository this is: put it back as it was, or take an empty one.';
+    const advice = 'This file identifies the repository: put it back as it was, or use an empty repository.';
     throw new LogboomError('SNAPSHOT_CORRUPT', `${error.message} (${store.description}). ${advice}`, {
       facts: error.facts,
       cause: error,
@@ -157,7 +157,7 @@ export function parseRepository(bytes: Uint8Array): string {
   const createdUnixMs = fields.integer('createdUnixMs', 0);
   const stored = fields.text('sha256', /^[0-9a-f]{64}$/);
   fields.end();
-  if (stored !== checksum(id, createdUnixMs)) throw corrupt(repositoryName, 'is damaged: its checksum does not fit');
+  if (stored !== checksum(id, createdUnixMs)) throw corrupt(repositoryName, 'is damaged: its checksum does not match');
   return id;
 }
 

@@ -80,7 +80,8 @@ async function readMark(
     if (entry === undefined) return emptyMark;
     throw new LogboomError(
       'STATE_STORE_CORRUPT',
-      `the state store in ${directory} has an index without its applied LSN: an import was not finished, or the mark was lost. ${replaceAdvice}`,
+      `the state store in ${directory} has an index without its applied LSN: a snapshot import was not finished, ` +
+        `or the LSN was lost. ${replaceAdvice}`,
       { facts: { directory } },
     );
   }
@@ -100,9 +101,9 @@ async function readMark(
   if (last === undefined || last === lostValue) {
     throw new LogboomError(
       'STATE_STORE_CORRUPT',
-      `the state store in ${directory} does not fit together: its index is at LSN ${mark.appliedLsn} and points to the records of ` +
-        `LSN ${mark.lastRecordsLsn}, which the records database does not have. One of the two was restored or deleted alone, or the disk ` +
-        `lost writes that it had confirmed. ${replaceAdvice}`,
+      `the state store in ${directory} is inconsistent: its index is at LSN ${mark.appliedLsn} and points to the ` +
+        `records of LSN ${mark.lastRecordsLsn}, which the records database does not have. One database was ` +
+        `restored or deleted without the other, or the disk lost writes that it had confirmed. ${replaceAdvice}`,
       { facts: { directory, appliedLsn: mark.appliedLsn, missingRecordsLsn: mark.lastRecordsLsn } },
     );
   }

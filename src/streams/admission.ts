@@ -139,7 +139,7 @@ export function updateProducerCommand(
   if (producer === undefined) throw needsProducer();
   requireProducer(producer, 0, limits);
   if (conditions.expectedNextSeq !== undefined) {
-    throw new LogboomError('INVALID_ARGUMENT', 'expected_next_seq needs records.', {
+    throw new LogboomError('INVALID_ARGUMENT', 'expected_next_seq needs an append with records.', {
       facts: { field: 'expected_next_seq' },
     });
   }
@@ -158,7 +158,7 @@ export function updateProducerCommand(
 }
 
 const needsProducer = (): LogboomError =>
-  new LogboomError('INVALID_ARGUMENT', 'A checkpoint belongs to a producer; name one.', {
+  new LogboomError('INVALID_ARGUMENT', 'A checkpoint belongs to a producer; set a producer id.', {
     facts: { field: 'producer' },
   });
 

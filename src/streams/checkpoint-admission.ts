@@ -29,7 +29,7 @@ export function verifyCheckpointChange(
   if (entries.length > limits.changeEntries) {
     throw tooLarge('The change names too many entries', 'change_entries', limits.changeEntries);
   }
-  if (version === 0) throw invalid('its version is 0, and the first is 1');
+  if (version === 0) throw invalid('its version is 0, but versions start at 1');
   const keys = new Set<string>();
   for (const { key, value } of entries) {
     if (key.length > limits.keyBytes) throw tooLarge(`A key has ${key.length} bytes`, 'key_bytes', limits.keyBytes);

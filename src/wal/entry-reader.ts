@@ -68,7 +68,7 @@ export class EntryReader {
         segment,
         storedAt,
         { partition, lsn: section.first },
-        'the index is damaged; a restart makes it again',
+        'the index is damaged; a restart rebuilds it',
       );
     }
     this.positions.touch(section);
@@ -186,8 +186,8 @@ function damaged(
 ): LogboomError {
   return new LogboomError(
     'DATA_CORRUPT',
-    `${segment.path}: entry ${lsn} of partition ${partition} at offset ${offset}: ${what}. It is not served; rebuild ` +
-      'this replica from the others: remove it from its group and add it again under a new replica id.',
+    `${segment.path}: entry ${lsn} of partition ${partition} at offset ${offset}: ${what}. It is not served. See ` +
+      '"A damaged data directory" in docs/recovery.md for how to rebuild this replica.',
     { facts: { file: segment.path, offset, partition, lsn }, ...(cause === undefined ? {} : { cause }) },
   );
 }

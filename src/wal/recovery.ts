@@ -101,7 +101,7 @@ class Recovery {
       last = found.pop();
       tail = last === undefined ? undefined : await this.scanTail(last);
       if (last === undefined && next.sequence > 1) throw walCorrupt(next.path, 0, 'the segments before it are missing');
-      if (last?.lastGroup === 0) throw last.corrupt(headerBlockBytes, `it holds nothing, yet ${next.path} follows it`);
+      if (last?.lastGroup === 0) throw last.corrupt(headerBlockBytes, `it is empty, but ${next.path} follows it`);
       if (last !== undefined && attempted !== undefined && attempted.previous.lastGroup > last.lastGroup) {
         throw last.corrupt(
           last.endOffset,

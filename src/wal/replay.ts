@@ -55,11 +55,11 @@ export class Replay {
   private frame(frame: RawFrame): string | undefined {
     if (frame.type === FrameType.segmentStart) {
       const start = decodeSegmentStart(frame);
-      if (start === undefined || this.start !== undefined) return 'a segment start that makes no sense';
+      if (start === undefined || this.start !== undefined) return 'an invalid segment start';
       this.start = start;
       return undefined;
     }
-    if (this.start === undefined) return 'the first frame is no segment start';
+    if (this.start === undefined) return 'the first frame is not a segment start';
     const partition = asPartitionId(frame.partition);
     const state = this.partitions.get(partition);
     if (frame.type === FrameType.partitionState || frame.type === FrameType.created) {
@@ -71,13 +71,13 @@ export class Replay {
         return this.entry(frame, partition, state);
       case FrameType.hardState: {
         const hardState = decodeHardState(frame);
-        if (hardState === undefined || hardState.commit > state.lastLsn) return 'a hard state that makes no sense';
+        if (hardState === undefined || hardState.commit > state.lastLsn) return 'an invalid hard state';
         state.hardState = hardState;
         return undefined;
       }
       case FrameType.trimPoint: {
         const trim = decodeTrimPoint(frame);
-        if (trim === undefined || trim.lsn > state.lastLsn) return 'a trim point that makes no sense';
+        if (trim === undefined || trim.lsn > state.lastLsn) return 'an invalid trim point';
         Object.assign(state, { trimPoint: trim.lsn, trimTerm: trim.term, confState: trim.confState });
         return undefined;
       }
@@ -95,13 +95,13 @@ export class Replay {
   private appear(frame: RawFrame, partition: PartitionId): string | undefined {
     if (frame.type === FrameType.partitionState) {
       const state = decodePartitionState(frame);
-      if (state === undefined || frame.group !== 1) return 'a partition state that makes no sense';
+      if (state === undefined || frame.group !== 1) return 'an invalid partition state';
       this.partitions.set(partition, { ...state });
       this.atStart.set(partition, state.lastLsn);
       return undefined;
     }
     const created = decodeCreated(frame);
-    if (created === undefined) return 'a partition creation that makes no sense';
+    if (created === undefined) return 'an invalid partition creation';
     this.partitions.set(partition, initialState(created.replicaId, created.confState));
     sectionOf(this.segment.index, partition).forget();
     return undefined;
@@ -109,7 +109,7 @@ export class Replay {
 
   private entry(frame: RawFrame, partition: PartitionId, state: MutablePartitionState): string | undefined {
     const head = decodeEntryHead(frame);
-    if (head === undefined) return 'an entry that makes no sense';
+    if (head === undefined) return 'an invalid entry';
     const { lsn, term, commit, dataBytes } = head;
     if (lsn <= state.trimPoint || lsn > state.lastLsn + 1) {
       return `partition ${partition}: entry ${lsn} after trim point ${state.trimPoint} and last entry ${state.lastLsn}`;
@@ -123,7 +123,7 @@ export class Replay {
 
   private reset(frame: RawFrame, partition: PartitionId, state: MutablePartitionState): string | undefined {
     const reset = decodeReset(frame);
-    if (reset === undefined) return 'a reset that makes no sense';
+    if (reset === undefined) return 'an invalid reset';
     const { lsn, term, hardState, confState } = reset;
     const { replicaId } = state;
     const fresh: PartitionState = {

@@ -80,10 +80,10 @@ export class Segment {
 export function walCorrupt(path: string, offset: number, what: string): LogboomError {
   return new LogboomError(
     'WAL_CORRUPT',
-    `${path}: damaged at offset ${offset}: ${what}. What lies behind the damage was acknowledged, so it is not cut ` +
-      'away. If the other replicas of its partitions are healthy: copy this data directory, start the node on an empty one ' +
-      'under the same node id, with cluster.join or its old configuration, and run `logboom cluster replace ID`. Otherwise ' +
-      'restore the data directory from a copy of its disk.',
+    `${path}: damaged at offset ${offset}: ${what}. The data after the damage was acknowledged, so the log is ` +
+      "not truncated there. If the other replicas of this node's partitions are healthy: copy this data directory, " +
+      'start the node on an empty one under the same node id, with cluster.join or its old configuration, and run ' +
+      '`logboom cluster replace ID`. Otherwise restore the data directory from a copy of its disk.',
     { facts: { file: path, offset } },
   );
 }

@@ -294,8 +294,8 @@ export class Wal implements WriteAheadLog {
     if (bytes <= limit) return;
     throw new LogboomError(
       'CONFIGURATION_INVALID',
-      `the state of ${this.partitions.size + 1} partitions takes ${bytes} bytes in every segment of the write-ahead ` +
-        `log, which is limited to ${limit}; raise segmentBytes (${this.options.segmentBytes})`,
+      `the state of ${this.partitions.size + 1} partitions takes ${bytes} bytes in every segment of the ` +
+        `write-ahead log, and the limit is ${limit}; raise wal.segmentBytes (${this.options.segmentBytes})`,
     );
   }
 

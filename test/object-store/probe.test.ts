@@ -56,7 +56,7 @@ test('a store that ignores the condition is refused', async () => {
     inner.put(name, parts);
     return 'created';
   });
-  await expectCode(probePutIfAbsent(store, random), 'INVALID', '4 of 4 puts');
+  await expectCode(probePutIfAbsent(store, random), 'INVALID', '4 of 4 concurrent conditional writes');
   expect(store.objects.size).toBe(0);
 });
 
@@ -67,7 +67,7 @@ test('a store that looks first and writes later is refused', async () => {
     inner.put(name, parts);
     return 'created';
   });
-  await expectCode(probePutIfAbsent(store, random), 'INVALID', '4 of 4 puts');
+  await expectCode(probePutIfAbsent(store, random), 'INVALID', '4 of 4 concurrent conditional writes');
 });
 
 test('a store that ignores the condition of a put that comes alone is refused', async () => {

@@ -78,7 +78,7 @@ test.each([
   [403, 'InvalidAccessKeyId', 'DENIED', 2, 'InvalidAccessKeyId'],
   [400, 'ExpiredToken', 'DENIED', 2, 'ExpiredToken'],
   [403, 'SomethingNew', 'DENIED', 1, 'SomethingNew'],
-  [404, 'NoSuchBucket', 'INVALID', 1, 'make the bucket first'],
+  [404, 'NoSuchBucket', 'INVALID', 1, 'create the bucket first'],
   [404, 'SomethingElse', 'INVALID', 1, 'SomethingElse'],
   [400, 'AuthorizationHeaderMalformed', 'INVALID', 1, 'parameter `region`'],
   [301, 'PermanentRedirect', 'INVALID', 1, 'parameter `region`'],
@@ -89,7 +89,7 @@ test.each([
   [500, 'InternalError', 'UNAVAILABLE', 3, 'InternalError'],
   [429, 'TooMany', 'UNAVAILABLE', 4, 'HTTP 429'],
   [409, 'ConditionalRequestConflict', 'UNAVAILABLE', 3, 'ConditionalRequestConflict'],
-  [403, 'RequestTimeTooSkewed', 'DENIED', 3, 'the clock of this machine'],
+  [403, 'RequestTimeTooSkewed', 'DENIED', 3, 'the clocks of this machine'],
 ] as const)('%i %s is %s after %i requests', async (status, code, meaning, attempts, words) => {
   const { store, requests } = await serve(() => failure(status, code));
   await expectCode(

@@ -360,7 +360,7 @@ describe('a restore', () => {
     const parts = { ...restoreParts(host, archive, manifest), reserveBytes };
     host.simulatedDisk.capacityBytes = reserveBytes;
     await expect(restoreSnapshot(parts)).rejects.toThrow(
-      /takes \d+ bytes besides 1000000 that are kept for appends \(disk\.lowWaterMarkBytes\), 1000000 are free/,
+      /takes \d+ bytes in addition to the 1000000 that are reserved for appends \(disk\.lowWaterMarkBytes\), but only 1000000 are free/,
     );
     expect(await host.disk.list('/target')).toEqual([]);
 

@@ -160,17 +160,17 @@ describe('the manifest', () => {
 
   test('names the field that is wrong', () => {
     const wrong: readonly (readonly [string, string, RegExp])[] = [
-      ['"lsn": 4711', '"lsn": -1', /lsn is no integer/],
-      ['"lsn": 4711', '"lsn": "4711"', /lsn is no integer/],
+      ['"lsn": 4711', '"lsn": -1', /lsn is not an integer/],
+      ['"lsn": 4711', '"lsn": "4711"', /lsn is not an integer/],
       ['  "term": 5,\n', '', /no field term/],
       ['"term": 5', '"term": 5, "extra": 1', /unknown field extra/],
-      ['"voters":[1,2,3]', '"voters":[1,2,2]', /configuration.voters is no list/],
+      ['"voters":[1,2,3]', '"voters":[1,2,2]', /configuration.voters is not a list/],
       ['"autoLeave":true', '"autoLeave":1', /configuration.autoLeave is neither/],
-      ['"kind":"records"', '"kind":"other"', /chunks\[1\].kind is no text/],
-      ['"firstLsn":17', '"firstLsn":4701', /chunks\[1\].lastLsn is no integer/],
-      ['"entries":4', '"entries":0', /chunks\[0\].entries is no integer/],
-      ['"term": 5', '"term": 6', /checksum does not fit/],
-      [`${hash('b')}-fedc`, `${hash('b')}-fed`, /chunks\[1\].name is no text/],
+      ['"kind":"records"', '"kind":"other"', /chunks\[1\].kind is not a string/],
+      ['"firstLsn":17', '"firstLsn":4701', /chunks\[1\].lastLsn is not an integer/],
+      ['"entries":4', '"entries":0', /chunks\[0\].entries is not an integer/],
+      ['"term": 5', '"term": 6', /checksum does not match/],
+      [`${hash('b')}-fedc`, `${hash('b')}-fed`, /chunks\[1\].name is not a string/],
     ];
     const text = golden('manifest-v1.json');
     for (const [from, to, message] of wrong) {

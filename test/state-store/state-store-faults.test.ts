@@ -137,7 +137,7 @@ test('an index without its records is refused with advice, not opened', async ()
   await rm(join(fixture.directory, 'records'), { recursive: true });
   await expect(opened(fixture)).rejects.toMatchObject({
     reason: 'STATE_STORE_CORRUPT',
-    message: expect.stringContaining('Replace this replica') as string,
+    message: expect.stringContaining('how to rebuild this replica') as string,
     facts: { appliedLsn: 100, missingRecordsLsn: 100 },
   });
 });

@@ -54,9 +54,7 @@ describe('calls with one answer', () => {
     const { port } = other.address() as AddressInfo;
     await expect(one.links.callAt({ host: '127.0.0.1', port }, 'echo', bytes(1))).rejects.toMatchObject({
       reason: 'NODE_UNREACHABLE',
-      message: expect.stringMatching(
-        /no port of links between nodes \(HTTP status 415\); is it the gRPC port/,
-      ) as string,
+      message: expect.stringMatching(/not a peer port \(HTTP status 415\); is it the gRPC port/) as string,
     });
     other.close();
   });

@@ -142,7 +142,7 @@ describe('two processes with one data directory', () => {
       reason: 'NODE_RUNS_TWICE',
       message: expect.stringContaining('stop the one that was started with the copy') as string,
     });
-    expect([one.warnings, copy.warnings]).toEqual([['peer stream rejected'], ['a link is refused']]);
+    expect([one.warnings, copy.warnings]).toEqual([['peer stream rejected'], ['peer connection rejected']]);
     copy.links.send(one.id, p1, [heartbeat(1)]);
     original.links.send(one.id, p1, [heartbeat(2)]);
     await until(() => one.delivered.length > 0, 'a message');
@@ -199,7 +199,7 @@ describe('strangers', () => {
     expect(one.links.status[0]?.lastRefusal?.error.reason).toBe(reason);
     one.links.send(expected ?? two.id, p1, [heartbeat(1)]);
     expect(two.delivered).toEqual([]);
-    expect(one.warnings).toEqual(['a link is refused']);
+    expect(one.warnings).toEqual(['peer connection rejected']);
     expect(two.warnings).toEqual(['peer stream rejected']);
   });
 

@@ -93,7 +93,7 @@ describe('options', () => {
   it.each([{ queueBytesMax: 0 }, { pingIntervalMs: Number.NaN }, { backoffMinMs: 5000 }, { streamWindowBytes: 100 }])(
     'refuse %o',
     (options) => {
-      expect(() => resolveLinkOptions(options)).toThrow('links between nodes');
+      expect(() => resolveLinkOptions(options)).toThrow('peer connections');
     },
   );
 });

@@ -85,7 +85,7 @@ export async function lockForRestore(
     if (names.includes('node.json')) {
       throw new LogboomError(
         'DATA_DIRECTORY_MISMATCH',
-        `${path} is the data directory of a node already: restore into an empty one (dataDir)`,
+        `${path} already holds a node's data: restore into an empty directory (dataDir)`,
         { facts },
       );
     }
@@ -193,15 +193,15 @@ function checkEmpty(names: readonly string[], path: string, more: readonly strin
   if (others.includes(restoredFile)) {
     throw new LogboomError(
       'DATA_DIRECTORY_MISMATCH',
-      `a restore into ${path} was not finished: run \`logboom snapshot restore\` again, which goes on with it, or empty the ` +
+      `a restore into ${path} was not finished: run \`logboom snapshot restore\` again to resume it, or empty the ` +
         'directory',
       { facts: { directory: path } },
     );
   }
   throw new LogboomError(
     'DATA_DIRECTORY_MISMATCH',
-    `${path} has no node.json and is not empty (it holds ${others.slice(0, 3).join(', ')}): it is no data directory, or ` +
-      'node.json was lost. Choose an empty directory (dataDir), or restore node.json',
+    `${path} has no node.json and is not empty (it holds ${others.slice(0, 3).join(', ')}): it is not a data ` +
+      'directory, or node.json was lost. Choose an empty directory (dataDir), or restore node.json',
     { facts: { directory: path } },
   );
 }

@@ -16,10 +16,11 @@ import type { ClusterState, NodeDescription } from '../../metadata/index.js';
 
 /** With a seat, which builds that know of none must not overlook. */
 const formatVersions = { founder: 1, seat: 2 } as const;
-const advice = 'Restore it from a copy; of the founders that never were replaced, others have the same';
+const advice =
+  'Restore it from a backup. Initial members of the cluster that were never replaced have identical copies';
 
 const adviceOnTwins =
-  'This cluster never began, and nothing was stored in it: correct nodeId, and give all of its nodes empty data directories';
+  'This cluster never started and holds no data: correct nodeId, and give all of its nodes empty data directories';
 
 export interface FormationRecord {
   /** 14 hexadecimal digits. */
@@ -115,7 +116,7 @@ function parseRecord(file: string, fields: unknown): FormationRecord {
   // Of a build that formed such clusters. They never had partitions.
   if (issue?.code === 'custom' && issue.params?.['twins'] === true)
     throw damaged(file, `${issue.path.join('.')}: ${twins}`, adviceOnTwins);
-  throw damaged(file, `${issue?.path.join('.')} is not what it should be`, advice);
+  throw damaged(file, `${issue?.path.join('.')} is not valid`, advice);
 }
 
 /** Durable when it resolves. */

@@ -83,12 +83,12 @@ function decode(request: Uint8Array): ReplicaReport[] {
   try {
     return z.array(reportSchema).parse(JSON.parse(new TextDecoder().decode(request)));
   } catch (error) {
-    throw new LogboomError('INVALID_ARGUMENT', 'the bytes are no report of replicas', { cause: error });
+    throw new LogboomError('INVALID_ARGUMENT', 'the replica report is malformed', { cause: error });
   }
 }
 
 export function notLeader(): LogboomError {
-  return new LogboomError('NOT_LEADER', 'the node that leads the metadata group is not known here now', {
+  return new LogboomError('NOT_LEADER', 'this node does not currently know the metadata leader', {
     retryAfterMs: 100,
     facts: { partition: 0 },
   });

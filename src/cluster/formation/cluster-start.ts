@@ -13,8 +13,9 @@ import type { FormationState } from './formation-verdict.js';
 const tryAgainMs = 100;
 const waitingLogMs = 5000;
 const neverBegan =
-  'This cluster never began, and nothing was appended to it: stop all of its nodes, and give them empty data directories. If it was ' +
-  'restored from snapshots, run `logboom snapshot restore` anew on all of them, on the first without --join';
+  'This cluster never started, and nothing was appended to it: stop all of its nodes, and give them empty data ' +
+  'directories. If it was restored from snapshots, run `logboom snapshot restore` again on every node, on the ' +
+  'first without --join';
 
 export interface ClusterStartParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
@@ -57,13 +58,13 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
       const missing = replica.isLeader || isDue ? await missingMembers(parts) : undefined;
       if (isDue) loggedMs = clock.monotonicMs();
       if (isDue && missing?.[0] !== undefined && !isKnown()) {
-        logger.warn('the metadata of the cluster is not known yet', { because: explain(missing, isEmpty()) });
+        logger.warn('cluster metadata not available yet', { because: explain(missing, isEmpty()) });
       }
       if (missing?.length === 0 && replica.isLeader) expectApplied((await replica.propose(command)).result);
     } catch (error) {
       // Another leader, a full queue, a store that is reopened: what passes by itself.
       if (!isLogboomError(error) || !error.retryable) throw error;
-      logger.debug('the metadata is not initialized yet', { error });
+      logger.debug('cluster metadata not initialized yet', { error });
     }
     await sleep(clock, tryAgainMs, signal);
   }
@@ -79,9 +80,7 @@ async function missingMembers({ record, others, ask }: ClusterStartParts): Promi
       if (state === undefined) return { isNew: false, because: `${name} does not answer` };
       if (state.record !== undefined) return { isNew: false, because: `${name} belongs to another cluster` };
       const isNew = state.self.incarnation !== node.incarnation;
-      const problem = isNew
-        ? 'has another data directory than the one that the cluster was formed with'
-        : 'is to join yet';
+      const problem = isNew ? 'has a different data directory than when the cluster was formed' : 'has not joined yet';
       return { isNew, because: `${name} ${problem}` };
     }),
   );

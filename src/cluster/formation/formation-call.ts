@@ -35,7 +35,7 @@ function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string
   try {
     return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch (error) {
-    throw new LogboomError('LINK_CORRUPT', `the bytes are not ${what}`, { cause: error });
+    throw new LogboomError('LINK_CORRUPT', `the ${what} is malformed`, { cause: error });
   }
 }
 
@@ -51,7 +51,7 @@ export function formationHandler(own: () => FormationState): CallMethod {
 
 /** @throws LogboomError LINK_CORRUPT, as all that decode here */
 export const decodeFormationState = (answer: Uint8Array): FormationState =>
-  decode(stateSchema, answer, 'what a node says of itself');
+  decode(stateSchema, answer, "node's formation state");
 
 /** @param give resolves with why the founder does not get the promise */
 export function promiseHandler(
@@ -62,9 +62,9 @@ export function promiseHandler(
     access: 'open',
     requestBytesMax: 64 * 1024,
     handle: async (request, { hello }) => {
-      const { listed } = decode(promiseSchema, request, 'a request for a promise');
+      const { listed } = decode(promiseSchema, request, 'formation promise request');
       // A founder speaks for itself only.
-      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can found a cluster');
+      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can form a cluster');
       return encode({ because: await give(hello.nodeId, listed) });
     },
   };
@@ -72,7 +72,7 @@ export function promiseHandler(
 
 export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encode({ listed });
 export const decodePromiseAnswer = (answer: Uint8Array): string | undefined =>
-  decode(promiseAnswerSchema, answer, 'an answer to a request for a promise').because;
+  decode(promiseAnswerSchema, answer, 'formation promise response').because;
 
 export function initHandler(
   init: (chosen: readonly number[], signal: AbortSignal) => Promise<InitOutcome>,
@@ -82,13 +82,13 @@ export function initHandler(
     access: 'open',
     requestBytesMax: 1024,
     handle: async (request, { signal }) =>
-      encode(await init(decode(initSchema, request, 'a choice of nodes').chosen, signal)),
+      encode(await init(decode(initSchema, request, 'cluster init request').chosen, signal)),
   };
 }
 
 export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encode({ chosen });
 export const decodeInitOutcome = (answer: Uint8Array): InitOutcome =>
-  decode(outcomeSchema, answer, 'what came of a choice of nodes');
+  decode(outcomeSchema, answer, 'cluster init response');
 
 /** `HOST:PORT`, which the configuration has checked. */
 export function nodeAddress(address: string): NodeAddress {

@@ -88,9 +88,9 @@ export class FormationHost {
 
   async #give(founder: NodeId, theirs: readonly ListedNode[]): Promise<string | undefined> {
     const { self, listed } = this.#parts.own();
-    if (this.#isMember || this.#promise === undefined) return `node ${self.id} belongs to a cluster`;
+    if (this.#isMember || this.#promise === undefined) return `node ${self.id} already belongs to a cluster`;
     const isSame = listText(theirs) === listText(listed) && listed.some(({ id }) => id === founder);
-    if (!isSame) return `node ${self.id} has another list of nodes in cluster.nodes: ${listText(listed)}`;
+    if (!isSame) return `node ${self.id} has a different list of nodes in cluster.nodes: ${listText(listed)}`;
     return this.#promise.give(founder);
   }
 

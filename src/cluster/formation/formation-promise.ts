@@ -107,15 +107,15 @@ export class FormationPromise {
 
   async #problem(before: NodeId, verdict: 'ask' | 'refuse'): Promise<string | undefined> {
     const { id, listed, ask } = this.#parts;
-    if (before === id) return `node ${id} forms a cluster itself`;
+    if (before === id) return `node ${id} is forming a cluster itself`;
     const promised = `node ${id} has promised to form the cluster with node ${before}`;
     const remedy =
-      `start node ${before}, with an empty data directory if its own is lost, and let it take part; or give node ${id} an ` +
-      'empty one';
+      `start node ${before} (with an empty data directory if its own is lost) and include it in the cluster, or ` +
+      `give node ${id} an empty data directory`;
     const holder = listed.find((node) => node.id === before);
     if (verdict === 'refuse' || holder === undefined) return `${promised}: ${remedy}`;
     try {
-      return hasGivenWay(await ask(holder)) ? undefined : `${promised}, which has not given way yet`;
+      return hasGivenWay(await ask(holder)) ? undefined : `${promised}, which has not yielded to another node yet`;
     } catch {
       return `${promised}, which does not answer: ${remedy}`;
     }

@@ -45,8 +45,8 @@ export function choiceProblem(listed: readonly ListedNode[], chosen: readonly nu
   const least = majorityOf(listed);
   if (new Set(chosen).size >= least) return undefined;
   return (
-    `a cluster is formed of at least ${least} of the ${ids.length} nodes in cluster.nodes, so that there cannot be two; ` +
-    `${chosen.length === 0 ? 'none is there' : `these are ${new Set(chosen).size}`}`
+    `forming a cluster needs at least ${least} of the ${ids.length} nodes in cluster.nodes, to prevent a split ` +
+    `brain; ${chosen.length === 0 ? 'none is available' : `got ${new Set(chosen).size}`}`
   );
 }
 
@@ -71,7 +71,7 @@ export function judgeFormation(
   const taking = own.listed.filter(({ id }) => chosen?.includes(id) ?? true);
   const founder = taking[0];
   if (founder === undefined || founder.id !== own.self.id) {
-    const because = `node ${founder?.id} (${founder?.linkAddress}) forms the cluster, when all are there`;
+    const because = `waiting for node ${founder?.id} (${founder?.linkAddress}), which forms the cluster once all nodes are up`;
     return { type: 'wait', because: `${because}${advice(own, answers)}` };
   }
   const members = [own.self];
@@ -111,7 +111,7 @@ function advice({ listed }: FormationState, answers: readonly FormationAnswer[])
   const silent = answers.filter((answer) => 'failure' in answer).map(({ node }) => node.id);
   if (silent.length === 0 || listed.length - silent.length < majorityOf(listed)) return '';
   const which = `${silent.length === 1 ? 'node' : 'nodes'} ${silent.join(', ')}`;
-  return `. To form it without ${which}: "logboom cluster init", with the configuration of this node`;
+  return `. To form the cluster without ${which}, run "logboom cluster init" with the configuration of this node`;
 }
 
 /** Another node belongs to a cluster already: it is this node's as well, or lets it in, or has nothing to do with it. */
@@ -125,9 +125,9 @@ function judgeRecord(own: FormationState, holder: FormationState, record: Format
   const { id: holderId, linkAddress } = holder.self;
   const error = new LogboomError(
     'CLUSTER_MISMATCH',
-    `node ${holderId} (${linkAddress}) belongs to cluster ${clusterId}, which was formed without node ${id}. To join it, ` +
-      `set cluster.join to ${linkAddress} instead of cluster.nodes; or correct cluster.nodes, or form a cluster of empty ` +
-      'directories',
+    `node ${holderId} (${linkAddress}) belongs to cluster ${clusterId}, which was formed without node ${id}. To ` +
+      `join it, set cluster.join to ${linkAddress} instead of cluster.nodes. Otherwise correct cluster.nodes, or ` +
+      'form a new cluster with empty data directories',
     { facts: { node: id, cluster: clusterId } },
   );
   return { type: 'refuse', error };
@@ -136,11 +136,11 @@ function judgeRecord(own: FormationState, holder: FormationState, record: Format
 /** In what an empty node does not fit; undefined when it does. */
 function differenceOf(own: FormationState, other: FormationState): string | undefined {
   const list = listText(other.listed);
-  if (list !== listText(own.listed)) return `has another list of nodes in cluster.nodes: ${list}`;
+  if (list !== listText(own.listed)) return `has a different list of nodes in cluster.nodes: ${list}`;
   if (other.partitionCount !== own.partitionCount)
-    return `has partitions ${other.partitionCount}, this node ${own.partitionCount}`;
+    return `has partitions set to ${other.partitionCount}, but this node has ${own.partitionCount}`;
   if (other.replicationFactor !== own.replicationFactor) {
-    return `has cluster.replicationFactor ${other.replicationFactor}, this node ${own.replicationFactor}`;
+    return `has cluster.replicationFactor set to ${other.replicationFactor}, but this node has ${own.replicationFactor}`;
   }
   return undefined;
 }

@@ -78,7 +78,7 @@ export async function joinFormation(parts: FormationParts): Promise<FormationRec
     }
     if (verdict.type === 'refuse' && parts.autoJoin !== true) throw verdict.error;
     if (verdict.type === 'join' || verdict.type === 'refuse') {
-      inits.close({ because: `there is a cluster already, which node ${own.self.id} asks to let it in` });
+      inits.close({ because: `a cluster already exists, and node ${own.self.id} is asking to join it` });
       return 'join';
     }
     if (verdict.type !== 'wait') {
@@ -98,7 +98,7 @@ export async function joinFormation(parts: FormationParts): Promise<FormationRec
     }
     await sleep(clock, askAgainMs, signal);
   }
-  throw new LogboomError('SHUTTING_DOWN', 'the node stops before a cluster was formed');
+  throw new LogboomError('SHUTTING_DOWN', 'the node was stopped before a cluster was formed');
 }
 
 /** Gets the promise of every member, its own first; undefined when all have given it, and this node founds the cluster. */
@@ -117,7 +117,9 @@ async function promiseProblem(
   );
   const problem = problems.find((each) => each !== undefined);
   if (problem !== undefined) return problem;
-  return promise.beginFounding() ? undefined : `node ${self} gives way to node ${promise.promisedTo}`;
+  return promise.beginFounding()
+    ? undefined
+    : `node ${self} is waiting for node ${promise.promisedTo} to form the cluster`;
 }
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -36,17 +36,17 @@ export const encodeJoinAnswer = (answer: JoinAnswer): Uint8Array => encode(answe
 
 /** @throws LogboomError LINK_CORRUPT, as `decodeJoinAnswer` */
 export function decodeJoinRequest(bytes: Uint8Array): JoinRequest {
-  return decode(requestSchema, bytes, 'request to join');
+  return decode(requestSchema, bytes, 'join request');
 }
 
 export function decodeJoinAnswer(bytes: Uint8Array): JoinAnswer {
-  return decode(answerSchema, bytes, 'answer to a request to join');
+  return decode(answerSchema, bytes, 'join response');
 }
 
 function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {
   try {
     return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch (error) {
-    throw new LogboomError('LINK_CORRUPT', `the bytes are no ${what}`, { cause: error });
+    throw new LogboomError('LINK_CORRUPT', `the ${what} is malformed`, { cause: error });
   }
 }

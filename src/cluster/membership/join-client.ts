@@ -57,18 +57,18 @@ export async function joinCluster(parts: JoinClientParts): Promise<FormationReco
     }
     await sleep(clock, askAgainMs, signal);
   }
-  throw new LogboomError('SHUTTING_DOWN', 'the node stops before it has joined a cluster');
+  throw new LogboomError('SHUTTING_DOWN', 'the node was stopped before it joined a cluster');
 }
 
 /** The record; or why there is none yet. */
 async function askAny({ addresses, ask, self }: JoinClientParts, sinceMs: number): Promise<FormationRecord | string> {
-  let because = 'no address of a member is given';
+  let because = 'there is no address of a cluster member to contact';
   for (const address of addresses) {
     try {
       const answer = decodeJoinAnswer(await ask(address, encodeJoinRequest(self)));
       if (answer.type === 'wait') return answer.because;
       if (memberOf(answer.record, self.id)?.incarnation === self.incarnation) return answer.record;
-      because = `${address}: the record of the cluster does not have this node`;
+      because = `${address}: the cluster's member list does not include this node`;
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       const isSecond = error.reason === 'NODE_INCARNATION_MISMATCH' && sinceMs > secondNodeMs;

@@ -97,7 +97,7 @@ export class JoinHandler {
       handle: async (request, { hello, isCertifiedFor }) => {
         const { node } = decodeJoinRequest(request);
         if (node.id !== hello.nodeId || node.incarnation !== hello.incarnation) {
-          throw new LogboomError('INVALID_ARGUMENT', 'a node speaks for itself only');
+          throw new LogboomError('INVALID_ARGUMENT', 'the request describes a node other than its sender');
         }
         return encodeJoinAnswer(await this.#passOn(node, this.#trustOf(node, isCertifiedFor)));
       },
@@ -121,7 +121,7 @@ export class JoinHandler {
     if (this.#isFull) throw new LogboomError('NODE_LIMIT_REACHED', fullText, { facts: { node: nodeId } });
     const because = this.#parts.scaleOut.prepare();
     if (because !== undefined) {
-      throw new LogboomError('SNAPSHOT_PENDING', `node ${nodeId} cannot be let in yet: ${because}`, {
+      throw new LogboomError('SNAPSHOT_PENDING', `node ${nodeId} cannot join yet: ${because}`, {
         retryAfterMs: 1000,
       });
     }
@@ -169,7 +169,7 @@ export class JoinHandler {
   #waiting(nodeId: NodeId, kind: PendingNode['kind']): NodeDescription {
     const isRemoved = this.#known().nodes.get(nodeId)?.state === 'removed';
     if (isRemoved && this.#holdsMetadata(nodeId)) {
-      throw new LogboomError('PLACEMENT_IN_PROGRESS', `node ${nodeId} cannot be let in yet: ${formerText}`, {
+      throw new LogboomError('PLACEMENT_IN_PROGRESS', `node ${nodeId} cannot join yet: ${formerText}`, {
         retryAfterMs: 1000,
       });
     }
@@ -178,9 +178,9 @@ export class JoinHandler {
     if (found !== undefined) return found.node;
     const what =
       kind === 'add'
-        ? `no node ${nodeId} waits to be let in: start it with an empty data directory and cluster.join`
-        : `no new node ${nodeId} waits to take its place: start it with an empty data directory, its old node id, and ` +
-          'cluster.join; if it runs already with its old one, there is nothing to replace';
+        ? `no node ${nodeId} is waiting to join: start it with an empty data directory and cluster.join`
+        : `no replacement for node ${nodeId} is waiting: start one with an empty data directory, the same node id ` +
+          'and cluster.join. If the node is running with its old data directory, there is nothing to replace';
     throw new LogboomError('NODE_NOT_FOUND', what, { facts: { node: nodeId } });
   }
 
@@ -192,7 +192,7 @@ export class JoinHandler {
     if (isCertifiedFor(host)) return sharedName === '' ? 'certificate' : 'shared';
     throw new LogboomError(
       'NODE_CERTIFICATE_MISMATCH',
-      `node ${id} says that its links are at ${linkAddress}, and its certificate is not one for ${host}`,
+      `node ${id} advertises the peer address ${linkAddress}, but its certificate is not valid for ${host}`,
       { facts: { node: id, names: host } },
     );
   }
@@ -240,7 +240,7 @@ export class JoinHandler {
     const seat = isToStay ? seatIn(state, node.id) : undefined;
     if (seat === undefined) {
       this.#arriving.set(node.id, this.#parts.clock.monotonicMs());
-      return { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' };
+      return { type: 'wait', because: 'the node is registered, and is waiting for its metadata replica' };
     }
     return { type: 'welcome', record: { ...formed, seat } };
   }
@@ -263,7 +263,7 @@ export class JoinHandler {
     if (this.#isFull) return this.#await(node, 'none', fullText);
     if (this.#holdsMetadata(node.id)) return this.#await(node, 'none', formerText);
     if (trust === 'certificate') {
-      return this.#await(node, 'add', `an operator has to approve it: "logboom cluster add ${node.id}"`);
+      return this.#await(node, 'add', `an operator has to approve the node: run "logboom cluster add ${node.id}"`);
     }
     const because = this.#parts.scaleOut.prepare();
     if (because !== undefined) return this.#await(node, 'none', because);
@@ -274,7 +274,7 @@ export class JoinHandler {
       if (isLogboomError(error, 'NODE_LIMIT_REACHED') && this.#isFull) return this.#await(node, 'none', fullText);
       throw error;
     }
-    return { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' };
+    return { type: 'wait', because: 'the node is registered, and is waiting for its metadata replica' };
   }
 
   /** The one that the same data directory was registered as. */
@@ -287,17 +287,17 @@ export class JoinHandler {
     if (this.#parts.nodeId === node.id || this.#parts.links.connected.includes(node.id)) {
       throw new LogboomError(
         'NODE_INCARNATION_MISMATCH',
-        `node ${node.id} is in the cluster and answers, at ${known.linkAddress}, with another data directory: two nodes cannot ` +
-          'have one id. Give this one another node id',
+        `node ${node.id} is already running in the cluster, at ${known.linkAddress}, with another data ` +
+          'directory: two nodes cannot have the same id. Give this one another node id',
         { facts: { node: node.id, incarnation: node.incarnation, registered_incarnation: known.incarnation } },
       );
     }
     return this.#await(
       node,
       'replace',
-      `the cluster knows node ${node.id} with another data directory (incarnation ${known.incarnation}): its votes and ` +
-        'entries are not in this one. Put that one back; or, when it is gone for good, "logboom cluster replace ' +
-        `${node.id}"`,
+      `the cluster knows node ${node.id} with another data directory (incarnation ${known.incarnation}), which ` +
+        'holds its Raft votes and entries. Put that directory back. If it is permanently lost, run "logboom ' +
+        `cluster replace ${node.id}"`,
     );
   }
 }
@@ -305,23 +305,23 @@ export class JoinHandler {
 function renumbered({ id, incarnation }: NodeDescription, before: NodeView): LogboomError {
   return new LogboomError(
     'NODE_INCARNATION_MISMATCH',
-    `the data directory of node ${id} is registered as that of node ${before.id}: start it with that id; or remove node ${before.id} ` +
-      'first ("logboom cluster remove"), and start this one with an empty directory',
+    `the data directory of node ${id} is registered to node ${before.id}: start it with that id. Or first remove ` +
+      `node ${before.id} ("logboom cluster remove"), and start this node with an empty directory`,
     { facts: { node: id, incarnation, registered_node: before.id } },
   );
 }
 
-const fullText = `a cluster has at most ${metadataLimits.nodesMax} nodes: another one can be let in when one was removed`;
+const fullText = `a cluster has at most ${metadataLimits.nodesMax} nodes: remove one before adding another`;
 
-const formerText = 'the node that had its id before was removed, and is still to leave the group of the metadata';
+const formerText = 'the removed node with the same id has not left the metadata group yet';
 
 /** Whichever was let in, the operator may have meant the other. */
 function twoOfOneId(one: NodeDescription, other: NodeDescription): LogboomError {
   const addresses = [one, other].map(({ linkAddress, incarnation }) => `${linkAddress} (incarnation ${incarnation})`);
   return new LogboomError(
     'NODE_INCARNATION_MISMATCH',
-    `two nodes ask to be node ${one.id}, with data directories of their own: ${addresses.join(' and ')}. Stop the one that is not ` +
-      `meant, or give it another node id, and try again in ${pendingMs / 1000} s`,
+    `two nodes with different data directories are asking to join as node ${one.id}: ${addresses.join(' and ')}. ` +
+      `Stop the wrong one, or give it another node id, and try again in ${pendingMs / 1000} s`,
     { facts: { node: one.id, incarnations: `${one.incarnation}, ${other.incarnation}` } },
   );
 }

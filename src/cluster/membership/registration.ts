@@ -61,7 +61,7 @@ export function registrationHandler(parts: () => Omit<RegistrationParts, 'self'>
       if (known?.proposals.isLeader !== true) throw notLeader();
       const node = decodeDescription(request);
       if (node === undefined || node.id !== hello.nodeId || node.incarnation !== hello.incarnation) {
-        throw new LogboomError('INVALID_ARGUMENT', 'a node speaks for itself only');
+        throw new LogboomError('INVALID_ARGUMENT', 'the request describes a node other than its sender');
       }
       const { repositoryOfVersion } = node;
       await known.proposals.propose(

@@ -73,8 +73,8 @@ export class ScaleOut {
     for (const replica of missing) this.#archive(replica);
     const failure = missing.map(({ status }) => status.snapshotFailure).find((text) => text !== '');
     return (
-      'the node was alone and has trimmed its log: it takes snapshots first, of ' +
-      `${missing.length} of ${all.length} partitions still${failure === undefined ? '' : `; the last one failed: ${failure}`}`
+      `the existing single node has trimmed its Raft log and must take snapshots first; ${missing.length} of ` +
+      `${all.length} partitions still need one${failure === undefined ? '' : `; the last one failed: ${failure}`}`
     );
   }
 

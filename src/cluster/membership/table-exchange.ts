@@ -90,7 +90,7 @@ export class TableExchange {
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       if (error.reason === 'NODE_REMOVED') onRemoved(error);
-      else environment.logger.debug('cluster table request failed', { address, error });
+      else environment.logger.debug('cluster metadata request failed', { address, error });
     }
   }
 }

@@ -126,7 +126,7 @@ const hasReplicaOn = (state: ClusterState, nodeId: NodeId): boolean =>
 function tooOldBuild(level: number, supported: number): LogboomError {
   return new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
-    `the cluster runs at feature level ${level}, this build supports ${supported}: start a newer one`,
+    `the cluster runs at feature level ${level}, this build supports ${supported}: start a newer build`,
     { facts: { feature_level: level, supported } },
   );
 }

@@ -228,7 +228,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     if (featureLevel < level) return tooOld(nodeId, featureLevel, level);
     const known = node ?? (this.#record && memberOf(this.#record, nodeId));
     if (known === undefined) {
-      return new LogboomError('CLUSTER_MISMATCH', `node ${nodeId} is no member of cluster ${clusterId}`, {
+      return new LogboomError('CLUSTER_MISMATCH', `node ${nodeId} is not a member of cluster ${clusterId}`, {
         facts: { node: nodeId },
       });
     }
@@ -278,8 +278,8 @@ function tooOld(nodeId: NodeId, supported: number, level: number): LogboomError 
 function removed(nodeId: NodeId): LogboomError {
   return new LogboomError(
     'NODE_REMOVED',
-    `node ${nodeId} was removed from the cluster, or replaced: its data directory belongs to nobody any more. Let it join with an ` +
-      'empty one',
+    `node ${nodeId} was removed from the cluster or replaced, so its data directory can no longer be used. To ` +
+      'join again, start it with an empty one',
     { facts: { node: nodeId } },
   );
 }

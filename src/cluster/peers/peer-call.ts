@@ -26,8 +26,8 @@ export function peerSnapshotHandler(manager: () => NodeManager | undefined): Cal
     access: 'members',
     requestBytesMax,
     handle: async (bytes, { hello, signal }) => {
-      if (bytes.length < headerBytes) throw new LogboomError('LINK_CORRUPT', 'the bytes are no request for a snapshot');
-      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node is sent a state');
+      if (bytes.length < headerBytes) throw new LogboomError('LINK_CORRUPT', 'the snapshot request is malformed');
+      if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can request a snapshot');
       const partitionId = asPartitionId(readUint32(bytes, 0));
       const answered = await manager()?.answer(partitionId, hello.nodeId, bytes.subarray(headerBytes), signal);
       if (answered !== undefined) return answered;

@@ -47,7 +47,7 @@ export function versionRefusal(
   if (expectedVersion === undefined || expectedVersion === version) return undefined;
   return refused(
     'METADATA_VERSION_MISMATCH',
-    `${what} is at version ${version}, expected was ${expectedVersion}: it was changed meanwhile.`,
+    `${what} is at version ${version}, not the expected ${expectedVersion}: it was changed in the meantime.`,
     { version, expected_version: expectedVersion },
   );
 }

@@ -41,8 +41,8 @@ export function tooFewNodesRefusal(nodeId: number, context: ApplyContext): Refus
   if (left >= replicationFactor) return undefined;
   return refused(
     'REPLICATION_FACTOR_TOO_HIGH',
-    `Without node ${nodeId} there are ${left} active nodes for replication factor ${replicationFactor}: ` +
-      'add a node first, or lower the replication factor.',
+    `Without node ${nodeId} there would be ${left} active nodes for replication factor ${replicationFactor}: add ` +
+      'a node first, or lower the replication factor.',
     { node: nodeId, active_nodes: left, replication_factor: replicationFactor },
   );
 }

@@ -49,9 +49,13 @@ export const initializeCluster: CommandDefinition<InitializeClusterCommand> = {
     const { draft } = context;
     if (draft.cluster?.clusterId === command.clusterId) return accepted;
     if (draft.cluster !== undefined) {
-      return refused('CLUSTER_ALREADY_INITIALIZED', `This is cluster ${draft.cluster.clusterId} already.`, {
-        cluster_id: draft.cluster.clusterId,
-      });
+      return refused(
+        'CLUSTER_ALREADY_INITIALIZED',
+        `The cluster is already initialized, with id ${draft.cluster.clusterId}.`,
+        {
+          cluster_id: draft.cluster.clusterId,
+        },
+      );
     }
     return clusterRefusal(command) ?? nodesRefusal(command) ?? partitionsRefusal(command) ?? create(command, context);
   },
@@ -106,7 +110,8 @@ function clusterRefusal(command: InitializeClusterCommand): RefusedResult | unde
   if (command.nodes.length > 1 && command.replicationFactor > command.nodes.length) {
     return refused(
       'REPLICATION_FACTOR_TOO_HIGH',
-      `Replication factor ${command.replicationFactor} needs as many nodes; there are ${command.nodes.length}.`,
+      `Replication factor ${command.replicationFactor} needs at least that many nodes; there are ` +
+        `${command.nodes.length}.`,
       { replication_factor: command.replicationFactor, nodes: command.nodes.length },
     );
   }

@@ -23,9 +23,13 @@ export const raiseFeatureLevel: CommandDefinition<RaiseFeatureLevelCommand> = {
     const which = older.map(
       (node) => `node ${node.id} (version ${node.softwareVersion}) supports ${node.featureLevel}`,
     );
-    return refused('FEATURE_LEVEL_UNSUPPORTED', `Feature level ${level} is not possible yet: ${which.join(', ')}.`, {
-      level,
-      nodes: older.map((node) => node.id).join(', '),
-    });
+    return refused(
+      'FEATURE_LEVEL_UNSUPPORTED',
+      `The cluster cannot move to feature level ${level} yet: ${which.join(', ')}.`,
+      {
+        level,
+        nodes: older.map((node) => node.id).join(', '),
+      },
+    );
   },
 };

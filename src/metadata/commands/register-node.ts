@@ -34,7 +34,7 @@ export const registerNode: CommandDefinition<RegisterNodeCommand> = {
     if (cluster?.clusterId !== command.clusterId) {
       return refused(
         'CLUSTER_MISMATCH',
-        `Node ${node.id} belongs to cluster ${command.clusterId}; this is another one.`,
+        `Node ${node.id} belongs to cluster ${command.clusterId}, not to this cluster.`,
         {
           cluster_id: cluster?.clusterId ?? '',
         },
@@ -73,8 +73,9 @@ function join({ node }: RegisterNodeCommand, retiredIncarnations: readonly strin
 export function incarnationMismatch(known: NodeView, incarnation: string): RefusedResult {
   return refused(
     'NODE_INCARNATION_MISMATCH',
-    `Node ${known.id} is known with incarnation ${known.incarnation}, not ${incarnation}: either two nodes have this id, ` +
-      `or its disk was wiped. Give the new node another id, or, when the old data is gone for good, replace node ${known.id}.`,
+    `Node ${known.id} is known with incarnation ${known.incarnation}, not ${incarnation}: either two nodes have ` +
+      'this id, or its disk was wiped. Give the new node another id. If the old data is permanently lost, replace ' +
+      `node ${known.id}.`,
     { node: known.id, incarnation, registered_incarnation: known.incarnation },
   );
 }

@@ -55,7 +55,8 @@ function replicasRefusal(node: NodeView, { draft }: ApplyContext): RefusedResult
   if (lost.length > 0) {
     return refused(
       'QUORUM_WOULD_BE_LOST',
-      `Without node ${node.id} partitions ${idsOf(lost)} have no majority: drain it first, and wait until it is empty.`,
+      `Without node ${node.id}, partitions ${idsOf(lost)} would have no majority: drain it first, and wait until ` +
+        'it is empty.',
       { ...facts, without_majority: idsOf(lost) },
     );
   }

@@ -43,7 +43,7 @@ export function countRefusal(partition: PartitionView, added: number): RefusedRe
   if (count <= metadataLimits.replicasPerPartitionMax) return undefined;
   return refused(
     'PLACEMENT_IN_PROGRESS',
-    `Partition ${partition.id} would have ${count} replicas, those that are leaving included: wait until they are gone.`,
+    `Partition ${partition.id} would have ${count} replicas, including those being removed: wait until they are gone.`,
     { partition: partition.id, replicas_max: metadataLimits.replicasPerPartitionMax },
   );
 }

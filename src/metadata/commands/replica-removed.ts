@@ -21,7 +21,8 @@ export const replicaRemoved: CommandDefinition<ReplicaRemovedCommand> = {
     if (isDesired(replica)) {
       return refused(
         'PLACEMENT_INVALID',
-        `Replica ${replica.replicaId} of partition ${partition.id} is to stay: it cannot have been removed.`,
+        `Replica ${replica.replicaId} of partition ${partition.id} was reported as removed, but is not scheduled ` +
+          'for removal.',
         { partition: partition.id, replica: replica.replicaId },
       );
     }

@@ -118,13 +118,13 @@ function listRefusal(
 ): RefusedResult | undefined {
   const invalid = (problem: string): RefusedResult =>
     refused('PLACEMENT_INVALID', `Partition ${partition.id}: ${problem}.`, { partition: partition.id });
-  if (requestId === 0) return refused('INVALID_ARGUMENT', 'request_id: 0 stands for none.', { field: 'request_id' });
+  if (requestId === 0) return refused('INVALID_ARGUMENT', 'request_id: must not be 0.', { field: 'request_id' });
   if (desired.length > metadataLimits.replicasPerPartitionMax)
     return invalid(`${desired.length} replicas are too many`);
   if (new Set(desired.map(({ nodeId }) => nodeId)).size < desired.length) {
     return invalid('two replicas of one partition cannot be on the same node');
   }
-  if (edit.demoted.length > 0) return invalid('a voter does not become a learner; place another replica instead');
+  if (edit.demoted.length > 0) return invalid('a voter cannot be demoted to a learner; place a new replica instead');
   const voters = desired.filter(({ role }) => role === 'voter').length;
   const votersNow = partition.replicas.filter((replica) => isDesired(replica) && replica.role === 'voter').length;
   const { replicationFactor } = clusterSettings(draft.settings);
@@ -149,7 +149,7 @@ function nodesRefusal(
     }
     const isLeaving = (one: ReplicaView): boolean => one.nodeId === nodeId && one.state === 'leaving';
     if (partition.replicas.some((replica) => isLeaving(replica) && !takenBack.includes(replica))) {
-      return refused('PLACEMENT_IN_PROGRESS', `The replica that node ${nodeId} had is still leaving.`, facts);
+      return refused('PLACEMENT_IN_PROGRESS', `The previous replica on node ${nodeId} is still being removed.`, facts);
     }
   }
   return undefined;

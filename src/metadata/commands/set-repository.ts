@@ -24,7 +24,8 @@ export const setRepository: CommandDefinition<SetRepositoryCommand> = {
     if (cluster.repositoryId !== expectedRepositoryId) {
       return refused(
         'REPOSITORY_MISMATCH',
-        `The cluster uses the snapshot repository ${JSON.stringify(cluster.repositoryId)}, expected was ${JSON.stringify(expectedRepositoryId)}.`,
+        `The cluster uses the snapshot repository ${JSON.stringify(cluster.repositoryId)}, not the expected ` +
+          `${JSON.stringify(expectedRepositoryId)}.`,
         { repository_id: cluster.repositoryId },
       );
     }

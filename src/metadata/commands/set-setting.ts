@@ -42,7 +42,7 @@ function factorRefusal(name: string, context: ApplyContext): RefusedResult | und
   if (replicationFactor <= nodes) return undefined;
   return refused(
     'REPLICATION_FACTOR_TOO_HIGH',
-    `Replication factor ${replicationFactor} needs as many active nodes; there are ${nodes}.`,
+    `Replication factor ${replicationFactor} needs at least that many active nodes; there are ${nodes}.`,
     { replication_factor: replicationFactor, active_nodes: nodes },
   );
 }

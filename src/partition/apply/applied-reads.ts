@@ -46,7 +46,7 @@ export class AppliedReads {
     if (refusal !== undefined) throw refusal;
     if (lsn <= appliedLsn()) return;
     if (this.#waiting.size >= readersMax) {
-      throw new LogboomError('QUEUE_FULL', `the replica has ${this.#waiting.size} reads waiting; send again later`, {
+      throw new LogboomError('QUEUE_FULL', `the replica has ${this.#waiting.size} reads waiting; retry later`, {
         facts: { items: this.#waiting.size, itemsMax: readersMax },
         retryAfterMs: 50,
       });

@@ -71,7 +71,7 @@ export class LinearizableReads {
   #join(): Promise<void> {
     const { readersMax } = this.#parts;
     if (this.#readers >= readersMax) {
-      throw new LogboomError('QUEUE_FULL', `the partition has ${this.#readers} reads waiting; send again later`, {
+      throw new LogboomError('QUEUE_FULL', `the partition has ${this.#readers} reads waiting; retry later`, {
         facts: { items: this.#readers, itemsMax: readersMax },
         retryAfterMs: 50,
       });

@@ -231,7 +231,7 @@ export class Processor<Result> {
       if (!this.#stopping) this.#reopeningEnds = new AbortController();
       this.#closed = true;
       await this.#store.close({ flush: false }).catch((error: unknown) => {
-        this.#environment.logger.warn('closing the state store that is replaced failed', { error: String(error) });
+        this.#environment.logger.warn('replaced state store failed to close', { error: String(error) });
       });
       await swap();
       const store = await this.#openWithRetries(read);
@@ -378,7 +378,7 @@ export class Processor<Result> {
 
   async #reopen(cause: Error): Promise<void> {
     const { logger } = this.#environment;
-    logger.error('state store failed; it is reopened at its persisted LSN and the log replayed', {
+    logger.error('state store failed; reopening it at its persisted LSN and replaying the Raft log', {
       persistedLsn: this.#watermarks.persisted,
       appliedLsn: this.#watermarks.applied,
       error: cause.message,
@@ -388,7 +388,7 @@ export class Processor<Result> {
     this.#closed = true;
     this.#metrics.storeReopened();
     await this.#store.close({ flush: false }).catch((error: unknown) => {
-      logger.warn('closing the failed state store failed as well', { error: String(error) });
+      logger.warn('failed state store could not be closed', { error: String(error) });
     });
     const store = await this.#openWithRetries();
     if (store !== undefined) this.#adopt(store);
@@ -428,7 +428,9 @@ export class Processor<Result> {
     } catch (error) {
       // Left open, it would keep the next attempt from opening it.
       await store.close({ flush: false }).catch((failure: unknown) => {
-        this.#environment.logger.warn('closing a state store that cannot be loaded failed', { error: String(failure) });
+        this.#environment.logger.warn('state store failed to load, and could not be closed', {
+          error: String(failure),
+        });
       });
       throw error;
     }
@@ -457,8 +459,8 @@ export class Processor<Result> {
       this.#holdUp(
         new LogboomError(
           'DISK_FULL',
-          `the disk has ${free} bytes left, and the state store of the partition, which failed, needs ${needed} to go on: ` +
-            'appends are refused until there is space, reads go on',
+          `the partition's state store failed and needs ${needed} bytes of free disk space to reopen, but ` +
+            `${free} are free. Appends are rejected until there is space; reads continue`,
           { facts: { free_bytes: free, needed_bytes: needed }, retryAfterMs: 1000 },
         ),
       );
@@ -470,7 +472,7 @@ export class Processor<Result> {
     const isNew = this.#heldUp?.reason !== error.reason;
     this.#heldUp = error;
     if (!isNew) return;
-    this.#environment.logger.error('nothing is applied until the state store recovers', { error: error.message });
+    this.#environment.logger.error('apply paused until the state store recovers', { error: error.message });
     this.#events.onHeldUp(error);
   }
 }

@@ -211,13 +211,13 @@ export class Archiver {
 }
 
 function notLeading(): LogboomError {
-  return new LogboomError('NOT_LEADER', 'this replica does not lead the partition any more', { retryAfterMs: 100 });
+  return new LogboomError('NOT_LEADER', "this replica is no longer the partition's leader", { retryAfterMs: 100 });
 }
 
 export function noRepository(partition: PartitionId): LogboomError {
   return new LogboomError(
     'REPOSITORY_NOT_CONFIGURED',
-    'no snapshot repository is configured: set snapshots.repository on every node, to one place that all of them see',
+    'no snapshot repository is configured: set snapshots.repository on every node, to the same shared location',
     { facts: { partition } },
   );
 }

@@ -69,7 +69,7 @@ export class GarbageCollection {
     const archive = repository.archive(partitionId);
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const report = await archive.collect(this.#memory, { keep, graceMs, isPinned, onlyLooks, signal });
-    environment.logger.debug('snapshots collected', { ...report });
+    environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 
   /** Before a leader deletes. A snapshot that is lost is taken again; what is left is collected all the same. */

@@ -48,7 +48,7 @@ export class RepositoryConnection implements RepositoryAccess {
   /** One a partition: it remembers what this process has uploaded. */
   readonly #archives = new Map<PartitionId, PartitionArchive>();
   readonly #missing = new Set<PartitionId>();
-  #problem = 'the snapshot repository was not reached yet';
+  #problem = 'the snapshot repository has not been reached yet';
   #reachedMs = 0;
   #loop: Promise<void> | undefined;
 
@@ -126,8 +126,8 @@ export class RepositoryConnection implements RepositoryAccess {
       if (before !== undefined && before.id !== repository.id) {
         // What was archived is not here: somebody put another repository in its place.
         this.#complain(
-          `the snapshot repository is another one: it had the id ${before.id}, and now has ${repository.id}; ` +
-            'if its file system was not mounted yet when this node started, start the node again',
+          `the id of the snapshot repository has changed from ${before.id} to ${repository.id}; if its file ` +
+            'system was not mounted yet when this node started, restart the node',
         );
         return false;
       }

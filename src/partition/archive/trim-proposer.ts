@@ -150,7 +150,7 @@ export class TrimProposer {
       this.#trimHeld = [failed(error instanceof Error ? error.message : String(error))];
       const reason = holdsText(this.#trimHeld);
       // Once for each reason: this is tried again about every second.
-      if (reason !== holdsText(heldBefore)) environment.logger.warn('the log is not trimmed', { reason });
+      if (reason !== holdsText(heldBefore)) environment.logger.warn('Raft log trimming failed', { reason });
     }
   }
 

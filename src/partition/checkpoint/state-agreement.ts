@@ -131,8 +131,8 @@ export class StateAgreement {
     if (differing.size === 0) return;
     throw new LogboomError(
       'SNAPSHOT_NOT_CONFIRMED',
-      `replica ${[...differing].join(', ')} of partition ${partitionId} has another state than this one at LSN ` +
-        `${mark.lsn}, and no quorum says which is right`,
+      `replica ${[...differing].join(', ')} of partition ${partitionId} has a different state than this replica ` +
+        `at LSN ${mark.lsn}, and no quorum has confirmed either state`,
       { facts: { partition: partitionId, lsn: mark.lsn }, retryAfterMs: 1000 },
     );
   }

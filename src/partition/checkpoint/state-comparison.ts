@@ -103,7 +103,7 @@ export class StateComparison {
       if (isFencing(error) || !isLogboomError(error)) return replica.fail(error);
       // Nobody is accused: too few have said what they have. The next one will tell.
       metrics.statesCompared('open');
-      environment.logger.info('the replicas could not compare their states', { error: error.message });
+      environment.logger.info('replica state comparison did not complete', { error: error.message });
     }
   }
 }

@@ -17,7 +17,7 @@ export function encodeConfState(confState: ConfState): Uint8Array {
 /** @throws LogboomError STATE_STORE_CORRUPT */
 export function decodeConfState(bytes: Uint8Array): ConfState {
   const fail = (problem: string): never => {
-    throw new LogboomError('STATE_STORE_CORRUPT', `the stored configuration of the partition ${problem}`);
+    throw new LogboomError('STATE_STORE_CORRUPT', `the partition's stored Raft membership ${problem}`);
   };
   let value: Partial<Record<keyof ConfState, unknown>>;
   try {

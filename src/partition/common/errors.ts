@@ -6,7 +6,7 @@ import type { Refusal } from '../../raft/types.js';
 export function leadershipLost(): LogboomError {
   return new LogboomError(
     'LEADERSHIP_LOST',
-    'this replica lost its leadership while the append was under way; whether it is stored is not known here',
+    'this replica lost its leadership while the append was in flight; the append may or may not be stored',
     { retryAfterMs: 100 },
   );
 }
@@ -21,14 +21,14 @@ export function notApplied(cause: LogboomError): LogboomError {
 
 /** It is acknowledged, elsewhere or before this replica was started, and `cause` holds up the state store. */
 export function notReadable(cause: LogboomError): LogboomError {
-  return new LogboomError('STATE_STORE_FAILED', `this replica cannot show what was appended: ${cause.message}`, {
+  return new LogboomError('STATE_STORE_FAILED', `this replica cannot serve the latest appends: ${cause.message}`, {
     facts: cause.facts,
     ...(cause.retryAfterMs === undefined ? {} : { retryAfterMs: cause.retryAfterMs }),
   });
 }
 
 export function shuttingDown(): LogboomError {
-  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; send again to another one, or later', {
+  return new LogboomError('SHUTTING_DOWN', 'the node is stopping; retry on another node, or later', {
     retryAfterMs: 500,
   });
 }
@@ -55,19 +55,19 @@ export function notLeader(partitionId: PartitionId, leader: ReplicaId): LogboomE
 export function refused(partitionId: PartitionId, { reason, leader }: Refusal): LogboomError {
   switch (reason) {
     case 'uncommitted-limit':
-      return new LogboomError('QUEUE_FULL', 'the leader holds as many uncommitted bytes as it may; send again later', {
+      return new LogboomError('QUEUE_FULL', 'the leader has reached its limit of uncommitted bytes; retry later', {
         retryAfterMs: 50,
       });
     case 'reads-limit':
-      return new LogboomError('QUEUE_FULL', 'the partition has too many unconfirmed reads; send again later', {
+      return new LogboomError('QUEUE_FULL', 'the partition has too many reads waiting for a quorum; retry later', {
         retryAfterMs: 50,
       });
     case 'storage-fault':
-      return new LogboomError('DISK_FULL', "the leader's disk does not take writes now", { retryAfterMs: 1000 });
+      return new LogboomError('DISK_FULL', "the leader's disk is not accepting writes", { retryAfterMs: 1000 });
     case 'too-large':
-      return new LogboomError('BATCH_TOO_LARGE', 'the command exceeds the limit of one log entry');
+      return new LogboomError('BATCH_TOO_LARGE', 'the command exceeds the size limit of a Raft entry');
     case 'not-a-voter':
-      return new LogboomError('INVALID_ARGUMENT', `leadership goes to voters of partition ${partitionId} only`, {
+      return new LogboomError('INVALID_ARGUMENT', `only a voter of partition ${partitionId} can become its leader`, {
         facts: { partition: partitionId },
       });
     case 'not-leader':

@@ -69,7 +69,7 @@ export function decodePartitionCommand(entry: Uint8Array): PartitionCommand {
   } catch (error) {
     throw new InvariantViolation(`a partition command cannot be decoded: ${String(error)}`);
   }
-  throw new InvariantViolation(`partition command of the unknown type ${type}`);
+  throw new InvariantViolation(`partition command of unknown type ${type}`);
 }
 
 /**

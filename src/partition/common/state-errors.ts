@@ -17,8 +17,8 @@ export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agree
   const [has, majority] = [formatStateHash(own), formatStateHash(agreed)];
   return new LogboomError(
     'STATE_DIVERGED',
-    `the state of this replica of partition ${partition} is not that of the majority: at LSN ${lsn} it has ${has}, a majority has ` +
-      `${majority}. It does not serve any more, and is made anew under another replica id`,
+    `this replica of partition ${partition} has diverged from the majority: at LSN ${lsn} its state hash is ` +
+      `${has}, and the majority's is ${majority}. It stops serving, and is rebuilt with a new replica id`,
     { facts: { partition, lsn, state_hash: has, agreed: majority } },
   );
 }
@@ -26,8 +26,8 @@ export function diverged(partition: PartitionId, lsn: Lsn, own: StateHash, agree
 export function noMajority(partition: PartitionId, lsn: Lsn): LogboomError {
   return new LogboomError(
     'STATE_DISPUTED',
-    `the replicas of partition ${partition} have different states at LSN ${lsn}, and none of them a majority: nobody knows which is ` +
-      'right, and the partition stops. Restore it from a snapshot',
+    `the replicas of partition ${partition} have different states at LSN ${lsn}, and no state has a majority, so ` +
+      'the partition stops. Restore from snapshots: see STATE_DISPUTED in docs/recovery.md',
     { facts: { partition, lsn } },
   );
 }
@@ -35,7 +35,8 @@ export function noMajority(partition: PartitionId, lsn: Lsn): LogboomError {
 export function notConfirmed(partition: PartitionId, lsn: Lsn, unheard: readonly ReplicaId[]): LogboomError {
   return new LogboomError(
     'SNAPSHOT_NOT_CONFIRMED',
-    `no quorum has confirmed the state of the snapshot at LSN ${lsn} in time; nothing was heard of replica ${unheard.join(', ')}`,
+    `no quorum has confirmed the state of the snapshot at LSN ${lsn} in time; no answer from replica ` +
+      `${unheard.join(', ')}`,
     { facts: { partition, lsn }, retryAfterMs: 1000 },
   );
 }

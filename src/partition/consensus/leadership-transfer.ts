@@ -73,7 +73,7 @@ export class LeadershipTransfer {
     const { partitionId, leadership } = this.#parts;
     if (this.#underWay?.to === to) return this.#underWay.done;
     if (this.#underWay !== undefined) {
-      const message = `partition ${partitionId} is being handed to replica ${this.#underWay.to} already`;
+      const message = `leadership of partition ${partitionId} is already being transferred to replica ${this.#underWay.to}`;
       const facts = { partition: partitionId };
       return Promise.reject(new LogboomError('TRANSFER_IN_PROGRESS', message, { facts, retryAfterMs: 500 }));
     }
@@ -102,7 +102,7 @@ export class LeadershipTransfer {
     this.#refuse(true);
     const isReady = (): boolean => proposalsUnderWay() === 0 && this.#matchOf(to) === raftStatus().lastLsn;
     if (!(await this.#until(isReady, term, Math.min(left(), refusingMsMax)))) {
-      const why = proposalsUnderWay() > 0 ? 'what was under way is not applied' : `${name} does not catch up`;
+      const why = proposalsUnderWay() > 0 ? 'the writes in flight were not applied' : `${name} did not catch up`;
       throw this.#failed(name, `${why} within ${refusingMsMax} ms`);
     }
     transferInCore(to);
@@ -119,8 +119,8 @@ export class LeadershipTransfer {
     await this.#until(isOver, undefined, left());
     const { role, leader, term: newTerm } = leadership();
     if (leader === to && newTerm > term) return;
-    if (role === 'leader') throw this.#failed(name, 'it did not come to lead in time');
-    throw this.#failed(name, leader === 0 ? 'nobody has come to lead yet' : `replica ${leader} leads now`);
+    if (role === 'leader') throw this.#failed(name, 'it was not elected in time');
+    throw this.#failed(name, leader === 0 ? 'no leader has been elected yet' : `replica ${leader} was elected instead`);
   }
 
   /**
@@ -166,10 +166,14 @@ export class LeadershipTransfer {
 
   #failed(name: string, why: string): LogboomError {
     const { partitionId } = this.#parts;
-    return new LogboomError('TRANSFER_FAILED', `partition ${partitionId} was not handed to ${name}: ${why}`, {
-      facts: { partition: partitionId },
-      retryAfterMs: 1000,
-    });
+    return new LogboomError(
+      'TRANSFER_FAILED',
+      `leadership of partition ${partitionId} was not transferred to ${name}: ${why}`,
+      {
+        facts: { partition: partitionId },
+        retryAfterMs: 1000,
+      },
+    );
   }
 
   #refuse(isRefusing: boolean): void {
@@ -197,14 +201,15 @@ export function unfitError(
     case 'silent':
       return new LogboomError(
         'REPLICA_NOT_ANSWERING',
-        `${name} does not answer the leader of partition ${partitionId}: it is down, cut off, or hangs`,
+        `${name} does not answer the leader of partition ${partitionId}: it is down, unreachable or hung`,
         { facts, retryAfterMs: 1000 },
       );
     case 'behind': {
-      const limit = lacks > behindEntriesMax ? `, and may lack ${behindEntriesMax} to lead it` : '';
+      const limit = lacks > behindEntriesMax ? `, and a new leader may be at most ${behindEntriesMax} behind` : '';
       return new LogboomError(
         'REPLICA_BEHIND',
-        `${name} lacks ${lacks} entries of partition ${partitionId}${limit}; it catches up by itself, unless its disk is full or hangs`,
+        `${name} is ${lacks} entries behind in partition ${partitionId}${limit}; it catches up automatically ` +
+          'unless its disk is full or hung',
         { facts: { ...facts, lacks, lacksMax: behindEntriesMax }, retryAfterMs: 1000 },
       );
     }

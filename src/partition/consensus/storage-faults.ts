@@ -159,7 +159,7 @@ export class StorageFaults {
     this.#partInSpiteOf = fault;
     this.#clear();
     const why = describeStorageFault(fault);
-    logger.warn(`the partition has no leader: the replica takes part in elections again, although ${why}`);
+    logger.warn(`the partition has no leader; this replica takes part in elections again, although ${why}`);
   }
 
   /** A stalled leader leads on until another does: what others ask of its log, it can still do. */
@@ -203,7 +203,7 @@ export class StorageFaults {
 }
 
 function describeStorageFault(fault: StorageFault): string {
-  if (fault === 'stall') return 'nothing is applied, though more is committed';
+  if (fault === 'stall') return 'committed entries are not being applied';
   return fault === 'hang' ? "the node's disk hangs" : "the node's disk is full";
 }
 
@@ -271,7 +271,7 @@ class ApplyWatch {
     const wasStalled = this.#isStalled;
     this.#isStalled = this.#stillTicks >= this.#timeoutFactor * stallTicks;
     if (this.#isStalled && !wasStalled) {
-      logger.error('nothing is applied, though more is committed: the state store makes no progress', {
+      logger.error('apply stalled: committed entries are not being applied', {
         appliedLsn: applied,
         commitLsn: commit,
       });

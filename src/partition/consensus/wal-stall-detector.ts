@@ -53,7 +53,7 @@ export class WalStallDetector {
     }
     if (before === 'hang' && this.#fault !== 'hang') {
       this.#timeoutFactor = Math.min(timeoutFactorMax, 2 * this.#timeoutFactor);
-      logger.info('WAL writes complete again');
+      logger.info('WAL writes resumed');
     }
     this.#calmTicks = writeAgeMs > this.#parts.hangMs ? 0 : this.#calmTicks + 1;
     if (this.#calmTicks % calmTicks === 0 && this.#calmTicks > 0)

@@ -113,7 +113,7 @@ export class Bootstrap {
   tick(): void {
     if (this.#attempting === undefined || this.#attempting.abort.signal.aborted) return;
     if (!this.#parts.isNeeded(this.#attempting.start))
-      this.#attempting.abort.abort(new Error('it is not needed any more'));
+      this.#attempting.abort.abort(new Error('the snapshot is no longer needed'));
   }
 
   halt(reason: LogboomError): void {
@@ -129,7 +129,7 @@ export class Bootstrap {
   #track(work: Promise<void>): void {
     this.#running = work
       .catch((error: unknown) => {
-        this.#parts.environment.logger.warn('a bootstrap did not end cleanly', { error: String(error) });
+        this.#parts.environment.logger.warn('snapshot installation did not finish cleanly', { error: String(error) });
       })
       .finally(() => {
         this.#running = undefined;
@@ -179,7 +179,7 @@ export class Bootstrap {
         this.#problem = messageOf(error);
         this.#problemCode = bootstrapProblemCode(error);
         metrics.bootstrapFailed();
-        logger.warn('the replica cannot be brought up to date yet', { error: this.#problem, retryInMs: delayMs });
+        logger.warn('snapshot installation failed; retrying', { error: this.#problem, retryInMs: delayMs });
         if (isLogboomError(error, 'DISK_FULL') && this.#parts.permits.isInTheWay(this.#parts.partitionId)) {
           logger.warn('partial snapshot import discarded to free space for other partitions', {});
           // What cannot be removed is gone on from, or removed by the next attempt.
@@ -289,7 +289,7 @@ export class Bootstrap {
       return await this.#fromPeer(leader, start, signal);
     } catch (error) {
       if (signal.aborted || !isOfPeer(error)) throw error;
-      throw nothingThere(failure, error.reason, `from replica ${leader}, which leads the group: ${messageOf(error)}`);
+      throw nothingThere(failure, error.reason, `from the leader, replica ${leader}: ${messageOf(error)}`);
     }
   }
 
@@ -316,7 +316,7 @@ export class Bootstrap {
           this.#show({ ...status, snapshotLsn: lsn, progress });
         },
       });
-      environment.logger.info('the state of another replica was imported', { lsn, replica });
+      environment.logger.info('state imported from another replica', { lsn, replica });
       const isInstalled = await install({ lsn, term, confState }, replica);
       // Not before: when its last small write fails, the same state is still there to go on with.
       void peer.close();
@@ -391,8 +391,9 @@ function nothingThere(
 function noSnapshot(partition: PartitionId, lsn: Lsn): LogboomError {
   return new LogboomError(
     'SNAPSHOT_NOT_FOUND',
-    `the log of partition ${partition} begins behind LSN ${lsn}, and the repository has no snapshot of that LSN or a later one: ` +
-      'take one with "logboom snapshot create", and see that all nodes use the same repository',
+    `partition ${partition} has trimmed its Raft log up to LSN ${lsn}, and the repository has no snapshot of ` +
+      'that LSN or a later one: take one with "logboom snapshot create", and check that all nodes use the same ' +
+      'repository',
     { facts: { partition, lsn } },
   );
 }

@@ -108,7 +108,7 @@ export class SnapshotSender {
     // Before somebody has come to fetch it, it is for nobody, and others may wait for the node's place.
     const isClaimed = this.#offered !== undefined && this.#offered.receivers.size > 0;
     if (idleMs < (isClaimed ? this.#parts.idleMs : Math.min(this.#parts.idleMs, unclaimedMsMax))) return;
-    this.#preparing?.abort.abort(new Error('nobody asks for it any more'));
+    this.#preparing?.abort.abort(new Error('no replica is requesting the snapshot any more'));
     if (this.#offered?.underWay === 0) this.#withdraw();
   }
 
@@ -145,7 +145,7 @@ export class SnapshotSender {
     if (!isLeader()) {
       throw new LogboomError(
         'NOT_LEADER',
-        `this replica of partition ${partitionId} neither leads nor offers a snapshot`,
+        `this replica of partition ${partitionId} is not the leader and has no snapshot to send`,
         {
           facts: { partition: partitionId },
           retryAfterMs: 1000,
@@ -190,7 +190,7 @@ export class SnapshotSender {
       });
       if (signal.aborted) await snapshot.close();
       signal.throwIfAborted();
-      environment.logger.info('a snapshot is offered to replicas that need it', {
+      environment.logger.info('snapshot ready to send to other replicas', {
         lsn,
         chunks: snapshot.manifest.chunks.length,
       });
@@ -263,7 +263,9 @@ export class SnapshotSender {
       await offered.snapshot.close();
     };
     const closing = close()
-      .catch((error: unknown) => environment.logger.warn('a pinned state was not closed', { error: String(error) }))
+      .catch((error: unknown) =>
+        environment.logger.warn('state store view of a sent snapshot could not be closed', { error: String(error) }),
+      )
       .finally(() => {
         offered.release();
         this.#closing.delete(closing);

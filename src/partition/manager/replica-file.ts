@@ -21,7 +21,7 @@ const format = 1;
 /** @param field the name that the rows have in the file. @throws LogboomError DATA_CORRUPT */
 export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
   const corrupt = (problem: string): LogboomError =>
-    new LogboomError('DATA_CORRUPT', `${path} ${problem}: replace this node by one with an empty data directory`, {
+    new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/recovery.md`, {
       facts: { file: path },
     });
   const value = await readJsonFile(disk, path, () => corrupt('is not JSON'));
@@ -30,7 +30,7 @@ export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: s
   if (value['format'] !== format || !Array.isArray(rows)) throw corrupt('has a format that this build does not know');
   // Builds before wrote none.
   if (value['crc32'] !== undefined && value['crc32'] !== checksum(crc32, rows as Rows))
-    throw corrupt('is damaged: its checksum does not fit');
+    throw corrupt('is damaged: its checksum does not match');
   for (const { partition, replica } of rows as Rows) {
     if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(replica)) throw corrupt('names no replica');
   }

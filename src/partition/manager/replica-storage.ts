@@ -76,7 +76,7 @@ export class ReplicaStorage {
     const directory = this.directoryOf(id);
     const log = this.#wal.partition(id) ?? (await this.#createLog(placement, directory));
     const isInstalled = await finishInstallation(disk, directory, log, log.recovered.hardState);
-    if (isInstalled) logger.info('an interrupted bootstrap was completed', { partition: id });
+    if (isInstalled) logger.info('interrupted snapshot installation completed', { partition: id });
     return log;
   }
 

@@ -47,7 +47,7 @@ export class TrimWarnings {
       const sinceMs = nowMs - (this.#warnedMs.get(hold) ?? Number.NEGATIVE_INFINITY);
       if (first === undefined || sinceMs < repeatMs) continue;
       this.#warnedMs.set(hold, nowMs);
-      this.#logger.warn('the log is not trimmed, and grows until this is changed', {
+      this.#logger.warn('Raft log trimming is blocked; the WAL grows until an operator fixes the cause', {
         reason: reasons.get(first),
         partitions: lasting.join(', '),
       });

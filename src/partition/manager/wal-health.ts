@@ -47,15 +47,14 @@ export class WalHealth {
     if (this.#wal.space === 'low') {
       return new LogboomError(
         'DISK_FULL',
-        'the disk has no room for another log segment; appends are refused until there is space again, reads go on',
+        'the disk has no space for another WAL segment. Appends are rejected until there is space; reads continue',
         { retryAfterMs: 1000 },
       );
     }
     const { pendingBytes } = this.#wal;
-    return new LogboomError(
-      'QUEUE_FULL',
-      `${pendingBytes} bytes wait for the write-ahead log, as many as may; send again later`,
-      { facts: { pendingBytes }, retryAfterMs: 50 },
-    );
+    return new LogboomError('QUEUE_FULL', `the write-ahead log's queue is full (${pendingBytes} bytes); retry later`, {
+      facts: { pendingBytes },
+      retryAfterMs: 50,
+    });
   }
 }

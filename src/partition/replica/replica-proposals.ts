@@ -138,8 +138,8 @@ export class PendingProposals<Result> {
     if (this.items + 1 > this.#itemsMax || this.#bytes + bytes > this.#bytesMax) {
       throw new LogboomError(
         'QUEUE_FULL',
-        `the partition has ${this.items} appends with ${this.#bytes} bytes under way (limits ${this.#itemsMax} and ` +
-          `${this.#bytesMax} bytes); send again later`,
+        `the partition has ${this.items} appends with ${this.#bytes} bytes in flight (limits: ${this.#itemsMax} ` +
+          `appends, ${this.#bytesMax} bytes); retry later`,
         {
           facts: { items: this.items, bytes: this.#bytes, itemsMax: this.#itemsMax, bytesMax: this.#bytesMax },
           retryAfterMs: 50,

@@ -399,8 +399,8 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     const { log, options } = this.#parts;
     return new LogboomError(
       'SNAPSHOT_NOT_CONFIRMED',
-      `nothing was committed in partition ${log.partitionId} within ${options.archiving.agreementMs} ms: a state that is ` +
-        'streamed has to be',
+      `nothing was committed in partition ${log.partitionId} within ${options.archiving.agreementMs} ms: the ` +
+        'leader needs a quorum before it can send a snapshot',
       { facts: { partition: log.partitionId }, retryAfterMs: 1000 },
     );
   }

@@ -53,8 +53,8 @@ export function observeStart<Result, Machine extends StateMachine<Result>>(
 /** A store and a log that do not touch cannot be made one replica; starting anyway would lose or invent entries. */
 export function checkFit(log: PartitionLog, store: StateStore): void {
   const advice =
-    'The two do not come from the same moment of the same node. Put back the whole data directory from one copy, or ' +
-    'replace the node by one with an empty data directory.';
+    'The state store and the WAL come from different nodes or points in time. Put back the whole data directory ' +
+    'from one copy, or replace the node with one that has an empty data directory.';
   const facts = {
     partition: log.partitionId,
     appliedLsn: store.appliedLsn,

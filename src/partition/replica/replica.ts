@@ -493,7 +493,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     if (flush && this.#fault === undefined) {
       await this.flush().catch((error: unknown) => {
         const facts = { error: String(error) };
-        this.#environment.logger.warn('the last flush failed; a start replays more of the log', facts);
+        this.#environment.logger.warn('final state store flush failed; the next start replays more of the WAL', facts);
       });
     }
     this.#fault ??= shuttingDown();
@@ -517,7 +517,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#processor.halt();
     this.#snapshots.halt(partitionStopped(this.partitionId, fault));
     this.#observer?.onFault(fault);
-    this.#environment.logger.error('the partition stops', { error: fault.message, stack: fault.stack });
+    this.#environment.logger.error('partition stopped after a fault', { error: fault.message, stack: fault.stack });
     this.#endWaiting(partitionStopped(this.partitionId, fault));
     this.#host.onFault(this.partitionId, fault);
   }

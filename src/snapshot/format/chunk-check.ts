@@ -14,7 +14,7 @@ export function indexEntriesOf(object: string, chunk: IndexChunk, content: Uint8
   const range = [hexOf(entries[0]?.key), hexOf(entries.at(-1)?.key)];
   if (entries.length === chunk.entries && range[0] === chunk.firstKeyHex && range[1] === chunk.lastKeyHex)
     return entries;
-  throw corrupt(object, 'does not hold the entries that its manifest says');
+  throw corrupt(object, 'does not hold the entries that its manifest describes');
 }
 
 /** @throws LogboomError SNAPSHOT_CORRUPT */
@@ -22,7 +22,7 @@ export function recordsEntriesOf(object: string, chunk: RecordsChunk, content: U
   const entries = decodeRecordsChunk(object, content);
   const range = [entries[0]?.lsn, entries.at(-1)?.lsn];
   if (entries.length === chunk.entries && range[0] === chunk.firstLsn && range[1] === chunk.lastLsn) return entries;
-  throw corrupt(object, 'does not hold the entries that its manifest says');
+  throw corrupt(object, 'does not hold the entries that its manifest describes');
 }
 
 export const hexOf = (key: Uint8Array | undefined): string =>

@@ -144,12 +144,12 @@ export function decodeIndexChunk(object: string, content: Uint8Array): IndexEntr
 
 function requireHeader(object: string, content: Uint8Array, kind: ChunkKind): number {
   if (content.length < chunkHeaderBytes || readUint32(content, 0) !== magic) {
-    throw corrupt(object, 'is damaged: it is no chunk of a snapshot');
+    throw corrupt(object, 'is damaged: it is not a snapshot chunk');
   }
   if (content[4] !== version)
     throw corrupt(object, `has chunk format ${content[4]}; this build reads format ${version}`);
   if (content[5] !== kinds[kind] || content[6] !== 0 || content[7] !== 0) {
-    throw corrupt(object, `is damaged: it is no chunk of ${kind}`);
+    throw corrupt(object, `is damaged: it is not a chunk of ${kind}`);
   }
   return chunkHeaderBytes;
 }

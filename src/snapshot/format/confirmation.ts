@@ -50,8 +50,8 @@ export function requireConfirmation(object: string, bytes: Uint8Array, expected:
   };
   const stored = fields.text('sha256', /^[0-9a-f]{64}$/);
   fields.end();
-  if (stored !== checksum(found)) throw corrupt(object, 'is damaged: its checksum does not fit');
-  if (stored !== checksum(expected)) throw corrupt(object, `confirms another manifest than ${expected.manifest}`);
+  if (stored !== checksum(found)) throw corrupt(object, 'is damaged: its checksum does not match');
+  if (stored !== checksum(expected)) throw corrupt(object, `confirms a manifest other than ${expected.manifest}`);
   // White space is under no checksum, and nobody writes it otherwise.
   if (Buffer.compare(bytes, encodeConfirmation(expected)) !== 0) throw corrupt(object, 'is damaged between its fields');
 }

@@ -31,7 +31,7 @@ export class Fields {
 
   static #of(object: string, path: string, value: unknown): Fields {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
-      throw corrupt(object, `is damaged: ${path === '' ? 'it' : path} is no JSON object`);
+      throw corrupt(object, `is damaged: ${path === '' ? 'it' : path} is not a JSON object`);
     }
     return new Fields(object, path, value as Record<string, unknown>);
   }
@@ -56,7 +56,7 @@ export class Fields {
       value > max ||
       Object.is(value, -0)
     ) {
-      throw this.invalid(name, `no integer of ${min} to ${max}`);
+      throw this.invalid(name, `not an integer from ${min} to ${max}`);
     }
     return value;
   }
@@ -64,7 +64,7 @@ export class Fields {
   text(name: string, pattern: RegExp): string {
     const value = this.#take(name);
     if (typeof value !== 'string' || !pattern.test(value))
-      throw this.invalid(name, `no text of the form ${pattern.source}`);
+      throw this.invalid(name, `not a string of the form ${pattern.source}`);
     return value;
   }
 
@@ -79,7 +79,7 @@ export class Fields {
     const value = this.#take(name);
     const isId = (id: unknown): boolean => typeof id === 'number' && Number.isSafeInteger(id) && id > 0;
     if (!Array.isArray(value) || !value.every(isId) || new Set(value).size !== value.length) {
-      throw this.invalid(name, 'no list of ids, each once');
+      throw this.invalid(name, 'not a list of distinct ids');
     }
     return value as readonly number[];
   }
@@ -90,7 +90,7 @@ export class Fields {
 
   list<Item>(name: string, parse: (item: Fields) => Item): readonly Item[] {
     const value = this.#take(name);
-    if (!Array.isArray(value)) throw this.invalid(name, 'no list');
+    if (!Array.isArray(value)) throw this.invalid(name, 'not a list');
     return value.map((item, at) => {
       const fields = Fields.#of(this.#object, `${this.#pathOf(name)}[${at}]`, item);
       const parsed = parse(fields);

@@ -117,7 +117,7 @@ export function parseManifest(object: string, bytes: Uint8Array): Manifest {
   };
   const checksum = fields.text('sha256', hex64);
   fields.end();
-  if (checksum !== manifestChecksum(manifest)) throw corrupt(object, 'is damaged: its checksum does not fit');
+  if (checksum !== manifestChecksum(manifest)) throw corrupt(object, 'is damaged: its checksum does not match');
   requireOrder(object, manifest);
   return manifest;
 }
@@ -162,24 +162,24 @@ function requireOrder(object: string, { lsn, chunks }: Manifest): void {
   let lastKeyHex = '';
   for (const chunk of index) {
     if (chunk.firstKeyHex <= lastKeyHex || chunk.lastKeyHex < chunk.firstKeyHex) {
-      throw corrupt(object, `does not fit together: its index chunks overlap at key ${chunk.firstKeyHex}`);
+      throw corrupt(object, `is inconsistent: its index chunks overlap at key ${chunk.firstKeyHex}`);
     }
     lastKeyHex = chunk.lastKeyHex;
   }
   let lastLsn = asLsn(0);
   for (const chunk of records) {
     if (chunk.firstLsn <= lastLsn) {
-      throw corrupt(object, `does not fit together: its records chunks overlap at LSN ${chunk.firstLsn}`);
+      throw corrupt(object, `is inconsistent: its records chunks overlap at LSN ${chunk.firstLsn}`);
     }
     lastLsn = chunk.lastLsn;
   }
   if (lastLsn > lsn)
-    throw corrupt(object, `does not fit together: it has records of LSN ${lastLsn}, its own is ${lsn}`);
+    throw corrupt(object, `is inconsistent: it has records of LSN ${lastLsn}, beyond its own LSN ${lsn}`);
   if (chunks.findLastIndex(({ kind }) => kind === 'index') !== index.length - 1) {
-    throw corrupt(object, 'does not fit together: an index chunk comes after a records chunk');
+    throw corrupt(object, 'is inconsistent: an index chunk comes after a records chunk');
   }
   if (new Set(chunks.map(({ name }) => name)).size !== chunks.length) {
-    throw corrupt(object, 'does not fit together: it names a chunk twice');
+    throw corrupt(object, 'is inconsistent: it names a chunk twice');
   }
 }
 

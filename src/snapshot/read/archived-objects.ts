@@ -126,7 +126,7 @@ export class ArchivedObjects implements ChunkSource {
     const entry = parseManifestName(name);
     const object = `${this.prefixes.manifests}${name}`;
     if (entry === undefined) {
-      throw new LogboomError('SNAPSHOT_NOT_FOUND', `'${name}' is no name of a manifest`, { facts: { object } });
+      throw new LogboomError('SNAPSHOT_NOT_FOUND', `'${name}' is not a manifest name`, { facts: { object } });
     }
     const { store } = this.tools;
     const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));

@@ -137,7 +137,7 @@ class Restore {
         if (records !== pointers) {
           throw corrupt(
             this.#object,
-            `does not fit together: its index points to ${pointers} records values, ${records} are there`,
+            `is inconsistent: its index points to ${pointers} batches, but it holds ${records}`,
           );
         }
         // Of the part since the last checkpoint too: nothing is fetched again for what fails behind here.
@@ -192,10 +192,13 @@ class Restore {
     const freeBytes = await disk.freeBytes(directory);
     if (freeBytes >= neededBytes + reserveBytes) return;
     const kept =
-      reserveBytes === 0 ? '' : ` besides ${reserveBytes} that are kept for appends (disk.lowWaterMarkBytes)`;
+      reserveBytes === 0
+        ? ''
+        : ` in addition to the ${reserveBytes} that are reserved for appends (disk.lowWaterMarkBytes)`;
     throw new LogboomError(
       'DISK_FULL',
-      `restoring the snapshot of LSN ${manifest.lsn} into ${directory} takes ${neededBytes} bytes${kept}, ${freeBytes} are free`,
+      `restoring the snapshot of LSN ${manifest.lsn} into ${directory} takes ${neededBytes} bytes${kept}, but ` +
+        `only ${freeBytes} are free`,
       { facts: { directory, needed_bytes: neededBytes, free_bytes: freeBytes, reserve_bytes: reserveBytes } },
     );
   }
@@ -233,7 +236,7 @@ class Restore {
     const found = digest.digest('hex');
     const { manifest } = this.#parts;
     if (found === manifest.digest) return { view, pointers };
-    throw corrupt(this.#object, `does not fit together: its digest is ${manifest.digest}, its entries give ${found}`);
+    throw corrupt(this.#object, `is inconsistent: its digest is ${manifest.digest}, its entries give ${found}`);
   }
 
   async #importRecords(target: StateImport, view: LogicalView): Promise<void> {
@@ -309,7 +312,7 @@ function isAlive(object: string, target: StateImport, view: LogicalView, { lsn, 
     owner = view.ownerOf(lsn, value);
   } catch (error) {
     if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
-    throw corrupt(object, `has a records value at LSN ${lsn} that is none: ${error.message}`, error);
+    throw corrupt(object, `has a malformed batch at LSN ${lsn}: ${error.message}`, error);
   }
   const entry = target.getIndex(owner);
   return entry !== undefined && view.isLive(owner, entry) && view.recordsLsn(owner, entry) === lsn;

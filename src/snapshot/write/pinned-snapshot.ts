@@ -107,7 +107,8 @@ export class PinnedSnapshot {
     if (hash !== contentHashOf(chunk)) {
       throw new LogboomError(
         'DATA_CORRUPT',
-        `the pinned state of LSN ${this.manifest.lsn} does not give chunk ${name} any more: its content has SHA-256 ${hash}`,
+        `chunk ${name} of the snapshot of LSN ${this.manifest.lsn} changed when it was read again: its content ` +
+          `has SHA-256 ${hash}`,
         { facts: { lsn: this.manifest.lsn, chunk: name } },
       );
     }

@@ -251,8 +251,8 @@ export class SnapshotWriter {
     if (written === live.entries) return;
     throw new LogboomError(
       'DATA_CORRUPT',
-      `the state store has ${written} of the ${live.entries} records values from LSN ${from} to ${to - 1} that its index points to; ` +
-        'no snapshot is made of it',
+      `the state store has ${written} of the ${live.entries} batches from LSN ${from} to ${to - 1} that its ` +
+        'index points to; no snapshot is made of it',
       { facts: { from_lsn: from, to_lsn: to - 1, expected: live.entries, found: written } },
     );
   }
@@ -353,8 +353,8 @@ export class SnapshotWriter {
     if (lateMs <= 0) return;
     throw new LogboomError(
       'SNAPSHOT_EXPIRED',
-      `the snapshot of LSN ${this.#parts.facts.lsn} took longer than half the grace period of ${graceMs} ms; ` +
-        'its chunks may be collected. Allow more bytes a second, or a longer grace period',
+      `the snapshot of LSN ${this.#parts.facts.lsn} took longer than half the grace period of ${graceMs} ms, so ` +
+        'garbage collection may delete its chunks. Raise snapshots.bytesPerSecond or snapshots.collectGraceMs',
       { facts: { lsn: this.#parts.facts.lsn, grace_ms: graceMs } },
     );
   }

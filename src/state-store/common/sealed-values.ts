@@ -100,8 +100,7 @@ export function unsealed(crc32: Crc32, key: Uint8Array, sealed: Uint8Array): Uin
 }
 
 /** What an operator does about a damaged state store. */
-export const replaceAdvice =
-  'Replace this replica: remove it from its partition, delete this directory, and add a new replica, which starts from a snapshot.';
+export const replaceAdvice = 'See "A damaged data directory" in docs/recovery.md for how to rebuild this replica.';
 
 export function corruptValue(database: DatabaseName, directory: string, key: Uint8Array): LogboomError {
   const keyHex = Buffer.from(key.buffer, key.byteOffset, key.length).toString('hex');

@@ -230,7 +230,7 @@ export class BlobFiles {
     const { disk, directory } = this.#parts;
     const [path, staging] = [this.#pathOf(file, 'blob'), this.#pathOf(file, 'compacting')];
     if ((await disk.freeBytes(directory)) < copyRoomFactor * compactedBytes(live))
-      throw new DiskError('ENOSPC', staging, 'there is too little room for a copy');
+      throw new DiskError('ENOSPC', staging, 'there is not enough free space to compact the blob file');
     try {
       const isDone = await BlobReader.with(this.#parts, path, async (reader) => {
         // Pointers above the persisted LSN may have survived a crash that their values have not.
@@ -258,7 +258,7 @@ export class BlobFiles {
       for (const { offset, bytes } of kept) {
         for (let done = 0; done < bytes; done += copyStepBytes) {
           const [step] = await source.read([{ offset: offset + done, bytes: Math.min(copyStepBytes, bytes - done) }]);
-          if (step === undefined) throw new DiskError('EIO', path, 'the file that it is made of has become shorter');
+          if (step === undefined) throw new DiskError('EIO', path, 'the blob file was truncated during its compaction');
           // Past the page cache, or the log would wait behind one large sync.
           await target.write([step], position, { uncached: true });
           position += step.length;

@@ -199,7 +199,7 @@ export class RecordsStore {
     for (const [file, extents] of wanted) {
       const blobs = await onDisk(files.read(file, extents));
       // The directory may be another store's by now, or gone: that is no damage.
-      if (this.#isClosed) throw new StoreFailure('the records were closed during a read');
+      if (this.#isClosed) throw new StoreFailure('the records database was closed during a read');
       for (const [index, { at }] of extents.entries()) values[at] = blobs[index] ?? lostValue;
     }
     return values;
@@ -262,7 +262,8 @@ const tombstonesPerWrite = 2048;
 
 function lsnOf(key: Uint8Array): Lsn {
   const lsn = lsnOfRecordsKey(key);
-  if (lsn === undefined) throw new StoreCorruption(`${Buffer.from(key).toString('hex')} is no key of records`);
+  if (lsn === undefined)
+    throw new StoreCorruption(`${Buffer.from(key).toString('hex')} is not a valid key of the records database`);
   return lsn;
 }
 

@@ -41,7 +41,7 @@ export function isShard({ name }: StreamState, command: 'update' | 'delete'): Re
 }
 
 export function epochMismatch(stream: StreamState, expectedEpoch: number): RefusedResult {
-  const { reason, message, facts } = otherEpoch(viewOf(stream), `expected was ${expectedEpoch}`, expectedEpoch);
+  const { reason, message, facts } = otherEpoch(viewOf(stream), `not the expected ${expectedEpoch}`, expectedEpoch);
   return refused(reason, message, facts);
 }
 

@@ -63,7 +63,8 @@ function judgeStored(
   if (stored.contentCrc !== command.contentCrc || stored.uncompressedBytes !== command.uncompressedBytes) {
     return refused(
       'PRODUCER_CONFLICT',
-      `Producer ${JSON.stringify(position.id)} has stored ${numbers(command, position)} with other content.`,
+      `Producer ${JSON.stringify(position.id)} has already stored ${numbers(command, position)} with different ` +
+        'content.',
       { ...facts(producer), first_seq: stored.firstSeq },
     );
   }
@@ -118,7 +119,8 @@ function fenced(position: ProducerPosition, producer: ProducerValue): RefusedRes
 function gap(position: ProducerPosition, nextNumber: number): RefusedResult {
   return refused(
     'PRODUCER_GAP',
-    `Producer ${JSON.stringify(position.id)} sent record number ${position.firstRecordNumber}, expected next is ${nextNumber}.`,
+    `Producer ${JSON.stringify(position.id)} sent record number ${position.firstRecordNumber}, but the next ` +
+      `expected number is ${nextNumber}.`,
     { next_record_number: nextNumber, first_record_number: position.firstRecordNumber },
   );
 }
@@ -133,11 +135,12 @@ function overlap(
   const why = reachesBeyond
     ? `the numbers below ${producer.nextNumber} are stored already`
     : isCutOtherwise
-      ? 'they are stored already, in batches cut otherwise'
-      : 'they are stored already, in batches cut otherwise or deleted since';
+      ? 'they are stored already, with different batch boundaries'
+      : 'they are stored already, with different batch boundaries or in batches that were deleted since';
   return refused(
     'PRODUCER_OVERLAP',
-    `Producer ${JSON.stringify(position.id)} sent ${numbers(command, position)}: ${why}; go on with ${producer.nextNumber}.`,
+    `Producer ${JSON.stringify(position.id)} sent ${numbers(command, position)}: ${why}; continue with ` +
+      `${producer.nextNumber}.`,
     facts(producer),
   );
 }

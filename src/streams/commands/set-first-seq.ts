@@ -29,7 +29,7 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
     if (bytesBefore === undefined) {
       return refused(
         'INVALID_ARGUMENT',
-        `Seq ${command.firstSeq} is neither the first of a batch nor the end (${stream.nextSeq}) of the stream.`,
+        `Seq ${command.firstSeq} is neither the start of a batch nor the end (${stream.nextSeq}) of the stream.`,
         { seq: command.firstSeq, next_seq: stream.nextSeq },
       );
     }

@@ -77,7 +77,10 @@ export function applyUpdateShard(command: UpdateShardCommand, context: ApplyCont
   const stream = context.streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if ((stream.sharding?.revision ?? 0) !== command.expectedRevision) {
-    return refused('TOPIC_CHANGE_INTERRUPTED', `Another change of ${JSON.stringify(stream.name)} came first.`);
+    return refused(
+      'TOPIC_CHANGE_INTERRUPTED',
+      `${JSON.stringify(stream.name)} was changed concurrently by another request.`,
+    );
   }
   stream.config = changedConfig(stream.config, command);
   stream.sharding = command.sharding;

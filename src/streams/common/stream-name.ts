@@ -28,7 +28,8 @@ export function validateStreamName(name: string, bytesMax = defaultStreamsLimits
   if (topic !== name && allowedName.test(topic)) {
     throw new LogboomError(
       'STREAM_NAME_INVALID',
-      `${JSON.stringify(name)} is the name of a shard. Shards come and go with their topic, ${JSON.stringify(topic)}: see \`logboom topic\`.`,
+      `${JSON.stringify(name)} is the name of a shard. Shards are created and deleted with their topic, ` +
+        `${JSON.stringify(topic)}: see \`logboom topic\`.`,
       { facts: { name, topic } },
     );
   }

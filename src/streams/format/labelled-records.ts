@@ -39,7 +39,7 @@ export class LabelledRecords {
         else this.#addRecord(count++, reader.message(), reader.position);
       }
     } catch (error) {
-      throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be walked: ${String(error)}`, { cause: error });
+      throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be parsed: ${String(error)}`, { cause: error });
     }
     requireRecordCount(count, recordCount);
   }

@@ -42,7 +42,7 @@ class FieldCursor {
     if (first < 0x80) this.position = at + 1;
     else {
       tag = readVarint32(this.bytes, at, end);
-      if (tag < 0) throw new ProtobufError(`tag at byte ${at} is truncated or no 32-bit varint`);
+      if (tag < 0) throw new ProtobufError(`tag at byte ${at} is truncated or not a 32-bit varint`);
       this.position = skipVarint(this.bytes, at, end);
     }
     this.field = tag >>> 3;
@@ -64,7 +64,7 @@ class FieldCursor {
       this.position = at + 2;
     } else {
       this.length = readVarint32(bytes, at, end);
-      if (this.length < 0) throw new ProtobufError(`length at byte ${at} is truncated or no 32-bit varint`);
+      if (this.length < 0) throw new ProtobufError(`length at byte ${at} is truncated or not a 32-bit varint`);
       this.position = skipVarint(bytes, at, end);
     }
     if (this.length > end - this.position) {
@@ -208,7 +208,7 @@ function checkRecord(cursor: FieldCursor, start: number, end: number, index: num
 function checkLabelSetNumber(cursor: FieldCursor, end: number, labelSets: number): void {
   cursor.requireWireType(WireType.varint);
   const number = readVarint32(cursor.bytes, cursor.position, end);
-  if (number < 0) throw new ProtobufError('label_set is no 32-bit varint');
+  if (number < 0) throw new ProtobufError('label_set is not a 32-bit varint');
   if (number > labelSets) {
     throw new ProtobufError(`label_set is ${number}, and ${labelSets} label sets come before the record`);
   }
@@ -224,7 +224,7 @@ function checkLabelSet(cursor: FieldCursor, start: number, end: number, number: 
     for (let at = start; at < end; labels += 1) {
       const labelStart = at;
       cursor.readTag(at, end);
-      if (cursor.field !== 3) throw new ProtobufError(`field ${cursor.field} is no label`);
+      if (cursor.field !== 3) throw new ProtobufError(`field ${cursor.field} is not a label`);
       cursor.requireWireType(lengthDelimited);
       cursor.readLength(end);
       at = cursor.position + cursor.length;
@@ -289,7 +289,7 @@ export function recordOffsets(bytes: Uint8Array, recordCount: number): Uint32Arr
       } else at = cursor.skip(end);
     }
   } catch (error) {
-    throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be walked: ${String(error)}`, { cause: error });
+    throw new LogboomError('DATA_CORRUPT', `A stored batch cannot be parsed: ${String(error)}`, { cause: error });
   }
   requireRecordCount(count, recordCount);
   offsets[recordCount] = end;

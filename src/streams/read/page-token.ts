@@ -52,9 +52,9 @@ export function decodePageToken(token: string, stream: StreamBounds, direction: 
   const { epoch, seq, boundSeq, direction: made } = parsePageToken(token, stream.name, crc32);
   const seqMax = epoch === stream.epoch ? Number.MAX_SAFE_INTEGER : forkSeqOf(stream, epoch);
   if (seqMax === undefined || seq > seqMax) {
-    throw otherEpoch(stream, `and the page token is of epoch ${epoch} and stands at seq ${seq}`, epoch);
+    throw otherEpoch(stream, `but the page token is for seq ${seq} of epoch ${epoch}`, epoch);
   }
-  if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(boundSeq)) throw invalid('its content is impossible');
+  if (!Number.isSafeInteger(seq) || !Number.isSafeInteger(boundSeq)) throw invalid('its position is out of range');
   requireDirection(made, direction);
   return { direction, seq: asSeq(seq), boundSeq: asSeq(boundSeq) };
 }
@@ -70,7 +70,7 @@ export function parsePageToken(
   crc32: Crc32,
 ): { epoch: number; seq: number; boundSeq: number; direction: Direction | undefined } {
   const bytes = decodeBase64url(token, tokenBytes);
-  if (bytes === undefined) throw invalid('it is not the text of a token; it may have been cut');
+  if (bytes === undefined) throw invalid('it is malformed, and may have been truncated');
   if (crc32(bytes.subarray(0, checkedBytes)) !== readUint32(bytes, checkedBytes)) throw invalid('it was altered');
   if (bytes[0] !== version) throw invalid(`it has version ${bytes[0]}, this node knows ${version}`);
   const name = encodeUtf8(streamName);
@@ -90,7 +90,7 @@ export function parsePageToken(
 
 /** @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_DIRECTION */
 export function requireDirection(made: Direction | undefined, wanted: Direction): void {
-  if (made === undefined) throw invalid('its content is impossible');
+  if (made === undefined) throw invalid('its content is malformed');
   if (made === wanted) return;
   throw new LogboomError('PAGE_TOKEN_WRONG_DIRECTION', `The page token was made for reading ${made}, not ${wanted}.`, {
     facts: { token_direction: made },
@@ -128,7 +128,7 @@ export function beyondEnd(seq: number, stream: StreamBounds): LogboomError {
 }
 
 function invalid(why: string): LogboomError {
-  return new LogboomError('PAGE_TOKEN_INVALID', `The page token is not valid: ${why}. Begin anew from a seq.`);
+  return new LogboomError('PAGE_TOKEN_INVALID', `The page token is not valid: ${why}. Start again from a seq.`);
 }
 
 function directionOf(byte: number | undefined): Direction | undefined {

@@ -75,7 +75,8 @@ export async function readCheckpointPage(
   producerId: string,
   from: Uint8Array,
 ): Promise<CheckpointPage | undefined> {
-  if (from.length > 0xffff) throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token is not one of a checkpoint.');
+  if (from.length > 0xffff)
+    throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token does not come from reading a checkpoint.');
   const stored = reader.getIndex(producerKey(stream.id, producerId));
   if (stored === undefined) return undefined;
   const { lsn, epoch, nextNumber, checkpoint } = decodeProducerValue(stored);

@@ -181,7 +181,7 @@ export function requireStream(streams: StreamLookup, name: string): StreamView {
 /** @throws LogboomError STREAM_EPOCH_MISMATCH */
 export function requireEpoch(stream: StreamBounds, expectedEpoch: number | undefined): void {
   if (expectedEpoch === undefined || expectedEpoch === stream.epoch) return;
-  throw otherEpoch(stream, `expected was ${expectedEpoch}`, expectedEpoch);
+  throw otherEpoch(stream, `not the expected ${expectedEpoch}`, expectedEpoch);
 }
 
 /** The caller has seen another stream of this name, or this one before it was restored. */
@@ -190,7 +190,8 @@ export function otherEpoch(stream: StreamBounds, problem: string, epoch: number)
   const restored =
     forkSeq === undefined
       ? ''
-      : ` It was restored from a snapshot: of epoch ${epoch}, the records below seq ${forkSeq} are there, and what came after them was lost.`;
+      : ` It was restored from a snapshot: the records of epoch ${epoch} below seq ${forkSeq} were kept, and later ` +
+        'ones were lost.';
   return new LogboomError(
     'STREAM_EPOCH_MISMATCH',
     `Stream ${JSON.stringify(stream.name)} has epoch ${stream.epoch}, ${problem}.${restored}`,

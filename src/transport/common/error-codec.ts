@@ -23,7 +23,7 @@ export function encodeError(error: LogboomError): Uint8Array {
 /** The error in `body`; LINK_CORRUPT when there is none, and INTERNAL for a reason that this build does not know. */
 export function decodeError(body: Uint8Array): LogboomError {
   const fields = parse(body);
-  if (fields === undefined) return new LogboomError('LINK_CORRUPT', 'the other node answered a malformed error');
+  if (fields === undefined) return new LogboomError('LINK_CORRUPT', 'the other node returned a malformed error');
   const { reason, message, facts, retryAfterMs, retryable } = fields;
   const known = Object.hasOwn(errorRegistry, reason);
   return new LogboomError(known ? (reason as Reason) : 'INTERNAL', known ? message : `${reason}: ${message}`, {

@@ -186,7 +186,7 @@ export function decodePresence({ body }: Frame): number {
   const cursor = { bytes: new Uint8Array(body.buffer, body.byteOffset, body.byteLength), at: 0 };
   const epoch = takeVarint(cursor);
   if (cursor.at !== body.length) {
-    throw new LinkFormatError('message', `${body.length - cursor.at} bytes left over after a sign of life`);
+    throw new LinkFormatError('message', `${body.length - cursor.at} bytes left over after a node heartbeat`);
   }
   return epoch;
 }

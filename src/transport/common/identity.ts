@@ -68,7 +68,7 @@ export function readHello(headers: Headers): Hello {
   if (version !== linkVersion) {
     throw new LogboomError(
       'LINK_VERSION_MISMATCH',
-      `the other node speaks version ${version} of the protocol of links, this one ${linkVersion}; upgrade the older one`,
+      `the other node speaks version ${version} of the peer protocol, this one ${linkVersion}; upgrade the older one`,
       { facts: { theirs: version, ours: linkVersion } },
     );
   }
@@ -122,7 +122,7 @@ function clusterMismatch(self: LinkIdentity, hello: Hello): LogboomError {
 }
 
 function missing(name: string): never {
-  throw new LogboomError('LINK_CORRUPT', `the header ${name} is missing: this is no node of Logboom`);
+  throw new LogboomError('LINK_CORRUPT', `the header ${name} is missing: the peer is not a Logboom node`);
 }
 
 function readText(headers: Headers, name: string): string | undefined {
@@ -138,6 +138,6 @@ function readNumber(headers: Headers, name: string): number | undefined {
   const value = readText(headers, name);
   if (value === undefined) return undefined;
   const number = /^(0|[1-9]\d{0,15})$/.test(value) ? Number(value) : Number.NaN;
-  if (!Number.isSafeInteger(number)) throw new LogboomError('LINK_CORRUPT', `the header ${name} is no number`);
+  if (!Number.isSafeInteger(number)) throw new LogboomError('LINK_CORRUPT', `the header ${name} is not a number`);
   return number;
 }

@@ -80,7 +80,7 @@ export const defaultLinkOptions: LinkOptions = {
 export function resolveLinkOptions(options: Partial<LinkOptions>): LinkOptions {
   const resolved = { ...defaultLinkOptions, ...options };
   const invalid = (message: string): never => {
-    throw new LogboomError('CONFIGURATION_INVALID', `links between nodes: ${message}`);
+    throw new LogboomError('CONFIGURATION_INVALID', `peer connections: ${message}`);
   };
   for (const [name, value] of Object.entries<number>({ ...resolved })) {
     if (!Number.isFinite(value) || value <= 0) invalid(`${name} is ${value}; it must be a positive number`);

@@ -26,7 +26,7 @@ export class CallBudget {
     if (this.#calls >= callsMax || tooManyBytes) {
       throw new LogboomError(
         'QUEUE_FULL',
-        `${this.#calls} calls with ${this.#bytes} bytes are under way to node ${nodeId}; send again later`,
+        `${this.#calls} calls with ${this.#bytes} bytes are in flight to node ${nodeId}; retry later`,
         { facts: { node: nodeId, calls: this.#calls, bytes: this.#bytes, callsMax, callBytesMax }, retryAfterMs: 50 },
       );
     }

@@ -30,7 +30,8 @@ export function certificateRefusal(
   const who = nodeId === undefined ? 'any node' : `node ${nodeId}`;
   return new LogboomError(
     'NODE_CERTIFICATE_MISMATCH',
-    `the certificate (${shown}) is not one of ${who}: it must be for ${names.join(' or ') || 'a node that is known here'}`,
+    `the certificate (${shown}) is not valid for ${who}: it must be for ` +
+      `${names.join(' or ') || 'a node that is known here'}`,
     { facts: { node: nodeId ?? '', names: names.join(','), certified: shown } },
   );
 }

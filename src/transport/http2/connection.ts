@@ -154,7 +154,7 @@ export class Connection {
   #otherNode(actual: NodeId | undefined): LogboomError {
     return new LogboomError(
       'NODE_MISMATCH',
-      `at ${formatAddress(this.#address)} answers node ${actual ?? 'without an id'}, not node ${this.#toNodeId}`,
+      `the node at ${formatAddress(this.#address)} is node ${actual ?? 'without an id'}, not node ${this.#toNodeId}`,
       { facts: { expected: this.#toNodeId, actual: actual ?? '' } },
     );
   }

@@ -46,7 +46,7 @@ export class IncomingCall {
       timeoutMs === undefined
         ? undefined
         : this.#parts.environment.clock.setTimer(timeoutMs, () =>
-            this.cancel(new LogboomError('DEADLINE_EXCEEDED', `${this.#name} was to end within ${timeoutMs} ms`)),
+            this.cancel(new LogboomError('DEADLINE_EXCEEDED', `${this.#name} did not finish within ${timeoutMs} ms`)),
           );
     const onGone = (): void => {
       // The caller of a call that is over ends its half as well.

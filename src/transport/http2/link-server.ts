@@ -258,14 +258,18 @@ export class LinkServer {
     const name = path.startsWith(callPathPrefix) ? path.slice(callPathPrefix.length) : '';
     const method = this.#methods.get(name);
     const hello = this.#admit(headers, state, method?.access ?? 'members');
-    if (method === undefined) throw new LogboomError('UNIMPLEMENTED', `this node has no method '${name}' for nodes`);
+    if (method === undefined) throw new LogboomError('UNIMPLEMENTED', `this node has no peer method '${name}'`);
     if (this.#isDraining) throw shuttingDown();
     const { callsMax } = this.#parts.options;
     if (state.calls >= callsMax) {
-      throw new LogboomError('QUEUE_FULL', `${callsMax} calls of this node are being served; send again later`, {
-        facts: { callsMax },
-        retryAfterMs: 50,
-      });
+      throw new LogboomError(
+        'QUEUE_FULL',
+        `the peer is already serving ${callsMax} calls from this node; retry later`,
+        {
+          facts: { callsMax },
+          retryAfterMs: 50,
+        },
+      );
     }
     if (method.access === 'members') state.isAdmitted = true;
     this.#greet(stream, hello);
@@ -326,8 +330,9 @@ function peerCertificate({ socket }: ServerHttp2Session): X509Certificate | unde
 function runsTwice({ nodeId, incarnation }: MemberHello): LogboomError {
   return new LogboomError(
     'NODE_RUNS_TWICE',
-    `another process runs as node ${nodeId} with a copy of the same data directory (incarnation ${incarnation}): stop the one ` +
-      'that was started with the copy, and delete that copy. It has forgotten what the node acknowledged since',
+    `another process runs as node ${nodeId} with a copy of the same data directory (incarnation ${incarnation}): ` +
+      'stop the one that was started with the copy, and delete that copy. It lacks the writes that the node has ' +
+      'acknowledged since it was made',
     { facts: { node: nodeId, incarnation } },
   );
 }
@@ -340,6 +345,14 @@ function listenError(error: Error, address: NodeAddress): LogboomError {
   const at = formatAddress(address);
   const options = { facts: { address: at }, cause: error };
   return 'code' in error && error.code === 'EADDRINUSE'
-    ? new LogboomError('ADDRESS_IN_USE', `${at}, for links between nodes, is in use by another process`, options)
-    : new LogboomError('CONFIGURATION_INVALID', `cannot listen on ${at} for links: ${error.message}`, options);
+    ? new LogboomError(
+        'ADDRESS_IN_USE',
+        `the peer address ${at} is in use by another process: stop it, or set cluster.linkPort to another port`,
+        options,
+      )
+    : new LogboomError(
+        'CONFIGURATION_INVALID',
+        `cannot listen on ${at} for peer connections: ${error.message}`,
+        options,
+      );
 }

@@ -52,7 +52,10 @@ export class Links implements NodeLinks {
   /** Makes a method callable by other nodes; its name is one path segment: lower case, digits and `-`. */
   handle(method: string, implementation: CallMethod): void {
     if (!/^[a-z0-9-]+$/.test(method) || this.#methods.has(method)) {
-      throw new LogboomError('CONFIGURATION_INVALID', `'${method}' cannot be the name of another method for nodes`);
+      throw new LogboomError(
+        'CONFIGURATION_INVALID',
+        `the peer method name '${method}' is invalid or already registered`,
+      );
     }
     this.#methods.set(method, implementation);
   }
@@ -180,5 +183,5 @@ export class Links implements NodeLinks {
 }
 
 function unknownPeer(nodeId: NodeId): LogboomError {
-  return unreachable(`node ${nodeId} is no peer of this node`, 'not-sent');
+  return unreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
 }

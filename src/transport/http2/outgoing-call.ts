@@ -22,10 +22,10 @@ export async function callOnce(parts: LinkParts, session: ClientHttp2Session, ca
   const timeoutMs = call.options.timeoutMs ?? parts.options.callDeadlineMs;
   let answer: Uint8Array | undefined;
   for await (const message of callMany(parts, session, { ...call, options: { ...call.options, timeoutMs } })) {
-    if (answer !== undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} answered more than one message`);
+    if (answer !== undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned more than one message`);
     answer = message;
   }
-  if (answer === undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} answered no message`);
+  if (answer === undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned no message`);
   return answer;
 }
 
@@ -71,10 +71,12 @@ export async function* callMany(
 /** Of a node that accepts or refuses a call; also while nothing was answered. */
 const isLinkStatus = (status: number | undefined): boolean => status === undefined || status === 200 || status === 403;
 
-const endedEarly = ({ method }: OutgoingCall): string => `the connection ended before the answer of ${method} did`;
+const endedEarly = ({ method }: OutgoingCall): string =>
+  `the connection closed before the response to ${method} was complete`;
 
 const notLinks = (status: number | undefined): string =>
-  `what listens there is no port of links between nodes (HTTP status ${status}); is it the gRPC port? That of links is two higher`;
+  `this is not a peer port (HTTP status ${status}); is it the gRPC port? By default the peer port is the gRPC ` +
+  'port + 2';
 
 function answerFailure(method: string, error: unknown, outcome: CallOutcome, bytesMax: number): LogboomError {
   const isTooLarge = error instanceof LinkFormatError && error.fault === 'length';

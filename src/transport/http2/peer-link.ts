@@ -174,7 +174,7 @@ export class PeerLink {
     this.#connection?.close();
     this.#connection = undefined;
     this.#queue.clear();
-    this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the link to node ${this.nodeId} is closed`));
+    this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
     this.sampleMetrics();
   }
 
@@ -218,7 +218,7 @@ export class PeerLink {
     this.#state = 'connected';
     this.#hello = hello;
     this.#openedMs = environment.clock.monotonicMs();
-    environment.logger.info('connected to a node', { node: this.nodeId, address: formatAddress(this.#address) });
+    environment.logger.info('peer connected', { node: this.nodeId, address: formatAddress(this.#address) });
     this.#tellWaiting(undefined);
     this.sampleMetrics();
   }
@@ -262,8 +262,8 @@ export class PeerLink {
   #log(error: LogboomError, wasConnected: boolean): void {
     const { logger, clock } = this.#parts.environment;
     const [rate, message] = isRefusal(error)
-      ? ([this.#refusalLog, 'a link is refused'] as const)
-      : ([this.#failureLog, wasConnected ? 'a link broke' : 'a node cannot be reached'] as const);
+      ? ([this.#refusalLog, 'peer connection rejected'] as const)
+      : ([this.#failureLog, wasConnected ? 'peer connection lost' : 'peer unreachable'] as const);
     const heldBack = rate.take(clock.monotonicMs());
     if (heldBack === undefined) return;
     const { reason, message: detail } = error;
@@ -303,9 +303,9 @@ export class PeerLink {
 
   #notConnected(): LogboomError {
     if (this.#state === 'stopped')
-      return new LogboomError('SHUTTING_DOWN', `the link to node ${this.nodeId} is closed`);
+      return new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`);
     const detail = this.#lastFailure?.error.message ?? 'not connected yet';
-    return unreachable(`no link to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure?.error);
+    return unreachable(`no connection to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure?.error);
   }
 
   #connected(method: string, { timeoutMs, signal }: CallOptions): Promise<void> {
@@ -322,7 +322,9 @@ export class PeerLink {
         timeoutMs === undefined
           ? undefined
           : clock.setTimer(timeoutMs, () =>
-              finish(new LogboomError('DEADLINE_EXCEEDED', `no link to node ${this.nodeId} within ${timeoutMs} ms`)),
+              finish(
+                new LogboomError('DEADLINE_EXCEEDED', `no connection to node ${this.nodeId} within ${timeoutMs} ms`),
+              ),
             );
       signal?.addEventListener('abort', onAbort, { once: true });
       this.#waiting.push(finish);

@@ -77,7 +77,7 @@ export class SessionWatch {
     if (this.#ticksUnanswered * pingIntervalMs >= pingTimeoutMs) {
       this.#events.onDead(`no answer to a ping for ${pingTimeoutMs} ms`);
     } else if (this.#ticksStalled * pingIntervalMs >= stallTimeoutMs) {
-      this.#events.onDead(`${pendingBytes} bytes were not taken for ${stallTimeoutMs} ms`);
+      this.#events.onDead(`the peer has not accepted ${pendingBytes} pending bytes for ${stallTimeoutMs} ms`);
     } else {
       if (!this.#hasHeard()) this.#ping();
       this.#schedule();

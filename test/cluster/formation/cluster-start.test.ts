@@ -60,8 +60,8 @@ async function start(third: FormationState | undefined, isLeader: boolean, isEmp
 
 const because = (text: string): object => ({ because: text });
 const never =
-  'This cluster never began, and nothing was appended to it: stop all of its nodes, and give them empty data directories. If it was ' +
-  'restored from snapshots, run `logboom snapshot restore` anew on all of them, on the first without --join';
+  'This cluster never started, and nothing was appended to it: stop all of its nodes, and give them empty data directories. If it was ' +
+  'restored from snapshots, run `logboom snapshot restore` again on every node, on the first without --join';
 
 test('a member that does not come is named, by nodes that do not lead too', async () => {
   for (const isLeader of [true, false]) {
@@ -73,7 +73,7 @@ test('a member that does not come is named, by nodes that do not lead too', asyn
 
 test('a founder that lost its disk before the first entry: the log says that all have to begin anew', async () => {
   const wiped = stateOf(3, {}, 'ffffffffffffff');
-  const problem = 'node 3 (n3:7402) has another data directory than the one that the cluster was formed with';
+  const problem = 'node 3 (n3:7402) has a different data directory than when the cluster was formed';
   expect((await start(wiped, true)).warnings).toEqual([because(`${problem}. ${never}`)]);
   // There may be metadata that this node has not applied yet: nobody is told to throw anything away.
   expect((await start(wiped, true, false)).warnings).toEqual([because(problem)]);

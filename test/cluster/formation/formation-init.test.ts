@@ -21,8 +21,8 @@ const silent = (id: number): { node: (typeof listed)[number]; failure: string } 
 
 describe('the choice of an operator', () => {
   test.each([
-    [1, [], /at least 1 of the 1 .* none is there/],
-    [2, [1], /at least 2 of the 2 .* these are 1/],
+    [1, [], /at least 1 of the 1 .* none is available/],
+    [2, [1], /at least 2 of the 2 .* got 1/],
     [3, [3], /at least 2 of the 3/],
     [3, [3, 3], /at least 2 of the 3/],
     [3, [2, 3], undefined],
@@ -46,7 +46,7 @@ describe('the choice of an operator', () => {
   });
 
   test('who waits for a node that does not come is told of the command, where enough are there', () => {
-    const way = expect.stringContaining('To form it without node 3: "logboom cluster init"') as string;
+    const way = expect.stringContaining('To form the cluster without node 3, run "logboom cluster init"') as string;
     expect(judgeFormation(stateOf(1), [there(2), silent(3)])).toMatchObject({ type: 'wait', because: way });
     expect(judgeFormation(stateOf(2), [there(1), silent(3)])).toMatchObject({ type: 'wait', because: way });
     const alone = judgeFormation(stateOf(1), [silent(2), silent(3)]);

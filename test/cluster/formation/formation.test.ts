@@ -40,7 +40,7 @@ describe('the verdict of a node without a cluster', () => {
   test('others wait for it, whoever answers', () => {
     expect(judgeFormation(stateOf(2), [answer(stateOf(1)), answer(stateOf(3))])).toMatchObject({
       type: 'wait',
-      because: expect.stringContaining('node 1 (n1:7402) forms the cluster') as string,
+      because: expect.stringContaining('waiting for node 1 (n1:7402), which forms the cluster') as string,
     });
   });
 
@@ -49,10 +49,14 @@ describe('the verdict of a node without a cluster', () => {
     [
       'another list',
       answer(stateOf(3, { listed: listed.slice(1) })),
-      'another list of nodes in cluster.nodes: 2@n2:7402, 3@n3:7402',
+      'a different list of nodes in cluster.nodes: 2@n2:7402, 3@n3:7402',
     ],
-    ['other partitions', answer(stateOf(3, { partitionCount: 8 })), 'has partitions 8, this node 4'],
-    ['another factor', answer(stateOf(3, { replicationFactor: 2 })), 'has cluster.replicationFactor 2, this node 3'],
+    ['other partitions', answer(stateOf(3, { partitionCount: 8 })), 'has partitions set to 8, but this node has 4'],
+    [
+      'another factor',
+      answer(stateOf(3, { replicationFactor: 2 })),
+      'has cluster.replicationFactor set to 2, but this node has 3',
+    ],
   ])('the founder does not form with %s', (_name, third, because) => {
     expect(judgeFormation(stateOf(1), [answer(stateOf(2)), third])).toMatchObject({
       type: 'wait',
@@ -137,7 +141,7 @@ describe('a node that says that it is another one than on the list: nobody forms
   test('a record with two nodes of one id is taken from nobody, and a stored one says what to do', async () => {
     const members = [stateOf(1).self, second.self, twin.self];
     const shown = new TextEncoder().encode(JSON.stringify(stateOf(1, { record: { ...record, members } })));
-    expect(() => decodeFormationState(shown)).toThrow('the bytes are not what a node says of itself');
+    expect(() => decodeFormationState(shown)).toThrow("the node's formation state is malformed");
     const directory = await temporaryDirectory();
     await writeFormationRecord(nodeEnvironmentParts, directory, { ...record, members });
     await expect(readFormationRecord(nodeEnvironmentParts, directory)).rejects.toMatchObject({

@@ -94,7 +94,7 @@ test('a node that there is no room for is not registered, and told so', async ()
   for (const certificate of [undefined, ['n17']]) {
     expect(await ask(joins, 17, certificate)).toMatchObject({
       type: 'wait',
-      because: 'a cluster has at most 16 nodes: another one can be let in when one was removed',
+      because: 'a cluster has at most 16 nodes: remove one before adding another',
     });
   }
   expect(joins.pending).toMatchObject([{ node: { id: 17 }, kind: 'none', because: expect.any(String) as string }]);
@@ -128,7 +128,7 @@ test('a new node gets the id of a removed one only when the metadata group has l
   cluster.accept({ type: 'set-placement', partitionId, requestId: 1, expectedVersion, desired });
   cluster.accept({ type: 'replica-joined', partitionId, replicaId });
   cluster.accept({ type: 'remove-node', nodeId: 4, expectedVersion: undefined });
-  const because = 'the node that had its id before was removed, and is still to leave the group of the metadata';
+  const because = 'the removed node with the same id has not left the metadata group yet';
   for (const certificate of [undefined, ['n4']]) {
     expect(await ask(joins, 4, certificate)).toEqual({ type: 'wait', because });
   }
@@ -146,7 +146,7 @@ test('of two nodes that ask for the last place, one is let in and the other wait
   const answers = await Promise.all([ask(joins, 16, undefined), ask(joins, 17, undefined)]);
   expect(proposed).toEqual(['register-node', 'register-node']);
   expect(answers).toMatchObject([
-    { type: 'wait', because: 'it is registered, and is to get a replica of the metadata' },
+    { type: 'wait', because: 'the node is registered, and is waiting for its metadata replica' },
     { type: 'wait', because: expect.stringContaining('at most 16 nodes') as string },
   ]);
 });
@@ -233,7 +233,7 @@ test('a data directory that is registered as one node is not let in as another',
   await ask(joins, 4, undefined);
   await expect(ask(joins, 5, undefined, (4).toString(16).padStart(14, '0'))).rejects.toMatchObject({
     reason: 'NODE_INCARNATION_MISMATCH',
-    message: expect.stringContaining('is registered as that of node 4: start it with that id') as string,
+    message: expect.stringContaining('is registered to node 4: start it with that id') as string,
   });
   expect(proposed).toEqual(['register-node']);
 });

@@ -56,13 +56,13 @@ test('a log that was never trimmed, or only to what is archived, holds nobody up
 test('what was trimmed is archived first, once a partition; a failed snapshot is taken again', async () => {
   const [one, two] = [new Partition(1, { firstLsn: 8 }), new Partition(2, { firstLsn: 10, archivedLsn: 8 })];
   const { scaleOut } = scaleOutOf([one, two, new Partition(3, { firstLsn: 1 })]);
-  expect(scaleOut.prepare()).toContain('of 2 of 3 partitions');
-  expect(scaleOut.prepare()).toContain('of 2 of 3 partitions');
+  expect(scaleOut.prepare()).toContain('; 2 of 3 partitions');
+  expect(scaleOut.prepare()).toContain('; 2 of 3 partitions');
   expect([one.snapshots, two.snapshots]).toEqual([1, 1]);
   one.archive();
   two.fail();
   await settled();
-  expect(scaleOut.prepare()).toMatch(/of 1 of 3 partitions still; the last one failed: the store is away$/);
+  expect(scaleOut.prepare()).toMatch(/; 1 of 3 partitions still need one; the last one failed: the store is away$/);
   expect([one.snapshots, two.snapshots]).toEqual([1, 2]);
   two.archive();
   await settled();

@@ -165,7 +165,7 @@ test('a listed node that never comes: an operator forms the cluster without it, 
   const tooFew = await init(cluster, '--yes');
   expect(tooFew).toMatchObject({ code: 1, output: expect.stringContaining('at least 2 of the 3 nodes') as string });
   three.spawn();
-  await until(() => two.process.log.includes('To form it without node 1: \\"logboom cluster init\\"'));
+  await until(() => two.process.log.includes('To form the cluster without node 1, run \\"logboom cluster init\\"'));
   const asked = await init(cluster);
   expect(asked.code).toBe(1);
   expect(asked.output).toMatch(
@@ -280,7 +280,7 @@ test('a copy of a data directory that is started beside the original is refused,
     { ...settings, nodeId: 3, cluster: { nodes: cluster.listed } },
     { port: await freePorts(3), dataDirectory },
   );
-  const refused = await copy.spawn().logged('a link is refused');
+  const refused = await copy.spawn().logged('peer connection rejected');
   expect(refused['reason']).toBe('NODE_RUNS_TWICE');
   await cluster.ready();
   await cluster.client().streams.create('goes-on');
@@ -299,7 +299,7 @@ test('links to a node of another cluster are refused, and carry nothing', async 
   await second.node(2).process.kill();
   const nodes = [...first.listed.slice(0, 2), second.listed[2] ?? ''];
   const process = stray.spawn({ cluster: { nodes } });
-  const refused = await process.logged('a link is refused');
+  const refused = await process.logged('peer connection rejected');
   expect(refused['reason']).toBe('CLUSTER_MISMATCH');
   await pause(1500);
   await expect.poll(() => readinessOf(stray)).not.toContain('the node is starting');

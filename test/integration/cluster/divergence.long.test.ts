@@ -71,7 +71,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
       // Of a leader that finds out about itself the call fails.
       await client.cluster.createSnapshot(partition).catch((error: unknown) => {
         expect(partition).toBe(1);
-        expect(String(error)).toContain('is not that of the majority');
+        expect(String(error)).toContain('has diverged from the majority');
       });
     }
     const defectiveProcess = cluster.node(3).process;

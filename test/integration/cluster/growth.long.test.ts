@@ -130,7 +130,7 @@ test.runIf(isSoak)(
     // The mode is for a node that is alone.
     const second = await cluster.place({ trim: {} });
     await second.spawn().started();
-    expect(second.process.log).toContain('it takes snapshots first');
+    expect(second.process.log).toContain('must take snapshots first');
     for (const { firstLsn, archivedLsn } of await replicas()) expect(archivedLsn).toBeGreaterThanOrEqual(firstLsn - 1);
     const third = await cluster.place({ trim: {} });
     await third.spawn().started();
@@ -139,7 +139,7 @@ test.runIf(isSoak)(
     await until('all replicas are equal', () => areEqual(client, [1, 2, 3]));
     for (const { process } of [second, third]) {
       expect(process.log).toContain('snapshot imported');
-      expect(process.log).not.toContain('the state of another replica was imported');
+      expect(process.log).not.toContain('state imported from another replica');
     }
     for (const stream of streams) await new StreamChecker(stream, writers).check(second.client(patient));
   },

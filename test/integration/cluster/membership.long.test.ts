@@ -131,7 +131,7 @@ test('a node joins, another is emptied and removed, a third is wiped and replace
   cluster.wipe(2);
   const wiped = cluster.node(2).spawn();
   const waits = await wiped.logged('the node has not joined the cluster yet');
-  expect(String(waits['because'])).toMatch(/another data directory|cannot be reached|leads the metadata/);
+  expect(String(waits['because'])).toMatch(/another data directory|cannot be reached|the metadata leader/);
   const pending = await until('the wiped node waits', async () => {
     // Until its old links are known to be gone, it is taken for a second node of that id.
     return (await client.cluster.membership()).pending.find(({ kind }) => kind !== 'none');

@@ -86,7 +86,7 @@ test('a node on a new disk, and damage wherever it looks', async () => {
   rmSync(objectOf('chunks', chunks[0]!.name));
   await cluster.beginAnew(away, client);
   expect(await host.process.logged(unusable)).toMatchObject({ manifest: older.manifest });
-  await host.process.logged('the state of another replica was imported');
+  await host.process.logged('state imported from another replica');
   await expectAll(host, client);
 
   // So are the stores of the others.
@@ -104,7 +104,7 @@ test('a node on a new disk, and damage wherever it looks', async () => {
   );
   const { problem } = partition!.replicas.find(({ nodeId }) => nodeId === away)!.bootstrap!;
   expect(problem).toContain(chunks[0]!.name);
-  expect(problem).toMatch(/is missing.*; from replica \d+, which leads the group: .*checksum/);
+  expect(problem).toMatch(/is missing.*; from the leader, replica \d+: .*checksum/);
   // It serves what the others have, and not the nothing that it has itself.
   expect((await host.client(patient).readPage('a', { limit: 5 })).recordCount).toBe(5);
   expect(host.process.hasExited).toBe(false);
@@ -114,6 +114,6 @@ test('a node on a new disk, and damage wherever it looks', async () => {
     undo[at]!();
     await each.start();
   }
-  await host.process.logged('the state of another replica was imported');
+  await host.process.logged('state imported from another replica');
   await expectAll(host, client);
 });

@@ -11,8 +11,8 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith, WrittenCluster } from '../support/written-cluster.js';
 
 const needsOne = 'required Raft entries were trimmed; installing a snapshot';
-const offersOne = 'a snapshot is offered to replicas that need it';
-const importedOne = 'the state of another replica was imported';
+const offersOne = 'snapshot ready to send to other replicas';
+const importedOne = 'state imported from another replica';
 
 /** Slow enough for somebody to die in the middle. */
 const slow = { bytesPerSecond: '1MiB' };

@@ -272,5 +272,5 @@ test.runIf(isSoak)('a node alone comes back, without what is damaged, and again 
   rmSync(wrong.dataDirectory, { recursive: true, force: true });
   expect(errorOf(await restore(wrong, '--cluster', clusterId))).toMatchObject({ reason: 'SNAPSHOT_NOT_FOUND' });
   const nowhere = await runProcess(['snapshot', 'verify', '--repository', temporaryDirectory()]);
-  expect([nowhere.code, nowhere.errors.includes('is no snapshot repository')]).toEqual([1, true]);
+  expect([nowhere.code, nowhere.errors.includes('is not a snapshot repository')]).toEqual([1, true]);
 });

@@ -85,7 +85,7 @@ test.skipIf(s3ServerBinary === undefined)(
     await until(client, 'the others trim past it', ({ replicas }) => replicas.every(isTrimmed));
     await server.stop();
     away.spawn();
-    const imported = away.process.logged('the state of another replica was imported');
+    const imported = away.process.logged('state imported from another replica');
     const [appended] = await Promise.all([appendMeanwhile(), imported]);
     expect(appended).toBeGreaterThan(20);
     const isEqual = ({ replicas }: PartitionInfo): boolean =>

@@ -76,9 +76,9 @@ describe('a state store that fails', () => {
       const acknowledged = await appendAll(group, node, 'x', 200);
       node.stores.faults.writeFailuresPerMille = 0;
       node.stores.faults.flushFailuresPerMille = 0;
-      expect(node.complaints.filter((line) => line.includes('reopened at its persisted LSN')).length).toBeGreaterThan(
-        3,
-      );
+      expect(
+        node.complaints.filter((line) => line.includes('reopening it at its persisted LSN')).length,
+      ).toBeGreaterThan(3);
       await group.until(() => caughtUp(node));
       const texts = await readTexts(group, node);
       // An attempt whose outcome was open may be stored beside the one that was acknowledged; the order holds.
@@ -291,9 +291,9 @@ describe('a state store that fails', () => {
           }
         }
       }
-      expect(node.complaints.filter((line) => line.includes('reopened at its persisted LSN')).length).toBeGreaterThan(
-        2,
-      );
+      expect(
+        node.complaints.filter((line) => line.includes('reopening it at its persisted LSN')).length,
+      ).toBeGreaterThan(2);
       expect(refusals).toBeGreaterThan(0);
       expect(await readTexts(group, node)).toEqual(acknowledged);
     }));

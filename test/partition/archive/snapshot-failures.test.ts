@@ -233,7 +233,7 @@ describe('a checkpoint', () => {
       await group.propose(node, 'x');
       isBroken = true;
       await expect(node.replica.flush()).rejects.toMatchObject({ reason: 'STATE_STORE_FAILED' });
-      await group.until(() => node.complaints.some((line) => line.includes('nothing is applied until')));
+      await group.until(() => node.complaints.some((line) => line.includes('apply paused until')));
       const outcome = node.replica.snapshot().catch((error: unknown) => error);
       expect(await endsWithin(group, 200, outcome)).toBe(true);
       expect(await outcome).toMatchObject({ reason: 'STATE_STORE_FAILED' });
@@ -279,7 +279,7 @@ describe('a checkpoint', () => {
       expect(one.replica.stopped).toBeUndefined();
       tell(leader);
       await group.world.sleep(100);
-      expect(one.replica.stopped?.message).toContain('is not that of the majority');
+      expect(one.replica.stopped?.message).toContain('has diverged from the majority');
     }));
 });
 
@@ -476,7 +476,7 @@ describe('a bootstrap', () => {
         if (isRenameOf(operation, '/data/partitions/1.ready')) isBroken = false;
         return undefined;
       };
-      await group.until(() => away.complaints.some((line) => line.includes('nothing is applied until')));
+      await group.until(() => away.complaints.some((line) => line.includes('apply paused until')));
       group.travel = () => 1;
       await expectEqualReplicas(group);
       await expectNothingLeft(away);

@@ -269,7 +269,7 @@ describe('a snapshot of a group of three', () => {
       await leader.replica.snapshot();
       await group.until(() => odd.replica.stopped);
       const why = message();
-      expect(why).toContain('is not that of the majority');
+      expect(why).toContain('has diverged from the majority');
       await group.world.sleep(1000);
       for (const end of ['kill', 'stop'] as const) {
         if (end === 'kill') odd.crash('power');
@@ -280,7 +280,7 @@ describe('a snapshot of a group of three', () => {
         expect(message()).toBe(why);
         expect(odd.running.divergedReplicas).toEqual([odd.replica]);
         await appendMany(group, 3);
-        expect(() => odd.replica.reader).toThrow('is not that of the majority');
+        expect(() => odd.replica.reader).toThrow('has diverged from the majority');
       }
       // Another one in its place is not what was wrong.
       await odd.running.removeReplica(odd.replica.partitionId, odd.replica.replicaId);
@@ -307,7 +307,7 @@ describe('a snapshot of a group of three', () => {
       await group.world.sleep(5000);
       for (const { replica, running } of group.nodes) {
         expect(replica.status).toMatchObject({ role: 'stopped' });
-        expect(replica.status.fault).toContain('none of them a majority');
+        expect(replica.status.fault).toContain('no state has a majority');
         // Nobody knows which is right: none is made anew by itself.
         expect(running.divergedReplicas).toEqual([]);
       }
@@ -320,7 +320,7 @@ describe('a snapshot of a group of three', () => {
       await diverge(group, odd, 1);
       await leader.replica.snapshot();
       await group.until(() => odd.replica.stopped);
-      expect(odd.replica.status.fault).toContain('is not that of the majority');
+      expect(odd.replica.status.fault).toContain('has diverged from the majority');
       await appendMany(group, 3);
     }));
 

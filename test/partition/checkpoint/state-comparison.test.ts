@@ -12,7 +12,7 @@ describe('a group without a repository', () => {
       const odd = role === 'leads' ? leader : group.nodes.find((node) => node !== leader)!;
       await diverge(group, odd, 1);
       await group.until(() => odd.replica.stopped, 3 * compareMs);
-      expect(odd.replica.status.fault).toContain('is not that of the majority');
+      expect(odd.replica.status.fault).toContain('has diverged from the majority');
       await group.until(() => group.nodes.some(({ replica }) => replica.isLeader));
       await appendMany(group, 3);
       await group.world.sleep(3 * compareMs);

@@ -376,7 +376,7 @@ describe('a leader whose disk is full', () => {
 
 /** Each group that is applied waits for the write of the one before. */
 const applyByApply: NodeOptions = { manager: { storeSizes: { ...defaultStateStoreSizes, heldBytesMax: 1 } } };
-const stalled = 'nothing is applied, though more is committed';
+const stalled = 'committed entries are not being applied';
 
 /** What its databases are given from now on is not written before `forMs` are over. */
 function hangStores(group: TestGroup, node: TestNode, forMs = 3_600_000): void {
@@ -484,7 +484,7 @@ it('a replica that replays much of its log is not stalled', () =>
       follower.stores.faults.writeMsMax = 1.4 * electionMs;
       await follower.start();
       await appendFor(group, 40 * electionMs);
-      expect(follower.complaints.filter((line) => line.includes('nothing is applied'))).toEqual([]);
+      expect(follower.complaints.filter((line) => line.includes(stalled) || line.includes('apply paused'))).toEqual([]);
       expect(follower.replica.status.fault).toBeUndefined();
     },
     {

@@ -110,7 +110,7 @@ describe('a replica without a repository', () => {
       await joins(group, away);
       const problem = await problemOf(group, away);
       expect(problem).toContain('no snapshot repository is configured: set snapshots.repository on every node');
-      expect(problem).toContain(`from replica ${leader.id}, which leads the group: no link to node ${leader.id}`);
+      expect(problem).toContain(`from the leader, replica ${leader.id}: no connection to node ${leader.id}`);
       expect(away.replica.status.bootstrap?.problemCode).toBe('NO_REPOSITORY');
       await group.world.sleep(20_000);
       expect(away.replica.status.appliedLsn).toBe(0);
@@ -180,9 +180,9 @@ describe('a replica with a repository', () => {
 });
 
 const whatIsWrong = {
-  open: /which leads the group: partition 1 offers no snapshot .{64}, or not any more$/,
-  manifest: /which leads the group: the manifest that replica \d of partition 1 sends \w/,
-  chunk: /which leads the group: chunk \S+ that replica \d of partition 1 sends is damaged/,
+  open: /from the leader, replica \d+: partition 1 offers no snapshot .{64}, or not any more$/,
+  manifest: /from the leader, replica \d+: the manifest that replica \d of partition 1 sends \w/,
+  chunk: /from the leader, replica \d+: chunk \S+ that replica \d of partition 1 sends is damaged/,
 };
 
 describe('what is streamed', () => {
@@ -315,7 +315,7 @@ describe('what is streamed', () => {
       away.disk.capacityBytes = away.disk.usedBytes + 20_000;
       await changeMembers(group, [['add-learner', 4]]);
       const problem = await problemOf(group, away);
-      expect(problem).toMatch(/^restoring the snapshot of LSN \d+ into .* takes \d+ bytes, \d+ are free$/);
+      expect(problem).toMatch(/^restoring the snapshot of LSN \d+ into .* takes \d+ bytes, but only \d+ are free$/);
       expect(away.replica.status.bootstrap?.problemCode).toBe('DISK_FULL');
       await group.world.sleep(20_000);
       expect(away.replica.status.appliedLsn).toBe(0);
@@ -392,7 +392,7 @@ describe('what is streamed', () => {
       leader.replica.machine.fillerEntries = 0;
       await joins(group, away);
       await group.until(() => leader.replica.stopped);
-      expect(leader.replica.status.fault).toContain('is not that of the majority');
+      expect(leader.replica.status.fault).toContain('has diverged from the majority');
       await leader.stop().catch(() => {});
       await group.until(() => away.replica.status.appliedLsn > 0);
       const sound = group.nodes.filter((node) => node !== leader);
@@ -408,7 +408,7 @@ describe('what is streamed', () => {
       const database = new TextDecoder().decode(leader.disk.contents(`${directory}/${databaseNameFile}`));
       expect(leader.stores.rot(database)).toBeDefined();
       await joins(group, away);
-      expect(await problemOf(group, away)).toContain(`from replica ${leader.id}, which leads the group: `);
+      expect(await problemOf(group, away)).toContain(`from the leader, replica ${leader.id}: `);
       await group.world.sleep(10_000);
       expect(away.replica.status.bootstrap?.problem).toMatch(/damaged|checksum/);
       expect(away.replica.status.bootstrap?.problemCode).toBe('LEADER_DAMAGED');

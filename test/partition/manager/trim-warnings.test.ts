@@ -10,7 +10,7 @@ import { sharedObjects, singleNode, type TestGroup } from '../support/nodes.js';
 
 const said = (group: TestGroup): string[][] =>
   group.nodes.map(({ complaints }) =>
-    complaints.filter((line) => line.startsWith('the log is not trimmed, and grows')),
+    complaints.filter((line) => line.startsWith('Raft log trimming is blocked; the WAL grows')),
   );
 
 describe('the log of a node', () => {

@@ -47,7 +47,7 @@ function fillUp(node: TestNode): void {
   node.disk.capacityBytes = node.disk.usedBytes;
 }
 
-const isHeldUp = (node: TestNode): boolean => node.complaints.some((line) => line.includes('nothing is applied'));
+const isHeldUp = (node: TestNode): boolean => node.complaints.some((line) => line.includes('apply paused'));
 
 /**
  * Appends until the store has failed, without waiting for what was appended before. What was applied before that is
@@ -217,7 +217,7 @@ describe('a replica that cannot apply what is committed', () => {
       failsIn = '/data/partitions/1';
       fillUp(node);
       await group.propose(node, 'a');
-      await group.until(() => node.complaints.some((line) => line.includes('nothing is applied')));
+      await group.until(() => node.complaints.some((line) => line.includes('apply paused')));
       const [, other] = node.running.replicas;
       const { lsn } = await other!.propose(Buffer.from('b'));
       await group.until(() => other!.status.persistedLsn >= lsn, 2000);

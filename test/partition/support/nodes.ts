@@ -342,7 +342,7 @@ export class TestGroup {
       signal.addEventListener('abort', giveUp, { once: true });
       const onTheWay = this.onAsk({ from: from.id, to, request });
       if (target?.manager === undefined || onTheWay === 'lose') {
-        return end(() => reject(new LogboomError('NODE_UNREACHABLE', `no link to node ${to}`)));
+        return end(() => reject(new LogboomError('NODE_UNREACHABLE', `no connection to node ${to}`)));
       }
       this.asked += 1;
       target.links.add(linkIsLost);

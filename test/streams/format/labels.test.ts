@@ -24,11 +24,11 @@ describe('a batch with labels', () => {
       fields()
         .message(2, host)
         .message(1, using(2 ** 32 + 1)),
-      /no 32-bit varint/,
+      /not a 32-bit varint/,
     ],
     ['a number that is text', fields().message(1, fields().string(4, 'a')), /wire type/],
     ['a set that is a number', fields().uint64(2, 1).message(1, using(0)), /wire type/],
-    ['a value in a set', fields().message(2, fields().string(1, 'v')).message(1, using(1)), /Label set 1.*no label/],
+    ['a value in a set', fields().message(2, fields().string(1, 'v')).message(1, using(1)), /Label set 1.*not a label/],
     ['another field', fields().string(3, 'v').message(1, using(0)), /neither a record nor a label set/],
     [
       'a label that is not UTF-8',
