@@ -35,8 +35,8 @@ export function isFromLeader(message: Message): boolean {
 }
 
 /**
- * Messages of the next output. One constructor a message type keeps every message of a type in the same shape; and
- * what promises durability can only get into the list that waits for it.
+ * The messages of the next output. Each message type has one method, which keeps all messages of a type in the same
+ * shape. A message that promises durability can only be added to the list that waits for the WAL sync.
  */
 export class Outbox {
   readonly #from: ReplicaId;

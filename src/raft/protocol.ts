@@ -29,8 +29,9 @@ export class Protocol {
   readonly #state: ReplicaState;
   readonly leader: Leader;
   /**
-   * With leases: until this tick of its own a replica neither votes nor campaigns, whatever it learns, because a leader
-   * may serve reads on its answer. What it promised before a restart is not on disk, so it begins with a full promise.
+   * With lease reads, the replica neither votes nor campaigns before this tick, because a leader may be serving reads
+   * under a lease that this replica's response granted. The promise is not stored, so a restarted replica waits a full
+   * election timeout.
    */
   #patientUntilTick: number;
 
@@ -326,9 +327,9 @@ export class Protocol {
   }
 
   /**
-   * Whether the answer to an append, which brought nothing but a commit LSN, would repeat the last one word for word. Such
-   * answers are a fifth of all messages of a group that is not busy. Should that last answer have been lost, the leader asks
-   * after its next heartbeat, with an append that no longer moves the commit LSN, and is answered.
+   * Whether this append has no entries and its response would repeat the previous one, so that it can be omitted. Such
+   * responses would be a fifth of the messages of a lightly loaded group. If the previous response was lost, the leader
+   * sends another append after its next heartbeat. That one does not advance the commit LSN, and is answered.
    */
   #knowsThatItMatches({ entries, previousLsn }: AppendRequest): boolean {
     const { answeredLsn, options } = this.#state;
@@ -354,8 +355,9 @@ export class Protocol {
   }
 
   /**
-   * Whether the host may replace state and log by a bootstrap at `start`. Not when the log holds that point already:
-   * what follows it there may have been acknowledged, and must not be lost. From a yes on, the log stands still.
+   * Whether the host may replace the state and the log with a snapshot at `start`. It may not if the log already
+   * contains that entry: the entries after it may have been acknowledged, and installing would discard them. After a
+   * true result the log does not change until the installation ends.
    */
   beginInstall(start: LogStart): boolean {
     const state = this.#state;

@@ -1,21 +1,27 @@
 /**
- * Groups that have nothing to do fall quiet: no heartbeats, and no ticks. A leader at rest sends `quiet` in the place of heartbeats;
- * a follower that finds itself at rest, too, answers that it is quiet; when all have, so is the leader. Whatever happens to a group
- * wakes it: a message, a request, a word of the host.
+ * Quiescence: an idle group stops its heartbeats and ticks, and is then called quiet. An idle leader sends `quiet`
+ * instead of a heartbeat. A follower that is idle too quiesces and says so. The leader quiesces when all followers
+ * have. Any message, request or event from the host wakes a replica.
  *
- * Why followers of a quiet leader need no heartbeat of it: its node sends one sign of life for all of its groups, with an epoch that no
- * two of its processes share. A follower falls quiet under the epoch that its leader named, if that is what it hears of the node at
- * that time, and wakes when it hears nothing of the node of any member, or another epoch. By that the node promises of every replica that has led under it: it
- * leads still; or it hears another leader, which has every member wake before all are quiet again; or its election timer runs, and
- * when that runs out, it asks every voter for its vote, which wakes them. Where it cannot, because its disk hangs or it is no voter
- * any more, or because it has stopped, the node changes the epoch. So no follower sleeps on under a leader that is gone, and its
- * election timer goes on from the last sign of life as it would from the last heartbeat.
+ * A follower does not stay quiet under a leader that is gone:
  *
- * A quiet leader has no quorum that answers, so it may not be leading any more without knowing it, as any leader may for as long as an
- * election timeout. Nothing rests on it: what it is asked for, it does awake, and commits and confirms reads only by what others
- * answer from then on. With leases a quiet leader would have to know how much time has passed, so those groups never fall quiet.
+ * - Each node sends one node heartbeat for all of its groups. It carries an epoch that no two of the node's processes
+ *   share.
+ * - A follower quiesces only if the epoch that its leader named is the one that it currently hears from the leader's
+ *   node. It wakes when the node of any member misses its heartbeats or changes its epoch. Its election timer then
+ *   counts from the last node heartbeat, as it would from the last Raft heartbeat.
+ * - While a node keeps its epoch, each of its replicas that led under that epoch is in one of three states. It still
+ *   leads. Or it follows a new leader, which wakes every member before the group can quiesce again. Or its election
+ *   timer runs, and on expiry its vote requests wake the voters.
+ * - If such a replica cannot request votes, because its disk hangs, it is no longer a voter or it has stopped, the node
+ *   changes its epoch.
  *
- * A quiet replica votes as one that has just heard its leader: waking does not make it free to vote.
+ * A quiet leader hears from no quorum, so it may have been deposed without knowing it, as any leader may for an
+ * election timeout. That is safe: a request wakes it, and it commits entries and confirms reads only from responses
+ * that arrive afterwards. Groups with lease reads never quiesce, because a lease needs the leader to know how much time
+ * has passed.
+ *
+ * A quiet replica treats a vote request as if it had just heard from its leader. Waking does not free it to vote.
  */
 import type { Progress } from './progress.js';
 import type { ReplicaState } from './replica-state.js';

@@ -294,8 +294,8 @@ export class RaftCore {
   }
 
   /**
-   * Whether the election timer has run out, in the last tick, and this replica could ask nobody for a vote: those that are quiet
-   * because it led once must be woken by its host.
+   * Whether the election timer expired in the last tick and this replica could not request votes. The host must then
+   * wake the followers that quiesced while this replica led (quiet.ts).
    */
   get isMute(): boolean {
     return this.#state.isMute;
@@ -313,9 +313,9 @@ export class RaftCore {
   onWalDurable(token: DurabilityToken): void {
     const { log } = this.#state;
     for (const handover of this.#durability.reported(token)) {
-      // A report of an earlier term says nothing about the log of this one: what it speaks of may have been replaced,
-      // and be about to be put back by a write that is still under way (ABA). Every change of term is itself handed
-      // over, so a report of this term follows, and speaks for the whole log.
+      // Ignore a write from an earlier term. Its entries may have been overwritten since, and then appended again by a
+      // write that is still in flight (ABA), so they may match the log without being on disk. Every term change is
+      // itself written, so a report for the current term follows, and covers the whole log.
       if (handover.term !== this.#state.term) continue;
       if (log.matches(handover.lastLsn, handover.lastTerm)) log.durableTo(handover.lastLsn);
       if (handover.votesForSelf) this.#protocol.onVote(this.#state.id, true, false);
@@ -376,10 +376,11 @@ export class RaftCore {
   }
 
   /**
-   * Nodes give no sign of life, or one of another epoch: a replica that is quiet because of them wakes.
+   * Some nodes missed their heartbeats or changed their epoch. Wakes this replica if its quiescence depends on one of
+   * them.
    *
-   * @param isSilent whether that is the node of a replica
-   * @param ticks since the last sign of life
+   * @param isSilent whether a replica is on such a node
+   * @param ticks since the last node heartbeat
    */
   onSilence(isSilent: (replica: ReplicaId) => boolean, ticks: number): void {
     const { role, leader, quiet } = this.#state;
@@ -403,9 +404,10 @@ export class RaftCore {
   }
 
   /**
-   * This replica's disk hangs or is full: it cannot keep promises for now. A leader names a successor and steps down;
-   * votes, entries and proposals are refused until the fault is cleared. It does not campaign, and after an election
-   * timeout without a sign of a leader it says that it knows none. With 'stall' it votes and takes entries all the same.
+   * This replica's disk hangs or is full, so it cannot make votes or entries durable. A leader names a successor and
+   * steps down. Until the fault is cleared, the replica rejects votes, entries and proposals, and does not campaign.
+   * After an election timeout without hearing from a leader it reports that it knows none. With 'stall' the log works,
+   * so it still votes and accepts entries.
    */
   onStorageFault(kind: StorageFault): void {
     const state = this.#state;

@@ -318,8 +318,9 @@ export type ReadMode =
   | 'lease';
 
 /**
- * What is wrong with a replica's storage: the disk under its log hangs or is full, so that it cannot keep promises; or the state
- * store makes no progress, and nothing is applied: then it votes and stores like any other, for its log is sound, but does not lead.
+ * A fault of a replica's storage. With `hang` or `full`, the disk under its log cannot make votes and entries durable.
+ * With `stall`, only the state store makes no progress: the replica still votes and accepts entries, but avoids
+ * leading.
  */
 export type StorageFault = 'hang' | 'full' | 'stall';
 
@@ -398,8 +399,8 @@ export interface RaftStatus {
   readonly confState: ConfState;
   readonly transferee: ReplicaId;
   /**
-   * Of a leader: the configuration may be about to change, because a change may be in the log that is not applied yet, or it
-   * has not applied the first entry of its term, before which it cannot know.
+   * On a leader: a configuration change may be pending. Either the log holds one that is not applied yet, or the leader
+   * has not applied the first entry of its term and so cannot rule out an inherited one.
    */
   readonly confChangePending: boolean;
   /** Empty unless this replica leads. */

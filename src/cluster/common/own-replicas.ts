@@ -17,9 +17,11 @@ export interface ReplicaWork {
 }
 
 /**
- * Pure. Why it is safe with any table, however old: a replica is given up only when the table has allocated its id and does not
- * have it any more, or says that it is lost; what was allocated later is another table's work. And a replica that is made
- * here was never here before: the ids that were are kept out by `wasRemoved`.
+ * Which replicas a node must delete and create. Pure, and safe with metadata of any age:
+ *
+ * - A replica is deleted only if the metadata marks it as lost, or has allocated its id and no longer lists it. Older
+ *   metadata has not allocated the id yet, and so leaves the replica alone.
+ * - Old metadata may list a replica that this node has since deleted. `wasRemoved` keeps it from being created again.
  */
 export function replicaWork(
   state: ClusterState,

@@ -39,11 +39,11 @@ interface MissingMember {
 }
 
 /**
- * Resolves when the metadata is initialized, by whichever member leads its group.
+ * Resolves when the metadata is initialized, by whichever member leads the metadata group.
  *
- * The leader waits until every member shows the record. Before that nothing can be acknowledged, for there is no
- * partition; so a member that forgets the record afterwards was wiped, and at least one other still has it and says so.
- * Repeating the command changes nothing, so it does not matter how often, and by how many leaders, it is proposed.
+ * The leader first waits until every member reports the formation record. Until then there are no partitions, so no
+ * append can be acknowledged. A member that lacks the record afterwards must have been wiped, which the other members'
+ * copies reveal. The command is idempotent, so any number of leaders may propose it.
  */
 export async function initializeMetadata(parts: ClusterStartParts): Promise<void> {
   const { environment, record, replica, isKnown, isEmpty, signal } = parts;

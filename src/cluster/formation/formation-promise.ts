@@ -1,9 +1,10 @@
 /**
- * What a node promises before there is a cluster: to take part in what one founder founds, and in nothing else.
+ * Before a cluster exists, a node promises one founder that it will join only the cluster that this founder forms.
  *
- * Durable in `formation.json` before anybody is told of it. A promise goes over to another founder only when that one has a
- * lower id, and the one before has given way itself: it has promised to somebody else, so it never founds any more. So
- * promises only ever go down, and one that a founder relies on stays (formation.ts has what follows).
+ * The promise is durable in `formation.json` before it is sent. It moves to another founder only if that one has a
+ * lower id and the previous founder has yielded. A founder has yielded when it has itself promised a lower node, so it
+ * can never form a cluster. Promises therefore only move to lower ids, and a founder that is forming a cluster keeps
+ * all of its promises. formation.ts builds on this.
  */
 import { z } from 'zod';
 import { asNodeId } from '../../base/ids.js';

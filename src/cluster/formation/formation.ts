@@ -1,32 +1,31 @@
 /**
- * How empty nodes become a cluster: each asks the others what they are until it is a member of one.
+ * Cluster formation: each empty node polls the listed nodes until it is a member of a cluster.
  *
- * The founder, the node with the lowest id of the list, forms the cluster when every listed node answers that it is
- * empty and was given the same list, and has promised to take part: it draws the cluster id and writes the record. A member
- * adopts the record of any node that has one, once it is named there with its own incarnation, and writes it too.
+ * The founder is the listed node with the lowest id. It waits until every listed node is empty, has the same list, and
+ * has promised to join it. It then draws the cluster id and writes the formation record. Another node adopts and stores
+ * the record of any node, if the record names it with its own incarnation.
  *
- * An operator may choose a majority of the list instead, because the others never come (`logboom cluster init`): then the
- * founder is the lowest of those, and all else is the same. The others find the cluster when they come, and ask to be let in.
+ * If some nodes never come, an operator may choose a majority of the list instead (`logboom cluster init`). The founder
+ * is then the lowest of the chosen nodes. The others ask to join when they come.
  *
- * Safety. The record is shown to others only after it is durable here; a node that has one shows it from the first answer of
- * each start on, and never takes another, for it does not ask any more. So:
+ * Safety. A node reports a record only once it is durable, reports it from its first response after every start, and
+ * never adopts another. It follows that:
  *
- * - The cluster exists from the moment the founder's record is durable. A crash before it leaves all empty, and the
- *   founder begins anew, with another cluster id, of which nobody has heard. A crash after it finds the record, and whoever
- *   is still empty adopts it, from the founder or from a member who did.
- * - One list gives one record. It is written only when a majority of the list has promised, durably, to form a cluster with
- *   its founder alone. From then on the founder gives way to nobody, and so nobody who has promised it promises another
- *   (formation-promise.ts). Two majorities of a list share a node, so a second founder lacks its promise: also when it was
- *   chosen on the other side of a network that is cut, when the absent come later, and when an init is interrupted and
- *   another one is tried. And a founder founds once a disk.
- * - Disks that are lost take promises and records with them. What is left is that a cluster serves nothing before all of its
- *   members have shown its record (cluster-start.ts), which a new disk does not. So of two records that share a node at most
- *   one was ever served when that node's disk is lost before; and should the other's disk come back, links refuse its cluster
- *   id. What no node can know is whether an absent one served in a cluster with disks that were lost since: therefore it is an
- *   operator who leaves nodes out, and is asked to be sure of that.
- * - An empty directory is not taken for a node that had votes and entries: the record names incarnations, and each
- *   member compares its own. Nothing is acknowledged before all members have shown the record, so a
- *   member that is empty after that was wiped, and others have the record to tell it so.
+ * - The cluster exists from the moment the founder's record is durable. After a crash before that, all nodes are still
+ *   empty, and the founder starts again with a new cluster id; no node saw the old one. After a later crash, empty
+ *   nodes adopt the record from the founder or from another member.
+ * - One list yields one record. A founder writes it only with durable promises from a majority of the list. From then
+ *   on it never yields, so those promises never move (formation-promise.ts). Any two majorities share a node, so a
+ *   second founder lacks a promise. This holds across network partitions, late nodes and repeated inits. A founder
+ *   forms at most one cluster per data directory.
+ * - A lost disk loses its promise and its record, so a second record becomes possible. But a cluster serves nothing
+ *   until all of its members have reported its record (cluster-start.ts), and a new disk does not report it. So if two
+ *   records share a node whose disk was lost before that point, at most one of them ever served. If the old disk comes
+ *   back, peers reject its cluster id. No node can know whether an absent node served in a cluster whose other disks
+ *   were lost. That is why only an operator can leave nodes out.
+ * - An empty directory is never mistaken for a member with votes and entries, because the record names each member's
+ *   incarnation. Nothing is acknowledged until all members have reported the record. A member that is empty after that
+ *   was wiped, and learns so from the other members' copies.
  */
 import { LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';

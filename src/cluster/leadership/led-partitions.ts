@@ -8,11 +8,11 @@ import type { NodeReplica } from '../common/replicas.js';
 const tryAgainMs = 20;
 
 /**
- * The replicas of a node as leaders that may be asked.
+ * The partitions that this node is ready to serve as leader.
  *
- * A replica that was elected has every acknowledged entry in its log, but may not have applied them yet: asked too early, it
- * would not know a stream that was made a moment ago, and say so for good. So it serves once a linearizable read of its own
- * term has come back, which is after the first entry of the term, and with it all before, is applied here.
+ * A newly elected leader has every acknowledged entry in its log, but may not have applied them. Asked too early, it
+ * could deny that a just-created stream exists, and the client would not retry. So it serves only after a linearizable
+ * read in its own term has completed. By then it has applied the first entry of the term, and all entries before it.
  */
 export class LedPartitions {
   readonly #clock: Clock;

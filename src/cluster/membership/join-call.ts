@@ -12,9 +12,9 @@ export const joinForwardedMethod = 'join-forwarded';
 export const joinRequestBytesMax = 16 * 1024;
 
 /**
- * What stands for a node that nobody knows. `shared`: it has what only nodes have, or links are open to whoever reaches them.
- * `certificate`: an authority of links says that it is the host that it says it is, which others may be too: an operator has to
- * approve it.
+ * Why an unknown node may be trusted. `shared`: it has a credential that only nodes have, or the peer port is open to
+ * anyone who reaches it. `certificate`: the CA for peer connections vouches for its host name. Other programs may have
+ * such a certificate too, so an operator must approve the node.
  */
 export type JoinTrust = 'shared' | 'certificate';
 

@@ -1,9 +1,9 @@
 /**
- * Who is let in: on every member the door, on the node that leads the metadata the decision.
+ * Admits nodes to the cluster. Any member accepts a join request, and the metadata leader decides it.
  *
- * A node whose id is new is registered when it has shown what only nodes have; otherwise it waits until an operator approves it.
- * One that comes with an empty data directory under the id of a node that is known waits as well, until an operator says that
- * the old data is gone for good: what that has promised is not on the new disk.
+ * A node with a new id is registered at once if it has a credential that only nodes have. Otherwise it waits for an
+ * operator's approval. A node with a known id and an empty data directory waits until an operator declares the old data
+ * permanently lost, because the new disk lacks the votes and entries that the old one acknowledged.
  */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { seatIn } from '../common/formation-record.js';

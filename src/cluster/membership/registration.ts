@@ -93,10 +93,11 @@ async function register({ self, proposals, clusterId, view, call }: Registration
 }
 
 /**
- * Tells which repository a node sees, and nothing else: an operator may have changed the rest since it was read. Refused when the node's
- * entry has changed at all: it may be another's by now, who has proved nothing.
+ * Records which repository a node sees. It changes no other field, because an operator may have edited those since they
+ * were read. The update is rejected if the node's entry has changed at all: it may now belong to a replacement node,
+ * which has verified nothing.
  *
- * @param known what the metadata says of the node, with the repository that it is to say
+ * @param known the node's entry in the metadata, with the repository id to record
  * @throws LogboomError METADATA_VERSION_MISMATCH; NOT_LEADER, NODE_UNREACHABLE
  */
 export async function registerRepository(

@@ -1,12 +1,14 @@
 /**
- * Keeps in the metadata which snapshot repository this node has proved to see, so that leaders that have not heard it know: one
- * that takes over while this node is away trims the log on the record.
+ * Records in the metadata which snapshot repository this node has verified. A leader that is elected while this node is
+ * down relies on that record to trim the log.
  *
- * What makes a trim unsafe is a voter whose node cannot read what the trim relies on, above all because its repository is
- * another one: a directory of its own. A node says of itself alone what it sees, by the id that is in the repository; a record
- * is withdrawn when what a group has archived is not found there, as in a copy that has the id of what it was made of;
- * it is of one data directory (incarnation), for a node that is replaced begins without one; and it counts only as long as it names the
- * repository of the leader that asks.
+ * A trim is unsafe if a voter's node cannot read the snapshot that it relies on, typically because the node uses a
+ * different repository, such as a local directory. Four rules keep the record true:
+ *
+ * - A node reports only about itself, with the id that it read from the repository.
+ * - It withdraws the record if an archived snapshot is missing there, as in a copy of the repository with the same id.
+ * - The record belongs to one incarnation, so a replacement node starts without one.
+ * - A leader counts the record only if it names the leader's own repository.
  */
 import { isLogboomError } from '../../base/errors.js';
 import { sleep, untilNextRoundMs } from '../../base/ports/clock.js';

@@ -1,12 +1,13 @@
 /**
- * What a node that was alone does before it takes a second one: a log that was trimmed to what the node itself had persisted tells
- * a new replica nothing of what is gone. So trimming to the persisted LSN is off from the moment a node asks to join. With a
- * repository, that node waits until each partition has an archived snapshot from which its log goes on. Without one it is let in at
- * once, and its replicas begin with the state that the leader streams to them (snapshot-sender.ts).
+ * Prepares a single node for a second one. A single node may trim its log to its persisted LSN, so a new replica cannot
+ * catch up from the log alone. That trimming stops as soon as a node asks to join. With a repository, the new node
+ * waits until every trimmed partition has an archived snapshot from which the log continues. Without one, it joins at
+ * once, and its replicas get their state from the leader (snapshot-sender.ts).
  *
- * Whoever is killed on the way, what was given to a new replica has its sequel in the log: that state is of an LSN behind the entry by
- * which the replica came into its group, and a log is trimmed to the persisted LSN by a replica alone in its group only. One that begins
- * anew at an older state, where it is alone still, has persisted nothing behind that entry.
+ * Whichever node crashes meanwhile, the log still has the entries that follow the state sent to a new replica. That
+ * state's LSN is past the entry that added the replica to the group, and only the sole member of a group trims to its
+ * persisted LSN. A replica that restarts from an older state, in which it is still the sole member, has persisted
+ * nothing past that entry, and so cannot trim past it.
  */
 import { isLogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';

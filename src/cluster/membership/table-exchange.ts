@@ -1,7 +1,7 @@
 /**
- * How a node gets the table when its own replica of the metadata cannot give it the newest: it has none, the replica has
- * stopped, or the group has moved to nodes that this one has never heard of. It asks those that it knows, and each answers
- * what it has. A table is a committed state, so whoever answers cannot answer anything wrong, only something old.
+ * Fetches the cluster metadata from other nodes when this node's own replica cannot supply the newest version: there is
+ * no replica, it has stopped, or the group has moved to nodes that this one does not know. Each known node answers with
+ * the version that it has. Every version is committed state, so an answer can be outdated but never wrong.
  */
 import { isLogboomError } from '../../base/errors.js';
 import { Rounds } from '../../base/rounds.js';

@@ -163,8 +163,9 @@ export class GroupReconciler {
   }
 
   /**
-   * A group at rest does not show whether the voters that stay can store, and could not take one back that it misses. So before one
-   * goes, and none comes, an empty entry is appended; the next look counts on those that have stored it.
+   * An idle group does not show whether its remaining voters can still write. If they could not, the group would also
+   * be unable to add the removed voter back. So before a voter is removed without a replacement, an empty entry is
+   * appended. The next check counts only the voters that stored it.
    */
   #isTested(replica: NodeReplica, { activity }: LedGroup): boolean {
     if (activity.endTest()) return true;

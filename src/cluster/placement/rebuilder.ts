@@ -1,8 +1,8 @@
 /**
- * Asks the metadata to make anew what has diverged here (safety rule "Replicas are deterministic and compared"): the
- * replica is taken out of its group, its data deleted, and one under another id begins in its place, from a snapshot or
- * the log. The metadata refuses while the group would lose its majority by it; asked again and again, it does so when
- * the others are back.
+ * Asks the metadata leader to rebuild this node's diverged replicas (safety rule "Replicas are deterministic and
+ * compared"). The replica leaves its group, its data is deleted, and a replica with a new id catches up from a snapshot
+ * or the log. The request is rejected while the group would lose its majority, so it is repeated until the other
+ * replicas are back.
  */
 import { Rounds } from '../../base/rounds.js';
 import type { PartitionId } from '../../base/ids.js';

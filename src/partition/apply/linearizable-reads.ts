@@ -38,8 +38,8 @@ export interface LinearizableReadsParts {
 export class LinearizableReads {
   readonly #parts: LinearizableReadsParts;
   /**
-   * Begins at random: the leader's answer to a read of this replica's last process, or a copy of one, may still be on its
-   * way, and must not confirm a read of this one, which may have to see more.
+   * Starts at a random value. The leader's response to a read of this replica's previous process, or a duplicate of it,
+   * may still be in flight. It must not confirm a read of this process, which may have to see later writes.
    */
   #nextContext: number;
   #collecting: Batch | undefined;
@@ -160,9 +160,11 @@ export class LinearizableReads {
 const contextsOfOneProcess = 2 ** 20;
 
 /**
- * What reads need not wait for any more. While committed entries cannot be applied, that is everything for the only
- * member of a group: it has acknowledged, and shown, nothing of its term that is not applied. What another leader,
- * or this one before it was started again, has put there may have been acknowledged.
+ * The LSN up to which reads need not wait. Normally this is the applied LSN.
+ *
+ * While applies are blocked, the only member of a group may use the commit LSN, provided that the unapplied entries are
+ * of its own term: it acknowledges and serves an entry only after applying it, so no client has seen them. Entries of
+ * an earlier term do not qualify, because an earlier leader or process may have acknowledged them.
  *
  * @param facts `isOfThisTerm`: whether this replica leads in the term of the first entry that is not applied
  */

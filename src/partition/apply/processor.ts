@@ -76,16 +76,17 @@ export interface ProcessorEvents<Result> {
 }
 
 /**
- * One loop, one group at a time: read entries, apply them in memory, make their effects part of the state, publish, answer.
- * The store writes them to its databases behind that, so that usually nothing is waited for. What commits in one turn of
- * the event loop is one group, so groups grow with load.
+ * The apply loop. It takes one group of entries at a time: it reads them, applies them in memory, publishes their
+ * effects and answers the proposers. The store writes to its databases in the background, so the loop rarely waits. The
+ * entries that commit in one turn of the event loop form a group, so groups grow with load.
  *
- * A store that fails is closed, reopened at its persisted LSN, and the log is replayed from there (safety rule
- * "A failed write is not retried in place"). What it had applied and not flushed may have been acknowledged and read;
- * all of it is in the log, which keeps the entries above the persisted LSN (safety rule
- * "A replica keeps what it must replay"), and nobody reads the reopened store before the replay is back where the
- * failed one was. On a full disk it could be closed but not opened again, and its readers would go with it: the failed
- * instance has all that was applied, so it serves them until there is room.
+ * A failed store is closed and reopened at its persisted LSN, and the log is replayed from there (safety rule "A failed
+ * write is not retried in place"). Its unflushed writes may have been acknowledged and read. None is lost, because the
+ * log keeps all entries above the persisted LSN (safety rule "A replica keeps what it must replay"). No read goes back
+ * in time, because the reopened store serves nothing until the replay reaches the LSN of the failed one.
+ *
+ * On a full disk the store could be closed but not reopened. The failed instance has everything that was applied, so it
+ * stays open and serves reads until there is space.
  */
 export class Processor<Result> {
   readonly #environment: Environment;
@@ -145,8 +146,8 @@ export class Processor<Result> {
   }
 
   /**
-   * For readers. A reopened store shows an older state until the replay is back where it was; reading it would take back
-   * what was shown before.
+   * The store for readers. A reopened store is withheld until its replay catches up, because it would show an older
+   * state than earlier reads did.
    *
    * @throws LogboomError STATE_STORE_FAILED while a failed store is being reopened and replayed
    */
@@ -174,8 +175,8 @@ export class Processor<Result> {
   }
 
   /**
-   * What a failed store had not flushed will never be. If it still counted, applies would wait for that room: of other
-   * partitions, and its own, which the reopening waits for in turn.
+   * A failed store's unflushed bytes will never be flushed, so they do not count against the node's budget. Otherwise
+   * they would block the applies of other partitions, and deadlock this one: reopening waits for its apply to finish.
    */
   get storeStats(): StateStoreStats {
     return this.#reopening ? nothingUnflushed : this.#store.stats;
@@ -217,11 +218,13 @@ export class Processor<Result> {
   }
 
   /**
-   * Replaces state and log by an imported snapshot: closes the store after the group under way, and goes on with the one that
-   * `swap` puts in its place, which begins at another LSN; `read` sees that one before anybody else. When `swap` fails, that ends the
-   * processor; a new store that cannot be read yet is opened again, as one that has failed. Does not wait for a failed
-   * store to be opened again: that may never be, and is not needed any more. Answers whether the new one is in use: it is not when the
-   * processor was stopped before.
+   * Replaces the state and the log with an imported snapshot. It closes the store after the current group of entries,
+   * calls `swap`, and continues with the new store at that store's LSN. `read` sees the new store before any other
+   * reader.
+   *
+   * If `swap` fails, the processor stops. A new store that cannot be read yet is reopened like a failed one. This does
+   * not wait for a failed old store to reopen, which may never happen. Resolves with false if the processor was stopped
+   * before the new store came into use.
    */
   async replaceStore(swap: () => Promise<void>, read: (store: StateStore) => void): Promise<boolean> {
     let isInUse = false;
@@ -359,8 +362,9 @@ export class Processor<Result> {
   }
 
   /**
-   * What the machine has in memory of the group must go, and a read may succeed the next time: there was no file descriptor, or
-   * a disk behind a network was away. Until then the store serves its readers.
+   * Reopens the store after a read failed during an apply. The state machine's partial effects in memory must be
+   * discarded, and the failure may be transient, such as a lack of file descriptors or an outage of a network disk. The
+   * old store serves reads until it is reopened.
    */
   async #reopenUnreadable(cause: LogboomError): Promise<void> {
     const { reopenDelayMsMin, reopenDelayMsMax, readFailuresMax } = this.#options;

@@ -1,10 +1,15 @@
 /**
- * Takes the snapshots of one partition, on its leader, and has them confirmed.
+ * Takes the snapshots of one partition, on its leader, and has them confirmed. A snapshot counts as archived only after
+ * all of these steps:
  *
- * A snapshot counts as archived only when (1) all its chunks and then its manifest are stored, (2) the manifest was read back and
- * its chunks were found again, (3) a quorum of replicas has the leader's state hash at its LSN, (4) a confirmation of that is
- * stored beside it, without which nobody begins with it, and (5) the group has committed so much. Only then may the trim point
- * follow (trim-proposer.ts). Whatever fails on the way leaves a manifest that nobody relies on.
+ * 1. Its chunks are stored, and then its manifest.
+ * 2. The manifest is read back, and its chunks are found in the repository.
+ * 3. A quorum of replicas reports the leader's state hash at the snapshot's LSN.
+ * 4. A confirmation is stored beside the manifest. No replica installs a snapshot without one.
+ * 5. The group commits the new archived LSN.
+ *
+ * Only then may the trim point advance (trim-proposer.ts). A failure at any step leaves a manifest that no trim relies
+ * on.
  */
 import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';

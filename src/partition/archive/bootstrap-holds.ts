@@ -14,9 +14,9 @@ interface Fetching {
 const growthMax = 64;
 
 /**
- * A hold is bounded, for a replica that hangs must not keep the log for ever. But a bound that is shorter than an import takes
- * would let the log be trimmed under every import anew, and the replica never come back. So a replica that has put a snapshot
- * in place and needs another one, because the log was trimmed past the first meanwhile, holds twice as long as before.
+ * A hold on trimming has a time limit, so that a hung replica cannot retain the log forever. But if an import takes
+ * longer than the limit, the log is trimmed past every import, and the replica never catches up. So the limit doubles
+ * for a replica that installed a snapshot and needs another because the log was trimmed past the first.
  */
 export class BootstrapHolds {
   readonly #holdMs: number;

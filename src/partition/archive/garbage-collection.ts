@@ -1,7 +1,8 @@
 /**
- * Lets go of what no snapshot of a partition needs. What is deleted its process must have seen to be without use for the whole
- * grace period (src/snapshot/gc/collector.ts), and a leadership may be shorter. So every replica looks, and only the leader deletes.
- * While it takes a snapshot, or waits for its turn to, it only looks: that may last so long that what it has seen would not count.
+ * Deletes the objects that no snapshot of a partition needs. A process may delete an object only after it has seen it
+ * unused for the whole grace period (src/snapshot/gc/collector.ts), and a leadership may be shorter than that. So every
+ * replica scans the repository, and only the leader deletes. While a snapshot is in progress or queued, the leader only
+ * scans. It must keep scanning, because a snapshot can last so long that earlier observations would expire.
  */
 import { isLogboomError } from '../../base/errors.js';
 import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
@@ -82,9 +83,10 @@ export class GarbageCollection {
   }
 
   /**
-   * An import may take longer than the grace period. Which snapshot a replica fetches only its node knows; but one below the trim
-   * point would not help it, and the trim point stands still while it fetches, for as long as `BootstrapHolds` says. Whether any
-   * fetches one only the leader sees: for the others it may always be so.
+   * Whether a snapshot must be kept regardless of its age: it is the archived one, or a replica may be importing it. An
+   * import can outlast the grace period, and only the importing node knows which snapshot it uses. That snapshot is at
+   * or above the trim point, which does not advance during the import (up to the limit of `BootstrapHolds`). Only the
+   * leader knows whether an import is running, so other replicas assume that one is.
    */
   #isPinned({ name, lsn }: ManifestEntry): boolean {
     const { bootstrapHolds, replica, committed } = this.#parts;

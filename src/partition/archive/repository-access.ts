@@ -11,8 +11,9 @@ export interface RepositoryAccess {
   /** Identity of the repository that the node has lately proved to see; empty: none. */
   readonly verifiedId: string;
   /**
-   * What may be recorded of it, to count while the node is silent: as `verifiedId`, but empty while a snapshot that one of the
-   * node's groups relies on is not found in it. A copy at another place has the identity too.
+   * The repository id to record in the metadata, where it counts while this node is unreachable. It equals
+   * `verifiedId`, but is empty while the repository lacks a snapshot that one of the node's groups relies on. The id
+   * alone proves too little, because a copy of the repository has the same id.
    */
   readonly recordableId: string;
   /** Whether the snapshot that a partition has archived was found when it was looked for. */

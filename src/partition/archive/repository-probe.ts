@@ -1,7 +1,7 @@
 /**
- * What a replica can say of the repository that its node sees, to the leader that wants to trim the log: its identity, and
- * that the snapshot on which the trim relies is in it. The identity alone is not enough: a repository that was copied with it
- * to another place has the same.
+ * Checks, for a leader that wants to trim the log, that this node can read the snapshot on which the trim relies. The
+ * result is the id of the repository in which the snapshot was found. The id alone is not enough, because a copy of the
+ * repository at another location has the same id.
  */
 import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
@@ -17,8 +17,9 @@ const wholeMsMax = 3_600_000;
 const retryLimits = { minMs: 1000, maxMs: 30_000 };
 
 /**
- * What the group has made of a snapshot: nothing yet, so that it may still be on its way; it has committed that it is there; and it
- * has trimmed the log to it, or to the margin below it, so that no other trim will rely on it.
+ * How far the group relies on a snapshot. `none`: not yet, and it may still be uploading. `archived`: the group has
+ * committed that it exists. `trimmed`: the log is trimmed to it, or to the margin below it, so no further trim will
+ * rely on it.
  */
 export type SnapshotUse = 'none' | 'archived' | 'trimmed';
 
@@ -56,10 +57,11 @@ export class RepositoryProbe {
   }
 
   /**
-   * The identity, once a snapshot of that LSN was seen; empty until then. It is looked for meanwhile, one at a time.
+   * The repository id if the snapshot of `lsn` was recently found there. Otherwise empty, and a check starts in the
+   * background, one at a time.
    *
-   * @param onSeen it was found now: there is another word on it. While snapshots follow one another quickly, a leader that has to
-   * ask again would ask about the next one
+   * @param onSeen called when the check finds the snapshot, so that the replica can report it at once. When snapshots
+   * follow each other quickly, the leader's next request would already be about a newer one
    */
   reportOn(lsn: Lsn, use: SnapshotUse, onSeen: () => void): string {
     const repositoryId = this.#repository?.verifiedId ?? '';

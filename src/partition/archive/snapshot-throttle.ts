@@ -1,10 +1,10 @@
 /**
- * How much of the time the snapshots of a node may work, beside appends and reads.
+ * Limits the share of time that a node's snapshots take from appends and reads.
  *
- * Reading, hashing, compressing and writing a state again costs about what taking it in has cost, so a snapshot at full
- * speed halves what a node with few cores appends. Nobody waits for it: until it is there the log is longer, and nothing
- * else. So it gives way while the node is busy, and the less so the longer the log has become; a load that never ends is
- * slowed down in the end, rather than the disk filled.
+ * Reading, hashing, compressing and writing a state costs about as much as ingesting it did, so an unthrottled snapshot
+ * halves the append rate of a node with few cores. A late snapshot only makes the log longer. So snapshots are
+ * throttled while the node is busy, and less so as the log grows. Under sustained load, appends slow down instead of
+ * the disk filling up.
  */
 import type { Clock } from '../../base/ports/clock.js';
 import type { ArchivingOptions } from '../common/snapshot-options.js';

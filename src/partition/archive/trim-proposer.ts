@@ -1,6 +1,7 @@
 /**
- * Proposes, on the leader, how far the log of a partition is trimmed. The trim point follows the archived LSN only while the nodes of
- * all voters say, or have recorded, that they can read this repository, and only after the snapshot was read back once more.
+ * Proposes a partition's trim point, on its leader. The trim point advances toward the archived LSN only if every
+ * voter's node has reported, directly or in the metadata, that it can read this repository. The leader also reads the
+ * snapshot back once more before it proposes.
  */
 import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';

@@ -101,8 +101,8 @@ export class StateAgreement {
   }
 
   /**
-   * For a state that no quorum can stand for, because it would take a replica that has none yet: that of the others
-   * nobody who answers had another one at the newest checkpoint.
+   * A weaker check, for when no quorum can confirm the state because it would have to include the replica that waits
+   * for this state. Requires that no responding replica had a different hash at the newest checkpoint.
    *
    * @throws LogboomError SNAPSHOT_NOT_CONFIRMED
    */
@@ -269,8 +269,8 @@ class CheckpointReports {
   }
 
   /**
-   * The repository in which the replica's node has seen the snapshot of `lsn`, by its last word; empty: it sees none.
-   * Undefined: it has said nothing of that snapshot, or not since `sinceMs`.
+   * The id of the repository in which the replica last reported seeing the snapshot of `lsn`. Empty if it does not see
+   * the snapshot. Undefined if it has not reported on that snapshot since `sinceMs`.
    */
   repositoryOf(replica: ReplicaId, lsn: Lsn, sinceMs = Number.NEGATIVE_INFINITY): string | undefined {
     const heard = this.#heard.get(replica)?.get(lsn);

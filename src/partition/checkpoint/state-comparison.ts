@@ -1,10 +1,10 @@
 /**
- * The replicas of a group compare their states from time to time, whether or not snapshots are taken (safety rule
- * "Replicas are deterministic and compared"): without a repository nobody else would notice that one has come to
- * another state.
+ * Compares the states of a group's replicas periodically, whether or not snapshots are taken (safety rule "Replicas are
+ * deterministic and compared"). Without a repository, nothing else would detect a diverged replica.
  *
- * The leader proposes a checkpoint, when something was applied since the last one that it knows of, and lets the group agree on it
- * as on that of a snapshot; no state is pinned or read. A group that rests is woken once after its last append, and never again.
+ * If anything was applied since the last checkpoint, the leader proposes a new one, and the replicas compare their
+ * state hashes at it as they do for a snapshot. No state is pinned or read. An idle group is woken for this only once
+ * after its last append.
  */
 import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
@@ -29,8 +29,8 @@ export interface StateComparisonParts {
   readonly metrics: Pick<ArchivingMetrics, 'statesCompared'>;
   readonly compareMs: number;
   /**
-   * A snapshot is on its way, which compares states itself. Replicas remember a few checkpoints only: those of comparisons must not take
-   * the place of its own before it is confirmed.
+   * A snapshot is in progress, and compares the states itself. Replicas remember only a few checkpoints, and those of
+   * comparisons must not evict the snapshot's before it is confirmed.
    */
   readonly isSnapshotUnderWay: () => boolean;
   /** @throws LogboomError NOT_LEADER, QUEUE_FULL, ... */

@@ -73,9 +73,9 @@ export function decodePartitionCommand(entry: Uint8Array): PartitionCommand {
 }
 
 /**
- * Deterministic, as the apply of a state machine is. What a leader proposed after an election that it has not noticed may be
- * out of date: archived LSN and trim point never go back, and no trim point passes the archived LSN (safety rule
- * "LSN order").
+ * Deterministic, like a state machine's apply. A command may be out of date, for example if its leader had not noticed
+ * an election. So the archived LSN and the trim point never decrease, and the trim point never passes the archived LSN
+ * (safety rule "LSN order").
  */
 export function applyPartitionCommand(command: PartitionCommand, lsn: Lsn, transaction: ApplyTransaction): void {
   if (command.type === 'checkpoint') {

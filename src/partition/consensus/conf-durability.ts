@@ -1,11 +1,14 @@
 /**
- * Knows whether a configuration that a leader has applied is one for good.
+ * Reports a configuration change as pending until a majority has durably recorded that it is committed.
  *
- * Each replica learns by itself that a configuration is committed, and may forget it in a power loss; it then counts votes by the one
- * before. As long as that one's voters are there, they elect a leader, who finds the newer one in the log. But when a replica was
- * given up for good because a new configuration does without it, they may be no majority any more. So nobody is told of a
- * configuration before a majority has it durably that it is committed: before an entry was committed that the leader has appended
- * since it applied the configuration, for each entry takes the commit LSN along, in messages as in the log.
+ * The hazard: each replica learns separately that a change is committed, and can forget that in a power loss. It then
+ * counts votes under the previous configuration. That is harmless while the previous voters exist: they elect a leader,
+ * which finds the change in its log. But if a removed replica has already deleted its data, the previous voters may no
+ * longer have a majority.
+ *
+ * The rule: the leader reports the change as complete only after it has applied an entry that it appended after
+ * applying the change. Every entry carries the commit LSN, both in messages and in the WAL. So once that entry is
+ * committed, a majority has synced a commit LSN that covers the change.
  */
 import { asLsn, type Lsn } from '../../base/ids.js';
 import type { RaftCore } from '../../raft/index.js';

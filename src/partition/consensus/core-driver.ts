@@ -107,8 +107,8 @@ export class CoreDriver {
     parts.observer?.onOutput(output);
     const { persist } = output;
     if (persist !== undefined) {
-      // That a configuration is committed is synced at once, also where nothing else is written: a replica that forgot it in a power
-      // loss would count votes by the one before. What relies on it waits until a majority knows (conf-durability.ts).
+      // Sync the commit of a configuration change at once, even if there is nothing else to write. A replica that
+      // forgot it in a power loss would count votes under the previous configuration. See conf-durability.ts.
       const confLsn = persist.hardState === undefined ? 0 : parts.core.unappliedConfLsn;
       const coversConf = confLsn > this.#confLsn;
       if (coversConf) this.#confLsn = confLsn;

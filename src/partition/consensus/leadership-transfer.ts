@@ -36,18 +36,18 @@ const pollMs = 2;
 const pollShare = 1 / 8;
 
 /**
- * The core's own transfer (dissertation 3.10) tells the successor to campaign as soon as that has the whole log. What is not
- * committed then is left to the successor, and whoever waits for it here hears LEADERSHIP_LOST: an outcome that only producers
- * with an id can deal with. So the transfer takes three steps:
+ * The core's transfer (dissertation 3.10) tells the successor to campaign as soon as it has the whole log. Appends that
+ * are uncommitted at that moment fail with LEADERSHIP_LOST, which only producers with an id can retry safely. To avoid
+ * that, a transfer takes three steps:
  *
- * 1. Wait until the successor answers, lacks little, and has stored what the log had at the start: one whose disk is full or hangs
- *    answers, too. Appends go on.
- * 2. Take no proposals (NOT_LEADER: certainly not done, so they follow the leader by themselves), until those under way are applied
- *    and the successor has the whole log.
- * 3. Tell the core, and wait until somebody leads.
+ * 1. Wait until the successor responds, is close to the end of the log, and has stored all that the log held at the
+ *    start. Responding is not enough: a replica with a full or hung disk also responds. Appends continue.
+ * 2. Reject new proposals with NOT_LEADER, which clients can always retry. Wait until the proposals in flight are
+ *    applied and the successor has the whole log.
+ * 3. Start the core's transfer, and wait until there is a leader.
  *
- * Safety does not rest on any of it: it only asks, and refuses; who leads is decided by votes. Liveness: refusing ends with the
- * leadership or after `refusingMsMax`, whatever becomes of the successor; the core gives up after an election timeout.
+ * Safety does not depend on these steps: they only wait and reject, and an election decides who leads. For liveness,
+ * step 2 ends after `refusingMsMax` or with the leadership, and the core gives up after an election timeout.
  */
 export class LeadershipTransfer {
   readonly #parts: LeadershipTransferParts;

@@ -31,16 +31,18 @@ const transferTimeouts = 4;
 const shortOfSpaceTimeouts = 120;
 
 /**
- * Tells the core of a fault, once a tick, in groups that can do without this replica: where the other voters are no
- * quorum, nothing would be won, and reads, which need no disk, would be lost.
- *  - A leader steps down only for others that answer and hold what is committed. Those whose disks have the same fault
- *    take no entries, so they fall behind.
- *  - A replica whose disk has a fault neither votes nor campaigns. When the disks of all fill up while nothing is appended, nobody
- *    can tell, and the group is left without leader: then those that are full, which still can store a vote, take part
- *    again until they are well. Reads go on, and appends are refused, as on a single node.
- *  - A replica that applies nothing has a sound log: it votes and takes entries, and the group does not lose its quorum by it. But it does
- *    not campaign, unless nobody leads without it. A leader hands over only to another that has applied more than itself: an entry at
- *    which all stop moves no leadership, and each that is moved goes to where more is applied.
+ * Reports storage faults to the core, once per tick, but only if the other voters form a quorum. Otherwise stepping
+ * down would gain nothing, and would stop reads, which need no disk writes.
+ *
+ * - A leader steps down only if the others respond and hold all committed entries. Followers with the same disk fault
+ *   accept no entries, so they fall behind and do not qualify.
+ * - A replica with a disk fault neither votes nor campaigns. If all disks fill up while nothing is appended, no
+ *   follower falls behind, and the group loses its leader. Replicas with a full disk, which can still store a vote,
+ *   then take part in elections again until the fault clears. Reads continue and appends are rejected, as on a single
+ *   node.
+ * - A replica whose applies are stalled has a working log. It votes and accepts entries, so it still counts toward the
+ *   quorum. It campaigns only if the group stays without a leader. A stalled leader transfers leadership only to a
+ *   replica that has applied more, so an entry that stalls every replica causes no transfers.
  */
 export class StorageFaults {
   readonly #parts: StorageFaultsParts;
@@ -90,11 +92,10 @@ export class StorageFaults {
   }
 
   /**
-   * A node that is short of space is about to run out of it, and takes no appends: entries, votes and what frees space still
-   * have room, so nothing is wrong with the replica. A leader hands over to the next voter, in the order of their ids, that
-   * can go on; when that one does not take over, to the one behind it. But each is asked seldom: of nodes that are all short
-   * of space, the one that is asked last stays. Once it has had space, that is over: when it runs out again, others may well
-   * have some.
+   * A node that is short of disk space rejects appends, but can still write entries and votes, so its replica has no
+   * fault. Its leader transfers leadership to the next able voter in id order, and to the one after it if that transfer
+   * fails. Transfers are rate-limited, so that leadership does not circle quickly when all nodes are short of space.
+   * The limit resets once this node has had space again, because the others may then have space too.
    */
   #tickSpace(isShort: boolean): void {
     const { core, logger, onLeadershipGivenUp } = this.#parts;
@@ -239,11 +240,11 @@ const timeoutFactorMax = 8;
 const calmTicks = 1200;
 
 /**
- * Whether a replica applies what it may apply, checked once a tick.
+ * Detects, once per tick, a replica that has committed entries to apply and applies none.
  *
- * Whatever is applied is progress: a long replay is none the less one. A replica that went on after it was taken for stalled was slow, and
- * gets twice the time the next time, as the disk under the log does (wal-stall-detector.ts): where all are slow, leaderships must not be handed
- * around for it.
+ * Any applied entry counts as progress, so a long replay is not a stall. A replica that resumes after a stall was only
+ * slow, and its timeout doubles, like the WAL's (wal-stall-detector.ts). This keeps leadership from circling when all
+ * replicas are slow.
  */
 class ApplyWatch {
   readonly #parts: ApplyWatchParts;

@@ -19,9 +19,8 @@ const timeoutFactorMax = 8;
 const calmTicks = 1200;
 
 /**
- * A disk that was taken for hanging, and came to the end of its write, was slow: next time it gets twice the time. When the disks of
- * all nodes are slow, under others' load for one, leaders that always gave up after the same time handed their leaderships around for
- * as long as it lasted, and nobody got anything written.
+ * A disk that completes a write after it was reported as hung was only slow, so its timeout doubles. With a fixed
+ * timeout, leadership would circle for as long as the disks of all nodes are slow, and no append would complete.
  */
 export class WalStallDetector {
   readonly #parts: WalStallDetectorParts;

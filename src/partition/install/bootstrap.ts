@@ -1,8 +1,8 @@
 /**
- * Brings a replica that needs trimmed entries back to its group: fetches the newest confirmed snapshot that is far enough, or
- * goes on with the one that it has begun with, older ones when that cannot be used, and when there is none, the leader's own state, as it streams it; builds a store beside
- * its own, and hands it to the replica to be put in place. Goes on trying for as long as the leader has nothing else for it; never
- * starts empty.
+ * Catches up a replica that needs trimmed entries. It resumes an interrupted import, or fetches the newest confirmed
+ * snapshot that is recent enough. If that is unusable it tries older ones, and finally the leader's own state. It
+ * builds a new store beside the current one, and hands it to the replica to install. It retries for as long as the
+ * snapshot is needed, and never falls back to an empty state.
  */
 import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';

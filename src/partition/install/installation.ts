@@ -1,6 +1,6 @@
 /**
- * Puts an imported state store in the place of a replica's own, and its log behind it, so that a crash at any moment leaves
- * the old replica or the new one.
+ * Replaces a replica's state store with an imported one, and resets its log to follow it. A crash at any moment leaves
+ * either the old replica or the new one.
  *
  * ```
  *   partitions/7            the replica's state store
@@ -8,13 +8,13 @@
  *   partitions/7.ready      complete, durable, with install.json: from the rename on, the replica is the new one
  * ```
  *
- * Crash safety: until `7.ready` is there, nothing of the replica has changed. Once it is there, the rest (log begins at the
- * snapshot; old store away; `7.ready` becomes `7`) is done again by every start until `7.ready` is gone, and each of its steps
- * may be repeated: the log is reset only while it begins below the snapshot, and from the rename on the replica neither
- * votes nor accepts entries before the rest is done, so a reset done twice forgets nothing.
+ * The rename to `7.ready` is the commit point. Before it, the replica is unchanged. After it, three steps remain: reset
+ * the log to the snapshot, remove the old store, and rename `7.ready` to `7`. Every start repeats them while `7.ready`
+ * exists, so each is idempotent. The log is reset only while it begins below the snapshot. The replica neither votes
+ * nor accepts entries between the commit point and the last step, so a repeated reset loses nothing.
  *
- * A process that was killed behind a rename has left a name that is there and not durable. Whoever finds it makes it durable
- * before anything is done that rests on it: a power loss would undo the rename, and not what came after it.
+ * A process that was killed right after a rename leaves a name that is visible but not durable. The next start makes it
+ * durable before acting on it. Otherwise a power loss could undo the rename and keep the steps after it.
  */
 import { LogboomError } from '../../base/errors.js';
 import { asLsn, asTerm, noReplica, type Lsn, type Term } from '../../base/ids.js';
@@ -36,8 +36,9 @@ const readyDirectory = (directory: string): string => `${directory}.ready`;
 const recordPath = (ready: string): string => `${ready}/install.json`;
 
 /**
- * What is written for it, before the core is asked: a disk that is full, or fails once, must not strand a replica that can
- * neither go on with what it had nor with the snapshot. The staging directory holds a complete, closed, durable store.
+ * Writes what the installation needs before the core is asked, while it can still be abandoned. A full disk or a failed
+ * write must not leave the replica with neither its old state nor the snapshot. The staging directory must hold a
+ * complete, closed, durable store.
  */
 export async function prepareInstallation(disk: Disk, directory: string, start: ImportedStart): Promise<void> {
   const staging = stagingDirectory(directory);

@@ -1,11 +1,10 @@
 /**
- * Streams the state of a replica to others of its group that need it and find it nowhere else: the other side of
+ * Sends a replica's state to members of its group that find no usable snapshot in the repository. The other side is
  * snapshot-receiver.ts.
  *
- * What is offered is pinned: one state, of an LSN at which a quorum has the same, as of a snapshot in a repository. It is made by
- * the leader, but goes on being served by the replica that made it, whoever leads then, until nobody has asked for anything
- * of it for a while. Everything is asked for, and nothing is sent by itself: a replica that dies in the middle of it leaves
- * nothing behind here but a pinned state, for that while.
+ * The leader pins its state at one LSN and has the other replicas check it, as for a snapshot in the repository. The
+ * replica keeps serving that state even if it loses leadership, and releases it after a period without requests. The
+ * receiver pulls every part, so a receiver that dies leaves nothing here but the pinned state, until that period ends.
  */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asLsn, type Lsn, type NodeId, type PartitionId } from '../../base/ids.js';

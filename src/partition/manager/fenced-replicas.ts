@@ -1,7 +1,7 @@
 /**
- * Which replicas of a node must not serve, because their state is not that of the majority, or nobody knows which is right:
- * `partitions/fenced.json`. A restart makes no state right: they are stopped again before they answer anything, until
- * they are made anew under another id.
+ * The replicas of a node that must not serve, because their state has diverged or is disputed:
+ * `partitions/fenced.json`. A restart does not repair a state, so each start stops these replicas before they answer
+ * anything, until they are rebuilt under a new id.
  */
 import { LogboomError } from '../../base/errors.js';
 import type { PartitionId, ReplicaId } from '../../base/ids.js';

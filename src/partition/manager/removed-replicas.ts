@@ -1,10 +1,10 @@
 /**
- * Which replicas a node has given up: `partitions/removed.json`.
+ * The replicas that a node has deleted: `partitions/removed.json`.
  *
- * A replica id stands for a log and votes; once its data is deleted it must never be started again, or it would answer for
- * what it has forgotten. So the id is written here, durably, before anything of it is deleted: that is the point of no
- * return. Whatever the deletion leaves behind when the process ends is deleted by the next start, and no list of placements,
- * however old, brings the id back. Ids of a partition only grow, so the highest one says it of all before it.
+ * A replica id stands for a log and its votes. Once the data is deleted, the id must never be started again: the
+ * replica could vote twice in a term, or lack entries that it acknowledged. So the id is written here durably before
+ * anything is deleted. The next start finishes an interrupted deletion, and an outdated placement cannot bring the id
+ * back. A partition's replica ids only increase, so the highest removed id covers all lower ones.
  */
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';

@@ -36,8 +36,8 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;
   // A flush lets a segment go where trimming goes by what is persisted, or has gone further than that already.
   if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);
-  // Elsewhere a snapshot does. One that is due for its bytes comes by itself; but a few entries of a little-used partition, or
-  // any number of one that has gone idle, would hold all that came after them for as long as snapshots.maxAgeMs.
+  // Otherwise only a snapshot frees the log. A busy partition takes one when it reaches its size threshold. But a few
+  // entries of a low-traffic or idle partition would retain all later WAL segments for up to snapshots.maxAgeMs.
   else if (status.trimMode === 'archived' && (replica.isQuiet || isLittleUsed)) {
     replica.snapshotSoon();
     scheduler.sampleSoon(oldestSegmentHeldBy);

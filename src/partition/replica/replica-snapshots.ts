@@ -426,10 +426,10 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   /**
-   * Puts the staged state in the place of this replica's own. From the core's yes on it hears of messages and time, but nothing
-   * that it says is carried out before state, log and core all begin at the snapshot; and there is no way back: what fails
-   * stops the replica, and what was begun is finished by the next start. Answers false when the core says that the log has
-   * it all by now.
+   * Replaces this replica's state with the staged one. Once the core accepts the snapshot, it still gets messages and
+   * ticks, but its output is held back until the state, the log and the core all begin at the snapshot. From then on
+   * there is no rollback: a failure stops the replica, and the next start finishes the installation. Resolves with
+   * false if nothing was installed, for example because the log has caught up.
    */
   async #install(imported: ImportedStart, from: ReplicaId | undefined): Promise<boolean> {
     const replica = this.#replica;

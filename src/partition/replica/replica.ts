@@ -507,8 +507,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /**
-   * Ends the replica after a fault that it does not find by itself. What waits is rejected; what is applied already stays
-   * readable to nobody, for with a broken invariant it may be wrong.
+   * Stops the replica after a fault. Waiting requests are rejected. Reads stop too, because after a broken invariant
+   * even the applied state may be wrong.
    */
   fail(error: unknown): void {
     if (this.#fault !== undefined) return;
@@ -560,8 +560,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /**
-   * Those who wait for what cannot be applied would wait for as long as the disk is full: appends are told that their
-   * outcome is open, and reads get what was acknowledged so far, or have to go to another replica.
+   * Releases the requests that wait for entries which cannot be applied, because they would otherwise wait for as long
+   * as the disk is full. Appends fail with an unknown outcome. Reads get everything acknowledged so far, or fail and
+   * must use another replica.
    */
   #onHeldUp(error: LogboomError): void {
     this.#rejectProposals(notApplied(error));
