@@ -50,9 +50,16 @@ function artifact(name: string): string {
 
 function withSeedFlags(command: Command): Command {
   return command
-    .addOption(new Option('--profile <profile>', 'what happens to the cluster').choices(profiles).default('swarm'))
-    .option('--time <duration>', 'simulated time with faults, as 90s, 10m, 1h', parseDuration, parseDuration('10m'))
-    .option('--mutant <name>', 'a deliberate bug, see `mutants --list`', knownMutant);
+    .addOption(
+      new Option('--profile <profile>', 'the workload and the faults to inject').choices(profiles).default('swarm'),
+    )
+    .option(
+      '--time <duration>',
+      'simulated time with faults, such as 90s, 10m, 1h',
+      parseDuration,
+      parseDuration('10m'),
+    )
+    .option('--mutant <name>', 'run with this mutant (a deliberate bug); see `mutants --list`', knownMutant);
 }
 
 function knownMutant(name: string): string {
@@ -62,16 +69,16 @@ function knownMutant(name: string): string {
 
 const forOption = [
   '--for <duration>',
-  'of real time: nothing further is begun after it, and what is left out is named',
+  'real-time limit: start no more runs after it, and list those that were skipped',
   parseDuration,
   Infinity,
 ] as const;
 
-const sim = new Command('sim').description('Runs a simulated Logboom cluster, and looks for what must not happen.');
+const sim = new Command('sim').description('Runs a simulated Logboom cluster under faults, and checks its invariants.');
 
 withSeedFlags(sim.command('run').description('runs a range of seeds'))
-  .requiredOption('--seeds <range>', 'as 1..200 or 3,7', parseSeeds)
-  .option('--jobs <count>', 'processes', Number, 1)
+  .requiredOption('--seeds <range>', 'the seeds to run, such as 1..200 or 3,7', parseSeeds)
+  .option('--jobs <count>', 'number of parallel processes', Number, 1)
   .option(...forOption)
   .action(async (flags: SeedFlags & { seeds: number[]; jobs: number; for: number }) => {
     const { seeds, jobs, profile, time, mutant } = flags;
@@ -91,7 +98,7 @@ withSeedFlags(sim.command('run').description('runs a range of seeds'))
 sim
   .command('stored')
   .description('runs the seeds that have found a bug')
-  .option('--up-to <duration>', 'only those that simulate no more time than this', parseDuration)
+  .option('--up-to <duration>', 'run only the seeds that simulate at most this much time', parseDuration)
   .action(async ({ upTo = Infinity }: { upTo?: number }) => {
     let status = 0;
     for (const { seed, profile, durationMs, found } of storedSeeds) {
@@ -105,7 +112,7 @@ sim
   });
 
 withSeedFlags(sim.command('replay <seed>').description('runs one seed twice, and compares the traces'))
-  .option('--plan <file>', 'a plan that shrink wrote, instead of the seed')
+  .option('--plan <file>', 'use a plan that `shrink` wrote, instead of the seed')
   .option('--trace', 'prints every event and message')
   .action(async (seed: string, flags: SeedFlags & { trace?: boolean }) => {
     const plan = planOf(seed, flags);
@@ -128,9 +135,9 @@ withSeedFlags(sim.command('replay <seed>').description('runs one seed twice, and
     process.exitCode = isSame ? statusOf(report.outcome) : 127;
   });
 
-withSeedFlags(sim.command('shrink <seed>').description('leaves out of a failing run what the failure does not need'))
-  .option('--plan <file>', 'a plan to go on with')
-  .option('--runs <count>', 'runs at most', Number, 400)
+withSeedFlags(sim.command('shrink <seed>').description('reduces a failing run to a smaller one that still fails'))
+  .option('--plan <file>', 'continue shrinking this plan')
+  .option('--runs <count>', 'maximum number of runs', Number, 400)
   .action(async (seed: string, flags: SeedFlags & { runs: number }) => {
     const plan = planOf(seed, flags);
     const options = mutantOptions(flags.mutant);
@@ -156,8 +163,8 @@ withSeedFlags(sim.command('shrink <seed>').description('leaves out of a failing 
   });
 
 withSeedFlags(sim.command('viz <seed>').description('writes the time line of a run as one HTML page'))
-  .option('--plan <file>', 'a plan that shrink wrote, instead of the seed')
-  .option('--out <file>', 'where to')
+  .option('--plan <file>', 'use a plan that `shrink` wrote, instead of the seed')
+  .option('--out <file>', 'the HTML file to write')
   .action(async (seed: string, flags: SeedFlags & { out?: string }) => {
     const plan = planOf(seed, flags);
     const { result, report } = await inMacrotask(() =>
@@ -172,12 +179,17 @@ withSeedFlags(sim.command('viz <seed>').description('writes the time line of a r
 
 sim
   .command('mutants')
-  .description('runs every deliberate bug until it is caught')
-  .option('--list', 'names them')
-  .option('--only <names>', 'some of them, separated by commas')
-  .option('--tries <count>', 'each from other seeds; the median is reported', Number, defaultTries)
-  .option('--seeds <count>', 'a mutant not caught in so many is missed', Number, 60)
-  .option('--jobs <count>', 'processes', Number, 1)
+  .description('runs every mutant (a deliberate bug) until a checker catches it')
+  .option('--list', 'list the mutants')
+  .option('--only <names>', 'run only these mutants, separated by commas')
+  .option(
+    '--tries <count>',
+    'tries per mutant, each with different seeds; the median is reported',
+    Number,
+    defaultTries,
+  )
+  .option('--seeds <count>', 'seeds per try, after which the mutant counts as missed', Number, 60)
+  .option('--jobs <count>', 'number of parallel processes', Number, 1)
   .option(...forOption)
   .action(async (flags: { list?: boolean; only?: string; tries: number; seeds: number; jobs: number; for: number }) => {
     if (flags.list === true) return listMutants(print);

@@ -1,112 +1,102 @@
-/** What is checked, by name, in words for those who did not write it. docs/simulator.md has the same list. */
+/** The invariants that the simulator checks, by name. docs/simulator.md has the same list. */
 export const invariants = {
   'archived-is-restorable':
-    'A snapshot that counts as archived is in the repository with all its chunks, undamaged, and has the state that replicas had at its LSN; whenever a log is trimmed, such a snapshot reaches at least as far.',
+    "An archived snapshot is complete and intact in the repository, and matches the replicas' state and records at its LSN. Such a snapshot covers every trim.",
   'applied-never-regresses':
-    'A replica applies entries in order; only a store that is reopened goes back, never below what it persisted.',
-  assertion: 'No assertion of the server fails, and no exception comes out of it that no fault explains.',
+    'A replica applies entries in order. Its applied LSN decreases only when its store is reopened, and never below the persisted LSN.',
+  assertion: 'No assertion in the server fails, and every exception is explained by an injected fault.',
   'campaigns-under-the-newest-configuration':
-    'A replica campaigns only when it has applied every configuration change that it knows to be committed: otherwise it counts votes of the wrong voters.',
+    'A replica starts an election only after it has applied every configuration change that it knows is committed. Otherwise it would count the wrong voters.',
   'campaigns-with-consent':
-    'Only a voter campaigns, and only after a quorum has granted its pre-vote, or its leader has told it to.',
+    "Only a voter starts an election, and only after a successful pre-vote or on its leader's request.",
   'checkpoints-match-records':
-    'Whoever takes over a producer reads the checkpoint of exactly its stored records, with every acknowledged change; nothing of an earlier run is stored after that.',
-  'clients-are-answered-as-documented':
-    'A client gets no error that the documentation does not name for its situation.',
-  'histories-are-decided':
-    'The search for an order of all operations on a stream comes to an end: what is left undecided may be anything.',
-  'installs-what-was-committed':
-    'A snapshot that is installed is of a committed entry, above what the replica knows to be committed.',
-  'commit-never-regresses': 'What a replica once knew to be committed stays committed.',
+    'A client that takes over a producer reads a checkpoint that matches the stored records and includes every acknowledged change. The previous instance stores nothing after that.',
+  'clients-are-answered-as-documented': 'A client gets only the errors that are documented for its situation.',
+  'histories-are-decided': 'The linearizability search finishes within its step limit.',
+  'installs-what-was-committed': "An installed snapshot ends at a committed entry above the replica's commit LSN.",
+  'commit-never-regresses': 'An entry that a replica knows is committed stays committed.',
   'committed-is-on-a-durable-quorum':
-    'An entry counts as committed only when a majority of the voters (of both sets, in a joint configuration) have it synced on their disks: a power loss of all of them must not lose it.',
+    'An entry is committed only after a majority of the voters has synced it. A joint configuration needs a majority of both sets.',
   'committed-never-changes':
-    'Two replicas never commit different entries at one LSN, and a replica that has acknowledged a committed entry never replaces it, whether it knows of the commit or not.',
-  'content-never-changes': 'A record read twice at one position is the same record.',
+    'Two replicas never commit different entries at one LSN. A replica never replaces a committed entry that it acknowledged, even before it learns of the commit.',
+  'content-never-changes': 'Two reads of one position return the same record.',
   'damage-is-told':
-    'A record that is damaged on its disk is never served, nor left out: whoever reads it is told, also where no replica has it undamaged.',
+    'A corrupt record is neither served nor skipped. The read fails, even if no replica has an intact copy.',
   'durable-is-durable':
-    'A replica that starts again finds its term, its vote and every entry that its log had reported as synced, and nothing that was never written.',
+    'After a restart, a replica has its term, its vote and every entry that the WAL reported as synced. It has nothing that was never written.',
   'elected-by-a-quorum':
-    'A replica leads only when a majority of the voters (of both sets, in a joint configuration) have durably voted for it in that term.',
+    'A replica leads only after a majority of the voters has durably voted for it in that term. A joint configuration needs a majority of both sets.',
   'equal-lsn-equal-content':
-    'Replicas that have applied the same LSN hold the same entries and records, read and compared one by one at the end, whether they applied them or imported them.',
-  'equal-lsn-equal-state': 'Replicas that have applied the same LSN have the same state and the same configuration.',
+    'Replicas at the same applied LSN hold the same entries and records, whether they applied them or installed a snapshot.',
+  'equal-lsn-equal-state': 'Replicas at the same applied LSN have the same state and configuration.',
   'every-record-reaches-the-group':
-    'A consumer group is given every record of a shard in order, unless a reset skips it, or retention has deleted it and a member is told so; a hold keeps retention from doing that.',
-  'group-checkpoints-never-regress':
-    'A checkpoint of a consumer group that was acknowledged or read goes back only by a reset.',
+    'A consumer group gets every record of a shard in order, unless a reset skips it, or retention deletes it and a member is told. With a hold, nothing is lost.',
+  'group-checkpoints-never-regress': "A group's checkpoint that was acknowledged or read goes back only by a reset.",
   'one-owner-a-shard':
-    'A generation of a shard is given to one member of a group, and its commits are refused once a later generation was given out or a reset was acknowledged.',
+    'A generation of a shard is given to one member. Its commits are refused once a later generation was given out or a reset was acknowledged.',
   'fences-hold':
-    'Once a fencing token or a producer epoch is in force, no earlier one stores a record; and nobody is locked out who has no successor.',
+    'Once a fencing token or producer epoch is in force, no earlier one stores a record. A writer without a successor is never fenced.',
   'labels-are-kept':
-    'A record is read with the labels that it was appended with, whether its reader accepts their codec or gets them as attributes.',
-  'leader-commits-its-own-term':
-    'A leader commits by counting only entries of its own term (Raft 5.4.2): one of an older term may still be replaced, although a majority has it.',
+    'A record is read with the labels that it was appended with, either in the labels codec or as attributes.',
+  'leader-commits-its-own-term': 'A leader counts replicas only to commit entries of its own term (Raft 5.4.2).',
   'leader-completeness': 'A new leader has every entry that was committed in an earlier term.',
   linearizability:
-    'There is an order of all operations on a stream, compatible with their times, that explains every answer clients got.',
-  'log-matching': 'Entries of equal LSN and term are equal, and so are all entries before them.',
+    "Some order of a stream's operations is consistent with their real-time order and with every response.",
+  'log-matching': 'Entries with the same LSN and term are equal, and so are all entries before them.',
   'loss-is-told':
-    'A partition that has lost most of its disks elects nobody and acknowledges nothing, and a node whose log is damaged before its end does not start with it: nobody answers as if nothing were missing.',
+    'A partition that lost a majority of its disks elects no leader and acknowledges nothing. A node whose WAL is corrupt before the tail does not start.',
   'memory-is-bounded':
-    "Proposals, reads that wait, held writes, unflushed state, the log's queue and cache, messages under way or waiting for a connection, and scheduled events keep to the limits of their node.",
-  'no-stale-reads': 'A linearizable read shows everything that was acknowledged before it began.',
+    "Proposals, waiting reads, held writes, unflushed state, the WAL's queue and cache, queued and in-flight messages, and scheduled events stay within the node's limits.",
+  'no-stale-reads': 'A linearizable read includes everything that was acknowledged before it began.',
   'nothing-acknowledged-is-lost':
-    'Every acknowledged record is found at the end, unless retention or deletion has taken it.',
-  'nothing-is-invented': 'Every record that is read was appended by some client.',
-  'nothing-is-left-of-imports': 'A replica that is up to date keeps nothing of an import beside its state store.',
-  'needed-chunks-stay':
-    'Nothing is deleted of the newest archived snapshot: neither its manifest nor a chunk that it names.',
-  'nothing-is-there-twice': 'A record is stored once, however often its append was repeated.',
+    'Every acknowledged record is present at the end, unless retention or a deletion removed it.',
+  'nothing-is-invented': 'Every record that is read was appended by a client.',
+  'nothing-is-left-of-imports': 'An up-to-date replica keeps no temporary files from a snapshot install.',
+  'needed-chunks-stay': 'The manifest and chunks of the newest archived snapshot are never deleted.',
+  'nothing-is-there-twice': 'A record is stored once, however often its append is retried.',
   'one-configuration-change-at-a-time':
-    'A leader proposes a configuration change only when the one before it is applied.',
-  'one-leader-a-term': 'No two replicas of a group lead in one term.',
-  'one-vote-a-term': 'A replica votes for one candidate a term.',
-  'page-walks-return-each-record-once': 'Reading a stream page by page gives each record exactly once.',
-  'persisted-never-regresses': 'The LSN up to which a state store survives a power loss never goes back.',
-  'promises-are-durable':
-    'A vote, or an acknowledgement of entries, leaves a replica only when what it promises is synced on its disk: after a power loss the replica would not know of it any more.',
+    'A leader proposes a configuration change only after it has applied the previous one.',
+  'one-leader-a-term': 'A group has at most one leader per term.',
+  'one-vote-a-term': 'A replica votes for at most one candidate per term.',
+  'page-walks-return-each-record-once': 'Reading a stream page by page returns each record exactly once.',
+  'persisted-never-regresses': "A state store's persisted LSN never decreases.",
+  'promises-are-durable': 'A replica sends a vote or acknowledges entries only after it has synced them.',
   'quiet-followers-have-a-leader':
-    'A follower stays quiet only while the replica that it takes for its leader leads, on a node that gives signs of life.',
-  'quiet-groups-are-at-rest': 'A leader falls quiet only when every member holds all of its log, and all is committed.',
-  'reads-reflect-their-bound': 'A replica that answers a read for an LSN shows everything that is stored up to it.',
+    "A follower stays quiesced only while its presumed leader still leads and that leader's node sends heartbeats.",
+  'quiet-groups-are-at-rest': 'A leader quiesces only when its whole log is committed and every member has it.',
+  'reads-reflect-their-bound': 'A read with a minimum LSN includes everything up to that LSN.',
   'records-are-exported-once':
-    'No record is in two objects of an export, and after a flush each is in one, or in a reported gap. With a hold there is no gap.',
-  'rule-1': 'On every replica persisted ≤ applied ≤ commit, and applied ≤ durable.',
-  'sound-data-is-accepted': 'A node whose disk was not damaged starts.',
-  'successive-quorums-intersect':
-    'Any majority under one configuration has a replica in common with any majority under the next.',
+    'No record is in two objects of an export. After a flush each is in one, or in a reported gap. With a hold there is no gap.',
+  'rule-1': 'On every replica, persisted ≤ applied ≤ commit, and applied ≤ durable (safety rule "LSN order").',
+  'sound-data-is-accepted': 'A node with an intact disk starts.',
+  'successive-quorums-intersect': 'Every majority of one configuration overlaps every majority of the next.',
   'snapshots-are-seen-whole':
-    'A replica says that its node sees a snapshot only when all its chunks were there, at the place that the node sees.',
+    "A replica reports that its node can read a snapshot only if all chunks were in that node's repository.",
   'streams-keep-their-own-time':
-    "An append has its leader's time, or that of its own stream's last append if that is later; no record is later than a reset that followed it.",
-  'term-never-regresses': 'The term of a replica never goes back.',
+    "An append's time is the later of the leader's time and the stream's last append time. No record's time exceeds that of a later time reset.",
+  'term-never-regresses': "A replica's term never decreases.",
   'topics-are-whole':
-    'A topic has every shard that it counts, each with its acknowledged records, and never fewer than before; no shard of a deleted topic comes back in a new one.',
+    'Every shard that a topic counts exists and has its acknowledged records. The count never decreases. A new topic never inherits a shard of a deleted one.',
   'index-stays-as-switched':
-    'The search index of every shard of a topic is on or off as it was last switched, also after a change of retention.',
+    'Every shard of a topic keeps the last setting of the search index switch, also after a retention change.',
   'trim-within-safe-point':
-    'A replica trims its log no further than its own persisted LSN, nor, in a cluster, than the archived LSN.',
+    'A replica never trims beyond its persisted LSN. In a cluster, it also never trims beyond the archived LSN.',
   'trims-where-all-voters-see-the-repository':
-    'A group trims its log only when the nodes of all its voters have seen the repository that its snapshots are in.',
+    "A group trims only after every voter's node has verified access to the group's repository.",
   'votes-go-to-complete-logs':
     'A replica votes only for a candidate whose log is at least as up to date as its own (Raft 5.4.1).',
-  'builds-support-the-feature-level':
-    "The cluster's feature level never goes back, and the build of every member supports it.",
+  'builds-support-the-feature-level': "The cluster's feature level never decreases, and every member supports it.",
   'deleted-replicas-never-return':
-    'A replica that its node has deleted is never started again under its id: it would answer for votes and entries that it has forgotten.',
-  'one-node-a-replica-id': 'A replica id of a partition is given out once, and stays with the node that got it.',
-  'one-owner-of-an-incarnation':
-    'No two nodes ever have the same incarnation, and one that was retired never comes back.',
+    'A deleted replica never restarts under its old id, because it has forgotten its votes and entries.',
+  'one-node-a-replica-id': "A partition's replica id is assigned once and stays with one node.",
+  'one-owner-of-an-incarnation': 'No two nodes share an incarnation, and a retired incarnation never returns.',
   'one-replica-of-a-group-moves':
-    'At most one voter of a partition comes (to a single one, two) and one goes at a time, besides those that a lost disk has taken.',
-  'one-table-a-version': "All nodes that show the cluster's table of a version show the same.",
+    'At most one voter of a partition is joining and one is leaving, apart from those of a lost disk. Two may join a group with one voter.',
+  'one-table-a-version': 'All nodes report the same cluster metadata for the same version.',
   'placement-keeps-majorities':
-    'Placement leaves every group its majority: a replica is deleted only when its group has let it go, and a new configuration has a majority of replicas that still have their data.',
+    'A replica is deleted only after its group has removed it. In a new configuration, a majority of the replicas still has its data.',
   'removed-nodes-hold-nothing':
-    'No replica is placed on a node that was removed, and only a node that was removed or replaced is told so.',
+    'No replica is placed on a removed node. A node is told that it was removed or replaced only if it was.',
 } as const;
 
 export type Invariant = keyof typeof invariants;
