@@ -1,6 +1,117 @@
+import './cluster.css';
 import type { JSX } from 'preact';
-import { Page } from '../ui/layout.js';
+import { api } from '../lib/api.js';
+import { formatBytes, formatCount, formatDuration } from '../lib/format.js';
+import { sumOf } from '../lib/sum.js';
+import { useLoad } from '../lib/use-load.js';
+import { Advice } from '../ui/advice.js';
+import { Badge, Card, Page, Stat } from '../ui/layout.js';
+import { Denied } from '../ui/denied.js';
+import { Await, Notice, type Tone } from '../ui/states.js';
+import { none, Table, type Column } from '../ui/table.js';
+import { Text } from '../ui/text.js';
+import { nameOf, type Cluster, type Finding, type Node } from './cluster.js';
+import { PartitionsCard } from './partitions-card.js';
 
 export function ClusterPage(): JSX.Element {
-  return <Page title="Cluster">{null}</Page>;
+  const loaded = useLoad((signal) => api<Cluster>('/v1/cluster', { signal }), [], { refreshMs: 2000 });
+  const { data, error } = loaded;
+  if (error?.status === 403) return <Denied title="This token may not see the cluster" error={error} />;
+  const description = data && <Text value={`${data.cluster_id}, as ${nameOf(data, data.answered_by)} sees it`} />;
+  return (
+    <Page title="Cluster" description={description}>
+      <Await loaded={loaded}>
+        {(cluster) => (
+          <div class={error === undefined ? 'cluster' : 'cluster stale'}>
+            {error === undefined && <Findings findings={cluster.findings} />}
+            <Totals cluster={cluster} />
+            <Card title="Nodes" flush>
+              <Table label="Nodes" items={cluster.nodes} columns={nodeColumns(cluster)} />
+            </Card>
+            <PartitionsCard cluster={cluster} />
+          </div>
+        )}
+      </Await>
+    </Page>
+  );
+}
+
+const tones: Readonly<Record<string, Tone>> = { blocked: 'bad', degraded: 'warn' };
+
+function Findings({ findings }: { readonly findings: readonly Finding[] }): JSX.Element {
+  return (
+    <div class="stack">
+      {findings.every(({ severity }) => severity === 'note') && <Notice tone="good">The cluster is healthy.</Notice>}
+      {findings.map(({ severity, what, action }, at) => (
+        <Notice key={at} tone={tones[severity] ?? 'info'}>
+          <p class="finding">
+            <Advice value={what} />
+          </p>
+          <Advice value={action} />
+        </Notice>
+      ))}
+    </div>
+  );
+}
+
+const answers = (node: Node): boolean => node.started_unix_ms > 0;
+
+function Totals({ cluster: { nodes, partitions } }: { readonly cluster: Cluster }): JSX.Element {
+  const led = partitions.filter(({ trim }) => trim.leader_node !== undefined);
+  const replicas = partitions.flatMap((partition) => partition.replicas);
+  const well = replicas.filter(({ role, fault }) => fault === '' && role !== 'stopped');
+  const share = (some: readonly unknown[], all: readonly unknown[]): string =>
+    `${formatCount(some.length)} of ${formatCount(all.length)}`;
+  return (
+    <div class="stats">
+      <Stat label="Nodes that answer" value={share(nodes.filter(answers), nodes)} />
+      <Stat label="Partitions with a leader" value={share(led, partitions)} />
+      <Stat label="Replicas that are well" value={share(well, replicas)} />
+      <Stat label="Stored, all replicas" value={formatBytes(sumOf(replicas, (replica) => replica.store_bytes))} />
+    </div>
+  );
+}
+
+function nodeColumns({ partitions, membership }: Cluster): Column<Node>[] {
+  const reported = (title: string, text: (node: Node) => string): Column<Node> => ({
+    title,
+    class: 'number wide-only',
+    cell: (node) => (answers(node) ? <Text value={text(node)} /> : none),
+  });
+  const stateOf = (node: Node): JSX.Element => {
+    if (!answers(node)) return <Badge tone="bad">unreachable</Badge>;
+    if (node.state !== 'ok') return <Badge tone="bad">refuses appends</Badge>;
+    const isDraining = membership?.members.some(({ id, state }) => id === node.id && state === 'draining') === true;
+    return isDraining ? <Badge tone="warn">draining</Badge> : <Badge tone="good">ok</Badge>;
+  };
+  return [
+    {
+      title: 'Node',
+      cell: ({ name, advertised_addresses: addresses }) => (
+        <>
+          <Text value={name} />
+          <small>
+            <Text value={addresses[0] ?? ''} />
+          </small>
+        </>
+      ),
+    },
+    { title: 'State', cell: stateOf },
+    { title: 'Zone', class: 'wide-only', cell: ({ zone }) => <Text value={zone} /> },
+    {
+      title: 'Leads',
+      class: 'number',
+      cell: ({ id }) => partitions.filter(({ trim }) => trim.leader_node === id).length,
+    },
+    {
+      title: 'Replicas',
+      class: 'number',
+      cell: ({ id }) => partitions.filter(({ replicas }) => replicas.some((each) => each.node_id === id)).length,
+    },
+    reported('Disk free', (node) => formatBytes(node.disk_free_bytes)),
+    reported('WAL', (node) => formatBytes(node.wal_bytes)),
+    reported('Memory', (node) => formatBytes(node.memory_rss_bytes)),
+    reported('Up for', (node) => formatDuration((node.clock_unix_ms || Date.now()) - node.started_unix_ms)),
+    reported('Version', (node) => node.version),
+  ];
 }

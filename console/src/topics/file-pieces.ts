@@ -1,0 +1,50 @@
+/** Cuts a file into the bodies of appends. */
+
+const [lineFeed, carriageReturn] = [0x0a, 0x0d];
+/** A line is held until its end is read. No node takes one of this size. */
+const lineBytesMax = 64 * 2 ** 20;
+
+export interface Piece {
+  readonly body: Blob;
+  /** How much of the file has been read. */
+  readonly readBytes: number;
+}
+
+/**
+ * Whole lines, without a byte order mark or the CR of CRLF, and in UTF-8 if the file is UTF-16. Other bytes stay as they are.
+ * A compressed file is one piece, which the node unpacks.
+ */
+export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGenerator<Piece> {
+  const read = async (start: number, end: number): Promise<Uint8Array<ArrayBuffer>> =>
+    new Uint8Array(await file.slice(start, end).arrayBuffer());
+  const head = await read(0, 4);
+  const beginsWith = (...bytes: number[]): boolean => bytes.every((byte, at) => head[at] === byte);
+  if (beginsWith(0x1f, 0x8b) || beginsWith(0x28, 0xb5, 0x2f, 0xfd)) {
+    // A slice has no media type, which the node might act on.
+    yield { body: file.slice(), readBytes: file.size };
+    return;
+  }
+  const encoding = beginsWith(0xff, 0xfe) ? 'utf-16le' : beginsWith(0xfe, 0xff) ? 'utf-16be' : undefined;
+  const decoder = encoding && new TextDecoder(encoding);
+  let rest = new Uint8Array();
+  for (let at = beginsWith(0xef, 0xbb, 0xbf) ? 3 : 0; at < file.size; at += pieceBytes) {
+    const isLast = at + pieceBytes >= file.size;
+    const raw = await read(at, at + pieceBytes);
+    const more = decoder ? new TextEncoder().encode(decoder.decode(raw, { stream: !isLast })) : raw;
+    const bytes = new Uint8Array(rest.length + more.length);
+    bytes.set(rest);
+    bytes.set(more, rest.length);
+    const end = isLast ? bytes.length : bytes.lastIndexOf(lineFeed) + 1;
+    rest = bytes.slice(end);
+    if (rest.length > lineBytesMax) throw new Error('A line is longer than 64 MiB. Is this a text file?');
+    if (end > 0) yield { body: new Blob([withoutCrlf(bytes, end)]), readBytes: Math.min(file.size, at + pieceBytes) };
+  }
+}
+
+/** In place. */
+function withoutCrlf(bytes: Uint8Array<ArrayBuffer>, end: number): Uint8Array<ArrayBuffer> {
+  let length = 0;
+  for (let at = 0; at < end; at += 1)
+    if (bytes[at] !== carriageReturn || bytes[at + 1] !== lineFeed) bytes[length++] = bytes[at] as number;
+  return bytes.subarray(0, length);
+}

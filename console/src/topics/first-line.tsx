@@ -1,0 +1,65 @@
+/** The ways to send logs. */
+import type { JSX } from 'preact';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { urlOf } from '../lib/api.js';
+import { session } from '../lib/session.js';
+import { Button, CodeBlock } from '../ui/controls.js';
+import { Icon } from '../ui/icon.js';
+
+type OnFiles = (files: readonly File[]) => void;
+
+/** Takes files that are dropped anywhere on the page. Answers whether some are being dragged over it. */
+export function useDroppedFiles(onFiles: OnFiles): boolean {
+  const [isDragging, setDragging] = useState(false);
+  const latest = useRef(onFiles);
+  latest.current = onFiles;
+  useEffect(() => {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const onDrag = (event: DragEvent): void => {
+      if (event.dataTransfer?.types.includes('Files') !== true) return;
+      // Otherwise the browser leaves the page to show the file.
+      event.preventDefault();
+      setDragging(event.type === 'dragover');
+      if (event.type === 'drop') latest.current(Array.from(event.dataTransfer.files));
+    };
+    for (const type of ['dragover', 'dragleave', 'drop'] as const) addEventListener(type, onDrag, { signal });
+    return () => controller.abort();
+  }, []);
+  return isDragging;
+}
+
+export function FirstLine({ onFiles }: { readonly onFiles: OnFiles }): JSX.Element {
+  const input = useRef<HTMLInputElement>(null);
+  const header = session.value.token === undefined ? '' : ' -H "Authorization: Bearer $LOGBOOM_TOKEN"';
+  const onChange = ({ currentTarget }: { readonly currentTarget: HTMLInputElement }): void => {
+    onFiles(Array.from(currentTarget.files ?? []));
+    // So that the same file can be chosen again.
+    currentTarget.value = '';
+  };
+  return (
+    <div class="first-line">
+      <div class="drop-zone empty">
+        <Icon name="upload" />
+        <h2>Drop a log file here</h2>
+        <p>Each line becomes a record. Plain text, gzip or zstd.</p>
+        <Button kind="primary" onClick={() => input.current?.click()}>
+          Choose a file
+        </Button>
+        <input ref={input} type="file" multiple hidden onChange={onChange} />
+      </div>
+      <div class="stack">
+        <h3>Send a line</h3>
+        <CodeBlock code={`curl${header} -d 'hello from curl' ${urlOf('/v1/topics/hello/records').href}`} />
+        <h3>Follow files</h3>
+        <CodeBlock code="logboom agent --topic system '/var/log/*.log'" />
+        <h3>Or look at made-up logs first</h3>
+        <CodeBlock code="logboom demo" />
+        <p class="muted">
+          In a checkout, write <code>npx logboom</code>. Add <code>--address HOST:PORT</code> unless the node is at
+          127.0.0.1:7400. This address also takes OpenTelemetry and Loki’s push.
+        </p>
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,72 @@
+import type { JSX } from 'preact';
+import { useMemo } from 'preact/hooks';
+import { api } from '../lib/api.js';
+import { formatAgo, formatBytes, formatCount } from '../lib/format.js';
+import { hrefOf } from '../lib/router.js';
+import { useLoad } from '../lib/use-load.js';
+import { Icon } from '../ui/icon.js';
+import { Card, Page, Stat } from '../ui/layout.js';
+import { Await } from '../ui/states.js';
+import { none, Table, type Column } from '../ui/table.js';
+import { Text } from '../ui/text.js';
+import { ExportsCard } from './exports-card.js';
+import { GroupsCard } from './groups-card.js';
+import { Rate } from './rate.js';
+import { bytesOf, formatRate, Rates, recordsOf, refreshMs, retentionOf, type Shard, type Topic } from './topics.js';
+
+export function TopicPage({ name }: { readonly name: string }): JSX.Element {
+  const rates = useMemo(() => new Rates(), []);
+  const load = async (signal: AbortSignal): Promise<Topic> => {
+    const topic = await api<Topic>(`/v1/topics/${encodeURIComponent(name)}`, { signal });
+    rates.add([topic]);
+    return topic;
+  };
+  const loaded = useLoad(load, [name], { refreshMs });
+  const title = (
+    <>
+      <a href={hrefOf(['topics'])}>Topics</a> <span class="faint">/</span> <Text value={name} />
+    </>
+  );
+  const explore = loaded.data !== undefined && (
+    <a class="button primary" href={hrefOf(['explore'], { topic: name, from: 'all' })}>
+      <Icon name="search" />
+      Explore
+    </a>
+  );
+  return (
+    <Page title={title} actions={explore}>
+      <Await loaded={loaded}>
+        {(topic) => (
+          <>
+            <div class="stats">
+              <Stat label="Records" value={formatCount(recordsOf(topic.shards))} />
+              <Stat label="Stored, compressed" value={formatBytes(bytesOf(topic.shards))} />
+              <Stat label="Rate" value={formatRate(rates.of(topic.shards))} />
+              <Stat label="Retention" value={retentionOf(topic)} />
+            </div>
+            <Card title="Shards" flush>
+              <Table label="Shards" items={topic.shards} columns={columnsOf(rates)} />
+            </Card>
+            <GroupsCard topic={name} />
+            <ExportsCard topic={name} />
+          </>
+        )}
+      </Await>
+    </Page>
+  );
+}
+
+const columnsOf = (rates: Rates): Column<Shard>[] => [
+  { title: 'Shard', cell: ({ name }) => /#(\d+)$/.exec(name)?.[1] ?? 0 },
+  { title: 'Partition', class: 'wide-only', cell: (shard) => shard.partition },
+  { title: 'Rate', class: 'number', cell: (shard) => <Rate rates={rates} shards={[shard]} /> },
+  { title: 'Records', class: 'number', cell: (shard) => formatCount(recordsOf([shard])) },
+  { title: 'Stored', class: 'number', cell: (shard) => formatBytes(shard.stored_bytes) },
+  { title: 'First seq', class: 'number wide-only', cell: (shard) => formatCount(shard.first_seq) },
+  { title: 'Next seq', class: 'number wide-only', cell: (shard) => formatCount(shard.next_seq) },
+  {
+    title: 'Last append',
+    class: 'number wide-only',
+    cell: (shard) => (shard.last_append_unix_ms > 0 ? formatAgo(shard.last_append_unix_ms) : none),
+  },
+];

@@ -1,0 +1,113 @@
+/** Appends files that were dropped or chosen. */
+import type { JSX } from 'preact';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import { api } from '../lib/api.js';
+import { counted, formatBytes } from '../lib/format.js';
+import { hrefOf } from '../lib/router.js';
+import { sumOf } from '../lib/sum.js';
+import { useAction } from '../lib/use-action.js';
+import { Button, Dialog, Field } from '../ui/controls.js';
+import { ErrorNotice, Notice } from '../ui/states.js';
+import { Text } from '../ui/text.js';
+import { piecesOf } from './file-pieces.js';
+
+interface AppendResult {
+  readonly accepted: number;
+  readonly rejected: number;
+  readonly problems: readonly { readonly message: string }[];
+}
+
+interface Progress extends AppendResult {
+  readonly readBytes: number;
+}
+
+interface UploadProps {
+  readonly files: readonly File[];
+  /** By default one that is named after the first file. */
+  readonly topic: string | undefined;
+  readonly onClose: () => void;
+}
+
+/** `My App.log.1.gz` becomes `My-App`. */
+function topicOf(fileName: string): string {
+  const stem = fileName.replace(/(\.(log|txt|jsonl?|ndjson|csv|gz|zst|\d+))+$/i, '');
+  return (stem.match(/[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._]*/gu) ?? ['upload']).join('-').slice(0, 60);
+}
+
+async function* append(files: readonly File[], topic: string, signal: AbortSignal): AsyncGenerator<Progress> {
+  const path = `/v1/topics/${encodeURIComponent(topic)}/records`;
+  let sum: AppendResult = { accepted: 0, rejected: 0, problems: [] };
+  let doneBytes = 0;
+  for (const file of files) {
+    for await (const { body, readBytes } of piecesOf(file)) {
+      const params = { format: 'lines', label: `file=${file.name}` };
+      const { accepted, rejected, problems } = await api<AppendResult>(path, { params, body, signal });
+      sum = {
+        accepted: sum.accepted + accepted,
+        rejected: sum.rejected + rejected,
+        problems: [...sum.problems, ...problems].slice(0, 1),
+      };
+      yield { ...sum, readBytes: doneBytes + readBytes };
+    }
+    doneBytes += file.size;
+  }
+}
+
+export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Element {
+  const [topic, setTopic] = useState(props.topic ?? topicOf(files[0]?.name ?? ''));
+  const [progress, setProgress] = useState<Progress>();
+  const [isDone, setDone] = useState(false);
+  const { isRunning, error, run } = useAction();
+  const closed = useMemo(() => new AbortController(), []);
+  useEffect(() => () => closed.abort(), [closed]);
+  const totalBytes = sumOf(files, (file) => file.size);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    run(async () => {
+      for await (const step of append(files, topic.trim(), closed.signal)) setProgress(step);
+      setDone(true);
+    });
+  };
+  const stored = counted(progress?.accepted ?? 0, 'line');
+  // After a lost answer or a later piece, a second try would store lines twice.
+  const mayBePartial = error !== undefined && (progress !== undefined || error.retryable);
+  return (
+    <Dialog title={files.length === 1 ? 'Append a file' : `Append ${files.length} files`} onClose={onClose}>
+      <form class="stack" onSubmit={submit}>
+        <p class="upload-names">
+          <Text value={files.map(({ name }) => name).join(', ')} max={300} />{' '}
+          <span class="muted nowrap">{formatBytes(totalBytes)}</span>
+        </p>
+        <Field label="Topic" hint="A topic that does not exist is created.">
+          <input
+            required
+            autofocus
+            value={topic}
+            readOnly={isRunning || isDone}
+            onInput={(event) => setTopic(event.currentTarget.value)}
+          />
+        </Field>
+        {isRunning && <progress aria-label="Sent" max={totalBytes} value={progress?.readBytes ?? 0} />}
+        {error !== undefined && <ErrorNotice error={error} />}
+        {mayBePartial && <Notice tone="warn">At least {stored} stored. Appending again repeats what is there.</Notice>}
+        {isDone && <Notice tone={progress ? 'good' : 'warn'}>{progress ? `Stored ${stored}.` : 'It is empty.'}</Notice>}
+        {progress !== undefined && progress.rejected > 0 && (
+          <Notice tone="warn">
+            Rejected {counted(progress.rejected, 'line')}. The first:{' '}
+            <Text value={progress.problems[0]?.message ?? ''} />
+          </Notice>
+        )}
+        {isDone && progress !== undefined && (
+          <a class="button primary" href={hrefOf(['explore'], { topic: topic.trim(), from: 'all' })}>
+            Explore them
+          </a>
+        )}
+        {!isDone && (
+          <Button kind="primary" type="submit" disabled={isRunning}>
+            Append
+          </Button>
+        )}
+      </form>
+    </Dialog>
+  );
+}

@@ -1,0 +1,40 @@
+/** The parts of Topics and Cluster that need no browser. */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { lsnScale } from '../../console/src/cluster/lsn-scale.js';
+import { piecesOf } from '../../console/src/topics/file-pieces.js';
+
+async function bodiesOf(file: Buffer, pieceBytes: number): Promise<Buffer[]> {
+  const bodies = [];
+  for await (const { body } of piecesOf(new Blob([new Uint8Array(file)]), pieceBytes))
+    bodies.push(Buffer.from(await body.arrayBuffer()));
+  return bodies;
+}
+
+test('a file gives the same whole lines however it was saved and wherever it is cut', async () => {
+  const text = fc.string({ unit: fc.constantFrom('a', 'é', '😀', '\n'), maxLength: 20 });
+  await fc.assert(
+    fc.asyncProperty(text, fc.integer({ min: 1, max: 9 }), async (clean, pieceBytes) => {
+      const windows = `\uFEFF${clean.replaceAll('\n', '\r\n')}`;
+      const utf16 = Buffer.from(windows, 'utf16le');
+      for (const file of [Buffer.from(clean), Buffer.from(windows), utf16, Buffer.from(utf16).swap16()]) {
+        const bodies = await bodiesOf(file, pieceBytes);
+        expect(Buffer.concat(bodies).toString()).toBe(clean);
+        expect(bodies.slice(0, -1).filter((body) => body.at(-1) !== 0x0a)).toEqual([]);
+      }
+    }),
+  );
+});
+
+test('bytes that are not UTF-8, and a CR within a line, stay', async () => {
+  const file = Buffer.from('caf\xe9\rx\n', 'latin1');
+  expect(await bodiesOf(file, 4)).toEqual([file]);
+});
+
+test('the picture of a long log keeps the order of LSNs, and shows a small lag', () => {
+  const lsns = [0, 999_000_000, 999_999_000, 1_000_000_000];
+  const places = lsns.map(lsnScale([...lsns.toReversed(), 1_000_000_000]));
+  expect([places[0], places[3]]).toEqual([0, 1]);
+  for (const at of [1, 2, 3]) expect(places[at]! - places[at - 1]!).toBeGreaterThan(0.1);
+  expect(lsnScale([0, 0])(0)).toBe(0);
+});

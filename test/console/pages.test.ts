@@ -1,0 +1,244 @@
+/** Topics, Cluster and Agents in a browser, on one real node with tokens. The tests build on each other. */
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { gzipSync } from 'node:zlib';
+import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
+import { expect, onTestFinished, test } from 'vitest';
+import { LogboomClient } from '../../src/client/index.js';
+import { exitOf, startProcess } from '../cli/command-runner.js';
+import { ClusterHosts } from '../integration/support/cluster-hosts.js';
+import { freePorts } from '../integration/support/free-ports.js';
+import { isSoak } from '../support/rounds.js';
+import { tokensFileOf } from '../support/secured-node.js';
+import { phone } from './browser.js';
+import { useBrowser, useNode } from './support.js';
+
+const node = useNode((directory) => {
+  const tokensFile = path.join(directory, 'tokens.json');
+  const tokens = tokensFileOf({
+    owner: {
+      token: 'owner',
+      grants: [{ streams: '*', rights: ['append', 'read', 'admin'] }],
+      cluster: ['admin', 'pipelines'],
+      agentGroups: ['*'],
+    },
+    reader: { token: 'reader', grants: [{ streams: 'web', rights: ['read'] }] },
+    watcher: { token: 'watcher', cluster: ['read'] },
+  });
+  writeFileSync(tokensFile, tokens);
+  return { security: { tokensFile }, export: { allowedLocations: directory }, trim: { mode: 'none' } };
+});
+const open = useBrowser();
+
+const markup = '<img src=x onerror=alert(1)>';
+
+async function signedIn(view: string, token = 'owner', options?: BrowserContextOptions): Promise<Page> {
+  const page = await open(`${node.url}/#/${view}`, options);
+  await page.getByLabel('Token').fill(token);
+  await page.keyboard.press('Enter');
+  return page;
+}
+
+function clientOfOwner(): LogboomClient {
+  const client = new LogboomClient({ address: `127.0.0.1:${node.port}`, token: 'owner' });
+  onTestFinished(() => client.close());
+  return client;
+}
+
+const rowsOf = (page: Page, table: string): Locator =>
+  page.getByRole('table', { name: table, exact: true }).locator('tbody tr');
+
+/** The text of each element, on one line. */
+const textsOf = (elements: Locator) =>
+  expect.poll(async () => (await elements.allInnerTexts()).map((text) => text.replaceAll(/\s+/g, ' ').trim()));
+
+const like = (pattern: RegExp): string => expect.stringMatching(pattern) as string;
+
+test('an empty node shows how to send a line, and takes a dropped or chosen file', async () => {
+  const page = await signedIn('topics');
+  await page.getByText(`${node.url}/v1/topics/hello/records`).waitFor();
+  const dataTransfer = await page.evaluateHandle(() => {
+    const transfer = new DataTransfer();
+    transfer.items.add(new File(['\uFEFFone\r\ntwo\r\n'], 'My App.log.1'));
+    return transfer;
+  });
+  await page.getByText('Drop a log file here').dispatchEvent('drop', { dataTransfer });
+  const topic = page.getByRole('dialog').getByLabel('Topic');
+  expect(await topic.inputValue()).toBe('My-App');
+  await topic.fill('no name');
+  await topic.press('Enter');
+  await page.getByRole('alert').getByText('STREAM_NAME_INVALID').waitFor();
+  await topic.fill('web');
+  await topic.press('Enter');
+  await page.getByText('Stored 2 lines.').waitFor();
+  await page.keyboard.press('Escape');
+
+  await page.getByRole('button', { name: 'Send logs' }).click();
+  await page.locator('[type=file]').setInputFiles({ name: 'web.gz', mimeType: 'text/x', buffer: gzipSync('three\n') });
+  await page.getByRole('button', { name: 'Append' }).click();
+  await page.getByText('Stored 1 line.').waitFor();
+  expect(await node.call('/v1/topics/web/records', undefined, 'owner')).toMatchObject({
+    records: [{ value: 'one', labels: { file: 'My App.log.1' } }, { value: 'two' }, { value: 'three' }],
+  });
+  await page.getByRole('link', { name: 'Explore them' }).click();
+  expect(page.url()).toContain('#/explore?topic=web');
+});
+
+test('Topics shows sizes, rates, retention, shards, groups with their lag, and exports', async () => {
+  const client = clientOfOwner();
+  await client.topics.create('pay/roll', { shards: 2, retentionAgeMs: 7 * 86_400_000 });
+  await client.groups.reset('billing', { topic: 'web', to: { seq: 1 } });
+  await client.groups.reset('salaries', { topic: 'pay/roll', to: 'newest' });
+  await node.call('/v1/exports', { name: 'lake', topic: 'pay/roll', location: `${node.directory}/lake` }, 'owner');
+  const page = await signedIn('topics');
+  await textsOf(rowsOf(page, 'Topics')).toEqual([
+    like(/^pay\/roll \S+ 0 0 B 2 7 d/),
+    like(/^web \S+ 3 \d+ B 1 Forever/),
+  ]);
+  await textsOf(rowsOf(page, 'Consumer groups')).toEqual([like(/^billing web none 2 records/), like(/caught up$/)]);
+  await textsOf(rowsOf(page, 'Exports')).toEqual([like(/^lake parquet .* pay\/roll running/)]);
+
+  await page.getByRole('link', { name: 'billing' }).click();
+  await textsOf(rowsOf(page, 'Shards of the group')).toEqual([like(/^web #0 – 1 3 2 records/)]);
+  await page.keyboard.press('Escape');
+  await page.getByRole('link', { name: 'pay/roll' }).click();
+  await textsOf(rowsOf(page, 'Consumer groups')).toEqual([like(/^salaries /)]);
+  await rowsOf(page, 'Shards').first().waitFor();
+  await client.append('pay/roll#1', Array<string>(500).fill('paid'));
+  await textsOf(rowsOf(page, 'Shards')).toEqual([like(/^0 \d 0\/s 0 /), like(/^1 \d [1-9][\d.]*\/s 500 /)]);
+});
+
+test('Cluster pictures the LSNs of each partition, and says why trimming is held and what to do', async () => {
+  const page = await signedIn('cluster', 'watcher');
+  await textsOf(rowsOf(page, 'Nodes')).toEqual([like(/^node-1 .* ok default 3 3 /)]);
+  const partition = page.getByRole('region', { name: 'Partition 1' });
+  const [leader] = (await clientOfOwner().cluster.partitions()).find(({ id }) => id === 1)?.replicas ?? [];
+  const lsns = `Applied ${leader?.appliedLsn} Commit ${leader?.commitLsn}`;
+  await textsOf(partition.locator('dl')).toEqual([
+    like(new RegExp(`^Trim point 0 Archived – Persisted \\d+ ${lsns}$`)),
+  ]);
+  const widthOf = async (part: string) => (await partition.locator(part).boundingBox())?.width;
+  expect([await widthOf('i.trim_point'), await widthOf('i.commit_lsn')]).toEqual([0, await widthOf('.lsn-bar')]);
+  await partition.getByText('Trimming is held').click();
+  await partition.getByText('set trim.mode to auto').waitFor();
+});
+
+test('the wizard makes a pipeline that a real agent runs, and its lag and losses show', async () => {
+  const logs = path.join(node.directory, 'logs');
+  mkdirSync(logs);
+  const sample = `2026-01-31T12:00:00Z WARN ${markup}\nno-fields\n`;
+  appendFileSync(path.join(logs, 'app.log'), sample);
+  const flags = ['--group=shop', `--allow-path=${logs}`, `--state-dir=${node.directory}/agent`, '--name=shop-1'];
+  const agent = startProcess(['agent', ...flags, `--address=127.0.0.1:${node.port}`], { LOGBOOM_TOKEN: 'owner' });
+  const exited = exitOf(agent);
+  onTestFinished(async () => void (agent.kill('SIGKILL'), await exited));
+
+  const page = await signedIn('agents');
+  await page.getByText('No losses are recorded.').waitFor();
+  await page.getByRole('link', { name: 'New pipeline' }).click();
+  const records = page.getByRole('list', { name: 'Parsed records' }).getByRole('listitem');
+  await page.getByLabel('Sample lines').fill('{"user":{"id":7}}');
+  await textsOf(records).toEqual([like(/user\.id ?7$/)]);
+  await page.getByLabel('Sample lines').fill(sample);
+  await page.getByLabel(/^Parser/).selectOption('regex');
+  await page.getByLabel(/^Pattern/).fill('(\\w+)');
+  await page.getByRole('alert').getByText('has no named group').waitFor();
+  await page.getByLabel(/^Pattern/).fill('^(?<at>\\S+) (?<level>\\w+) (?<message>.*)');
+  await page.getByLabel(/^Event time/).selectOption('at');
+  await textsOf(records).toEqual([
+    like(/event time ?2026-01-31 12:00:00.000 .* level ?WARN message ?<img/),
+    like(/^no-/),
+  ]);
+  await page.getByText('1 not parsed').waitFor();
+
+  await page.getByLabel('Name', { exact: true }).fill('app');
+  await page.getByLabel(/^Groups/).fill('shop');
+  await page.getByLabel(/^Paths/).fill('logs/*.log');
+  await page.getByRole('button', { name: 'Create pipeline' }).click();
+  await page.getByRole('alert').getByText('CONFIGURATION_INVALID').waitFor();
+  await page.getByLabel(/^Paths/).fill(`${logs}/*.log`);
+  await page.getByRole('button', { name: 'Create pipeline' }).click();
+  await page.getByText(`logboom agent --group shop --allow-path '${logs}/*.log'`).waitFor();
+
+  const client = clientOfOwner();
+  const stored = async (topic: string) => (await client.readTopicPage(topic).catch(() => undefined)) ?? [];
+  await expect
+    .poll(async () => [...(await stored('app'))])
+    .toMatchObject([
+      { attributes: { level: 'WARN', message: markup }, timestampNanos: 1_769_860_800n * 10n ** 9n },
+      {},
+    ]);
+  await expect.poll(async () => [...(await stored('logboom.losses'))]).toHaveLength(1);
+  const progress = { sourceCount: 3, lagBytes: 5 * 2 ** 20, problem: `${markup}\u202e` };
+  await client.agents.heartbeat({ group: 'shop', id: 'slow', host: 'shop-2', progress });
+  await page.getByRole('link', { name: 'See the agents' }).click();
+  await textsOf(rowsOf(page, 'Agents')).toEqual([
+    like(/^shop-2 .*<img .*\\u202e shop failing app: v1 pending 3 5 MiB/),
+    like(/^shop-1 .* shop ok app v1 \d \d+ B/),
+  ]);
+  await textsOf(rowsOf(page, 'Groups of agents')).toEqual(['shop 2 1 silent or failing app 5 MiB']);
+  await textsOf(page.getByRole('list', { name: 'Losses by cause' })).toEqual(['unparsed 1 9 B']);
+  await textsOf(rowsOf(page, 'Newest losses')).toEqual([like(/unparsed shop-1 \S+app\.log .* 1 9 B$/)]);
+
+  await rowsOf(page, 'Pipelines').getByRole('link').first().click();
+  await page.getByRole('button', { name: 'Delete' }).click();
+  await page.getByRole('button', { name: 'Restore' }).click();
+  await textsOf(rowsOf(page, 'Versions')).toEqual([like(/^3, as 1 .* by owner/), like(/^2, deletion/), like(/^1 /)]);
+});
+
+test('a token sees only what it may, and is told what it may not', async () => {
+  const page = await signedIn('topics', 'reader');
+  await textsOf(rowsOf(page, 'Topics')).toEqual([like(/^web /)]);
+  await textsOf(rowsOf(page, 'Consumer groups')).toEqual([like(/^billing /)]);
+  await page.getByText('No exports.').waitFor();
+  await page.getByRole('link', { name: 'Cluster' }).click();
+  await page.getByText('token reader does not have the right read or admin on the cluster').waitFor();
+  await page.getByRole('link', { name: 'Agents' }).click();
+  await page.getByText('This token may not see agents').waitFor();
+  await page.getByText('does not have the right read on stream logboom.losses').waitFor();
+
+  const watcher = await signedIn('agents', 'watcher');
+  await textsOf(rowsOf(watcher, 'Groups of agents')).toEqual([like(/^shop 2 .* app /)]);
+  await textsOf(watcher.getByRole('heading', { level: 2 })).toEqual(['Groups', 'All agents', 'Loss ledger']);
+  expect(await watcher.getByRole('link', { name: 'New pipeline' }).count()).toBe(0);
+  await watcher.goto(`${node.url}/#/agents/new`);
+  await watcher.getByText('This token may not make pipelines').waitFor();
+});
+
+test('the pages fit a phone', async () => {
+  const page = await signedIn('topics', 'owner', { viewport: phone });
+  for (const [view, last] of [
+    ['topics', 'lake'],
+    ['cluster', 'Partition 2'],
+    ['agents', 'All entries'],
+    ['agents/new', 'Create pipeline'],
+  ] as const) {
+    await page.goto(`${node.url}/#/${view}`);
+    await page.getByText(last, { exact: true }).waitFor();
+    expect(await page.locator('main').evaluate((main) => main.scrollWidth), view).toBeLessThanOrEqual(phone.width);
+  }
+});
+
+test.runIf(isSoak)('Cluster follows three nodes while one is killed and comes back', async () => {
+  const cluster = await ClusterHosts.make({ partitions: 2, disk: { lowWaterMarkBytes: 0 } });
+  const port = await freePorts(1);
+  cluster.node(1).settings = { ...cluster.node(1).settings, api: { enabled: true, port } };
+  await cluster.start();
+  const page = await open(`http://127.0.0.1:${port}/#/cluster`);
+  const totals = page.locator('.stat strong');
+  const partition = page.getByRole('region', { name: 'Partition 1' });
+  await textsOf(totals).toEqual(['3 of 3', '3 of 3', '9 of 9', like(/B$/)]);
+  await partition.getByText('Trimming is held').click();
+  await partition.getByText('Set snapshots.repository').waitFor();
+
+  await cluster.node(3).process.kill();
+  await textsOf(totals).toEqual(['2 of 3', '3 of 3', '6 of 9', like(/B$/)]);
+  await textsOf(rowsOf(page, 'Nodes').last()).toEqual([like(/^node-3 .* unreachable /)]);
+  await page.getByText('Start it, or see its log.').waitFor();
+  await partition.getByText('it does not answer, and keeps its log until it is back').waitFor();
+  expect(await page.getByText('The cluster is healthy.').count()).toBe(0);
+
+  await cluster.start();
+  await page.getByText('The cluster is healthy.').waitFor();
+  await textsOf(totals).toEqual(['3 of 3', '3 of 3', '9 of 9', like(/B$/)]);
+});
