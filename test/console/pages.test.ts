@@ -192,10 +192,10 @@ test('a token sees only what it may, and is told what it may not', async () => {
   await textsOf(rowsOf(page, 'Consumer groups')).toEqual([like(/^billing /)]);
   await page.getByText('No exports.').waitFor();
   await page.getByRole('link', { name: 'Cluster' }).click();
-  await page.getByText('token reader does not have the right read or admin on the cluster').waitFor();
+  await page.getByText('token reader does not have the read or admin right on the cluster').waitFor();
   await page.getByRole('link', { name: 'Agents' }).click();
   await page.getByText('This token may not see agents').waitFor();
-  await page.getByText('does not have the right read on stream logboom.losses').waitFor();
+  await page.getByText('does not have the read right on stream logboom.losses').waitFor();
 
   const watcher = await signedIn('agents', 'watcher');
   await textsOf(rowsOf(watcher, 'Groups of agents')).toEqual([like(/^shop 2 .* app /)]);
