@@ -173,7 +173,7 @@ const layers = {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
-  base: ['reasons', 'ports'],
+  base: ['reasons', 'ports', 'records'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],
   'state-store': ['common', 'leveldb', 'records', 'flush'],

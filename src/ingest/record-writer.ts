@@ -1,10 +1,11 @@
 /** What a format writes its records to. It holds each against the limits, so that the append cannot refuse one for its neighbour. */
+import { attributeValueTag, timestampTag, valueTag } from '../base/records/tags.js';
 import { LogboomError } from '../base/errors.js';
 import { isUtf8 } from '../base/protobuf.js';
 import { shardOfKey } from '../base/shards.js';
 import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from './byte-buffer.js';
 import { LabelSets } from './label-sets.js';
-import { beginAttribute, tags, writeAttribute } from './record-fields.js';
+import { beginAttribute, writeAttribute } from './record-fields.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../base/errors.js';
 import type { IngestLimits } from './limits.js';
@@ -91,7 +92,7 @@ export class RecordWriter {
     if (!this.#admits(end - start)) return;
     const fields = this.#fields;
     fields.reserve(fieldHeadBytesMax + end - start);
-    fields.head(tags.value, end - start);
+    fields.head(valueTag, end - start);
     fields.copy(bytes, start, end);
   }
 
@@ -100,7 +101,7 @@ export class RecordWriter {
     if (!this.#admits(length)) return;
     const fields = this.#fields;
     fields.reserve(fieldHeadBytesMax + length);
-    fields.head(tags.value, length);
+    fields.head(valueTag, length);
     fields.text(text, length);
   }
 
@@ -113,7 +114,7 @@ export class RecordWriter {
   /** The same as the two halves of a signed 64-bit number, which costs no BigInt. */
   timestampWords(low: number, high: number): void {
     this.#fields.reserve(tenByteVarintField);
-    this.#fields.words(tags.timestamp, low, high);
+    this.#fields.words(timestampTag, low, high);
   }
 
   attribute(key: string, value: string): void {
@@ -131,7 +132,7 @@ export class RecordWriter {
     const fields = this.#fields;
     beginAttribute(fields, keyEnd - keyStart, end - start);
     fields.copy(key, keyStart, keyEnd);
-    fields.head(tags.attributeValue, end - start);
+    fields.head(attributeValueTag, end - start);
     fields.copy(value, start, end);
   }
 

@@ -1,8 +1,8 @@
 /** The records of one request for one shard, cut into compressed batches. */
+import { labelSetNumberTag, labelSetTag, recordTag } from '../base/records/tags.js';
 import { varintBytes } from '../base/varint.js';
 import { compressZstd } from '../platform/worker-zstd.js';
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from './byte-buffer.js';
-import { tags } from './record-fields.js';
 import type { StreamsLimits } from '../streams/index.js';
 import type { LabelSet } from './label-sets.js';
 
@@ -41,9 +41,9 @@ export class ShardBatches {
     open.reserve(bytes);
     const setsBefore = this.#numbers.size;
     const number = labels === undefined ? 0 : (this.#numbers.get(labels) ?? this.#define(labels));
-    open.head(tags.record, fields.length + (number === 0 ? 0 : 1 + varintBytes(number)));
+    open.head(recordTag, fields.length + (number === 0 ? 0 : 1 + varintBytes(number)));
     open.copy(fields.bytes, 0, fields.length);
-    if (number !== 0) open.head(tags.labelSetNumber, number);
+    if (number !== 0) open.head(labelSetNumberTag, number);
     this.#recordCount += 1;
     return labels !== undefined && number > setsBefore ? labels.encoded.length : 0;
   }
@@ -55,7 +55,7 @@ export class ShardBatches {
 
   #define(labels: LabelSet): number {
     const { encoded } = labels;
-    this.#open.head(tags.labelSet, encoded.length);
+    this.#open.head(labelSetTag, encoded.length);
     this.#open.copy(encoded, 0, encoded.length);
     return this.#numbers.set(labels, this.#numbers.size + 1).size;
   }

@@ -1,12 +1,7 @@
+import { labelSetNumberTag, labelSetTag, recordTag, timestampTag, valueTag } from '../../base/records/tags.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../base/varint.js';
 import { readVarint32, skipVarint } from '../../base/protobuf.js';
 import type { LabelSet } from '../../client/append/labels.js';
-
-const recordTag = 0x0a;
-const labelSetTag = 0x12;
-const valueTag = 0x0a;
-const timestampTag = 0x10;
-const labelSetNumberTag = 0x20;
 
 /** Up to this size a loop is quicker than making a view for a native copy, and leaves no garbage. */
 const loopBytesMax = 512;

@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { attributeKeyTag, attributeTag, attributeValueTag } from '../../base/records/tags.js';
 import { varintBytes, writeVarint } from '../../base/varint.js';
 import { encodeLabels } from '../../client/append/labels.js';
 import type { LabelSet } from '../../client/append/labels.js';
@@ -9,9 +10,6 @@ import { recordFramingBytes } from './limits.js';
 import type { ServerLimits } from './limits.js';
 import type { BufferPool, RecordBuffer } from './record-buffer.js';
 
-const attributeTag = 0x1a;
-const keyTag = 0x0a;
-const valueTag = 0x12;
 /** Beyond so many in one turn, gaps too are summed up. */
 const lossesMax = 100;
 const overdueQuotaBytes = 64 * 1024;
@@ -149,8 +147,8 @@ const textBytesOf = ([key, value]: [string, string]): number => Buffer.byteLengt
 /** The field of the key, and the tag of the value. */
 function encodeKey(key: string): Buffer {
   const length = Buffer.byteLength(key);
-  const field = Buffer.alloc(2 + varintBytes(length) + length, valueTag);
-  field[0] = keyTag;
+  const field = Buffer.alloc(2 + varintBytes(length) + length, attributeValueTag);
+  field[0] = attributeKeyTag;
   field.write(key, writeVarint(field, 1, length), length);
   if (encodedKeys.size === keysMax) encodedKeys.clear();
   if (length <= cachedKeyLengthMax) encodedKeys.set(key, field);

@@ -1,3 +1,11 @@
+import {
+  attributeTag,
+  labelSetNumberTag,
+  labelSetTag,
+  recordTag,
+  timestampTag,
+  valueTag,
+} from '../../base/records/tags.js';
 import { varintBytes, bigVarintBytes, writeVarint, writeBigVarint } from '../../base/varint.js';
 import { SharedLabels } from './labels.js';
 import type { Labelling, Labels, LabelSet } from './labels.js';
@@ -14,13 +22,6 @@ export interface RecordFields {
 
 /** What can be appended. A string is stored as UTF-8; bytes are copied at once, so the caller may use them again. */
 export type RecordInput = string | Uint8Array | RecordFields;
-
-const valueTag = 0x0a;
-const timestampTag = 0x10;
-const attributeTag = 0x1a;
-const labelSetNumberTag = 0x20;
-const recordTag = 0x0a;
-const labelSetTag = 0x12;
 
 /** What stands behind the value. */
 interface Tail {

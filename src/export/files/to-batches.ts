@@ -1,16 +1,11 @@
 /** Turns rows back into batches of the stored form. Runs in a worker thread. */
+import { labelSetNumberTag, labelSetTag, recordTag, timestampTag, valueTag } from '../../base/records/tags.js';
 import { Codec } from '../../base/ports/compressor.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../base/varint.js';
 import { compressZstd } from '../../platform/worker-zstd.js';
 import type { Batch } from '../../query/common/records.js';
 import { PairEncoder } from './pairs.js';
 import type { Row } from './rows.js';
-
-const recordTag = 0x0a;
-const valueTag = 0x0a;
-const labelSetTag = 0x12;
-const timestampTag = 0x10;
-const labelSetNumberTag = 0x20;
 
 /** A page that takes a part of a batch decompresses all of it. */
 const batchBytesMax = 256 * 1024;

@@ -1,17 +1,18 @@
 /** Walks the records of stored batches in a worker thread. streams/format/record-walk.ts has the grammar, and has checked them. */
+import {
+  attributeTag,
+  labelSetNumberTag,
+  labelSetTag,
+  recordTag,
+  timestampTag,
+  valueTag,
+} from '../../base/records/tags.js';
 import { LogboomError } from '../../base/errors.js';
 import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import { skipValue } from '../../base/protobuf.js';
 import { decompressZstdInto } from '../../platform/worker-zstd.js';
 import type { Batch, Labels, RecordView } from '../common/records.js';
 import { KnownAttributes, readLabels } from './fields.js';
-
-/** A record in a RecordSet, and the value in a Record. */
-const firstFieldTag = 0x0a;
-const labelSetTag = 0x12;
-const timestampTag = 0x10;
-const attributeTag = 0x1a;
-const labelSetNumberTag = 0x20;
 
 const noBytes = Buffer.alloc(0);
 const noFields: Labels = new Map();
@@ -115,7 +116,7 @@ export class BatchReader implements RecordView {
         continue;
       }
       at = this.#varint(this.#at) + this.#at;
-      if (tag === firstFieldTag) {
+      if (tag === recordTag) {
         current += 1;
         if (at <= offset || current < seq) continue;
         if (at > bytes.length) break;
@@ -196,7 +197,7 @@ export class BatchReader implements RecordView {
       const fieldStart = at;
       const tag = this.#varint(at);
       at = this.#at;
-      if (tag === firstFieldTag) {
+      if (tag === valueTag) {
         at = this.end = this.#varint(at) + this.#at;
         this.start = this.#at;
       } else if (tag === timestampTag) {

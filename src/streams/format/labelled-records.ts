@@ -2,13 +2,10 @@
  * Cuts windows out of a checked RecordSet with label sets (record-walk.ts has the grammar). Sizes are known before anything
  * is written, so that a window costs what it holds, however much the whole batch would be with its labels repeated.
  */
+import { labelSetNumberTag, labelSetTag, recordTag } from '../../base/records/tags.js';
 import { LogboomError } from '../../base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
 import { requireRecordCount } from './record-walk.js';
-
-const recordTag = 0x0a;
-const labelSetTag = 0x12;
-const labelSetNumberTag = 0x20;
 
 /** Tag and value of `Record.label_set`, at most: a batch has no more label sets than it may have records. */
 const numberBytesMax = 4;

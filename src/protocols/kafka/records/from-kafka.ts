@@ -6,11 +6,12 @@
  *
  * The same batch must always give the same bytes, also in later versions: that is how a retry is told from a conflict.
  */
+import { attributeValueTag, recordTag, timestampTag, valueTag } from '../../../base/records/tags.js';
 import { LogboomError } from '../../../base/errors.js';
 import { Codec } from '../../../base/ports/compressor.js';
 import { isUtf8 } from '../../../base/protobuf.js';
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../../../ingest/byte-buffer.js';
-import { beginAttribute, tags } from '../../../ingest/record-fields.js';
+import { beginAttribute } from '../../../ingest/record-fields.js';
 import { compressZstd } from '../../../platform/worker-zstd.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { headerBytes, readHeader } from './batch-header.js';
@@ -117,9 +118,9 @@ class Transcoder {
       this.codec = Codec.zstdLabels;
     }
     out.reserve(fieldHeadBytesMax + length);
-    out.head(tags.record, length);
+    out.head(recordTag, length);
     if (valueBytes > 0) {
-      out.head(tags.value, valueBytes);
+      out.head(valueTag, valueBytes);
       out.copy(this.#bytes, valueStart, valueStart + valueBytes);
     }
     out.copy(fields.bytes, 0, fields.length);
@@ -140,7 +141,7 @@ class Transcoder {
     const high = Math.floor(ms / wordValues);
     const low = (ms - high * wordValues) * 1e6;
     const carry = Math.floor(low / wordValues);
-    fields.words(tags.timestamp, low - carry * wordValues, high * 1e6 + carry);
+    fields.words(timestampTag, low - carry * wordValues, high * 1e6 + carry);
   }
 
   #key(): void {
@@ -196,7 +197,7 @@ class Transcoder {
     beginAttribute(fields, nameBytes, valueBytes);
     fields.copy(prefix, 0, prefix.length);
     fields.copy(this.#bytes, nameStart, nameEnd);
-    fields.head(tags.attributeValue, valueBytes);
+    fields.head(attributeValueTag, valueBytes);
   }
 
   /** A count of what follows in the record. */

@@ -1,8 +1,17 @@
 /** Walks the records of a stored batch in a worker thread. The leader has checked its grammar (streams/format/record-walk.ts). */
+import {
+  attributeKeyTag,
+  attributeTag,
+  attributeValueTag,
+  labelSetNumberTag,
+  labelSetTag,
+  recordTag,
+  timestampTag,
+  valueTag,
+} from '../../../base/records/tags.js';
 import { LogboomError } from '../../../base/errors.js';
 import { Codec, CompressionError } from '../../../base/ports/compressor.js';
 import { skipValue } from '../../../base/protobuf.js';
-import { tags } from '../../../ingest/record-fields.js';
 import { decompressZstdInto } from '../../../platform/worker-zstd.js';
 
 export interface StoredBatch {
@@ -53,12 +62,12 @@ export class StoredRecords {
     const { bytes } = this;
     for (let at = this.#end; at < bytes.length;) {
       const tag = this.#varint(at);
-      if (tag !== tags.record && (tag !== tags.labelSet || !this.#isLabelled)) {
+      if (tag !== recordTag && (tag !== labelSetTag || !this.#isLabelled)) {
         at = skipValue(bytes, this.#at, bytes.length, tag & 7);
         continue;
       }
       at = this.#varint(this.#at) + this.#at;
-      if (tag === tags.record) {
+      if (tag === recordTag) {
         this.#start = this.#at;
         this.#end = at;
         return true;
@@ -76,16 +85,16 @@ export class StoredRecords {
     for (let at = this.#start; at < end;) {
       const fieldStart = at;
       const tag = this.#varint(at);
-      if (tag === tags.value) {
+      if (tag === valueTag) {
         at = this.valueEnd = this.#varint(this.#at) + this.#at;
         this.valueStart = this.#at;
-      } else if (tag === tags.timestamp) {
+      } else if (tag === timestampTag) {
         this.timeMs = this.#millis(this.#at);
         at = this.#at;
-      } else if (tag === tags.attribute) {
+      } else if (tag === attributeTag) {
         if (this.#attributesEnd === 0) this.#attributesStart = fieldStart;
         at = this.#attributesEnd = this.#varint(this.#at) + this.#at;
-      } else if (tag === tags.labelSetNumber && this.#isLabelled) {
+      } else if (tag === labelSetNumberTag && this.#isLabelled) {
         this.#set = this.#varint(this.#at);
         at = this.#at;
       } else at = skipValue(this.bytes, this.#at, end, tag & 7);
@@ -102,7 +111,7 @@ export class StoredRecords {
     const { bytes } = this;
     for (let at = from; at < to;) {
       const outerTag = this.#varint(at);
-      if (outerTag !== tags.attribute) {
+      if (outerTag !== attributeTag) {
         at = skipValue(bytes, this.#at, to, outerTag & 7);
         continue;
       }
@@ -113,10 +122,10 @@ export class StoredRecords {
       let end = 0;
       for (at = this.#at; at < attributeEnd;) {
         const tag = this.#varint(at);
-        if (tag === tags.attributeKey) {
+        if (tag === attributeKeyTag) {
           at = nameEnd = this.#varint(this.#at) + this.#at;
           nameStart = this.#at;
-        } else if (tag === tags.attributeValue) {
+        } else if (tag === attributeValueTag) {
           at = end = this.#varint(this.#at) + this.#at;
           start = this.#at;
         } else at = skipValue(bytes, this.#at, attributeEnd, tag & 7);
