@@ -119,15 +119,16 @@ export class ShardArchive {
     const whole = { fromSeq: this.stream.firstSeq, toSeq: this.stream.nextSeq };
     const scan = overlap(whole, seqs ?? whole);
     for (let seq = scan.fromSeq; seq < scan.toSeq;) {
-      if (onGap !== undefined && !(await this.has(seq))) {
-        const gap = await this.#gapAt(seq);
-        onGap(overlap(gap, scan));
-        seq = gap.toSeq;
-        continue;
+      try {
+        const { batches, toSeq } = await this.recordsAt(seq, { isWanted, scanToSeq: scan.toSeq });
+        if (batches.length > 0) yield batches;
+        seq = toSeq;
+      } catch (error) {
+        if (onGap === undefined || !isLack(error)) throw error;
+        const toSeq = Math.min(Number(error.facts['next_seq']), scan.toSeq);
+        onGap({ fromSeq: seq, toSeq }, error);
+        seq = toSeq;
       }
-      const { batches, toSeq } = await this.recordsAt(seq, { isWanted, scanToSeq: scan.toSeq });
-      if (batches.length > 0) yield batches;
-      seq = toSeq;
     }
   }
 

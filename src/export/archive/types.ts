@@ -1,5 +1,6 @@
 /** What an archive needs to know of exports, and what it offers to its readers. */
 import type { CallContext } from '../../api/common/context.js';
+import type { LogboomError } from '../../base/errors.js';
 import type { ObjectStore } from '../../object-store/index.js';
 import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../streams/index.js';
@@ -34,8 +35,8 @@ export interface ExportCatalog {
 export interface FeedOptions {
   /** Only these records. */
   readonly seqs?: SeqRange;
-  /** Hears of records that the index lacks, mostly because retention was faster than the export. Without it they fail the feed. */
-  readonly onGap?: (gap: SeqRange) => void;
+  /** Hears of records that were never exported, or whose object is missing or damaged. Without it they fail the feed. */
+  readonly onGap?: (gap: SeqRange, cause: LogboomError) => void;
 }
 
 /** One shard of an archive, with the end that it had when the archive was opened. */

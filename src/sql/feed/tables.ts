@@ -109,7 +109,7 @@ export class Tables {
       const range = this.#narrow(shard.shard, shard, filter);
       if (recordsIn(range) === 0) continue;
       const name = shardOf(shardName(archive.topic, shard.shard));
-      const onGap = (gap: SeqRange): void => this.#lose(name, gap, 'before they were exported');
+      const onGap = (gap: SeqRange, cause: LogboomError): void => this.#lose(name, gap, cause);
       for await (const batches of shard.batches(filter.time, { seqs: range, onGap })) {
         const [first, last] = [batches[0], batches.at(-1)];
         if (first === undefined || last === undefined) continue;
@@ -127,7 +127,10 @@ export class Tables {
       for await (const { fromSeq, toSeq } of this.#select(shard, whole, filter)) {
         for (let seq = fromSeq; seq < toSeq;) {
           const page = await this.#load(shard, { fromSeq: seq, toSeq });
-          if (page.fromSeq > seq) this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq }, 'after the statement began');
+          if (page.fromSeq > seq) {
+            const message = `Retention deleted the records from seq ${seq} to ${page.fromSeq - 1} after the statement began.`;
+            this.#lose(shard, { fromSeq: seq, toSeq: page.fromSeq }, { reason: 'RECORD_TRIMMED', message });
+          }
           seq = page.toSeq;
           yield { ...page, shard: shard.index };
         }
@@ -184,9 +187,8 @@ export class Tables {
     });
   }
 
-  #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, when: string): void {
-    const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} ${when}.`;
-    const gap = { ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq };
+  #lose(shard: ShardName, { fromSeq, toSeq }: SeqRange, cause: Pick<Gap, 'reason' | 'message'>): void {
+    const gap = { ...gapOf(shard, cause), fromSeq, toSeq };
     this.#gaps.set(JSON.stringify(gap), gap);
   }
 }

@@ -74,7 +74,13 @@ describe('what is lost is named, and the records around it are read', () => {
     const first = await bucket.read({});
     expect(first).toMatchObject({ recordCount: 30, end: 1 });
     await expect(bucket.read({ pageToken: first.nextPageToken })).rejects.toMatchObject(refusal);
-    await expect(scanned(bucket, undefined, { onGap: () => {} })).rejects.toMatchObject(refusal);
+    await expect(scanned(bucket)).rejects.toMatchObject(refusal);
+    const gaps: [SeqRange, unknown][] = [];
+    const seqs = await scanned(bucket, undefined, { onGap: (...gap) => gaps.push(gap) });
+    expect(gaps[0]).toMatchObject([{ fromSeq: 30, toSeq: nextSeq }, refusal]);
+    const lacking = gaps.flatMap(([{ fromSeq, toSeq }]) => range(fromSeq, toSeq));
+    expect(lacking.at(-1)).toBeLessThan(60);
+    expect([...seqs, ...lacking].toSorted((a, b) => a - b)).toEqual(range(0, 90));
     expect(await seqsOf(bucket, { fromSeq: 60 })).toEqual(range(60, 90));
   });
 
