@@ -1,5 +1,8 @@
 /** Queries through the PostgreSQL listener, message by message. */
+import { readdirSync, rmSync } from 'node:fs';
+import path from 'node:path';
 import { expect, test } from 'vitest';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 import { bind, describe, execute, int32, logIn, message, parse, PostgresClient, sync } from './support/client.js';
 import { startPostgresNode, tokens, webLines } from './support/postgres-node.js';
 
@@ -32,7 +35,9 @@ test('simple and extended queries give the same rows, and errors have their SQLS
     ['SELEC 1', '42601'],
     ['SELECT * FROM web2', '42P01'],
     ['SELECT * FROM audit', '42501'],
-    ['SELECT nothing FROM web', '42000'],
+    ['SELECT nothing FROM web', '42703'],
+    ['SELECT web.nothing FROM web', '42703'],
+    ['SELECT line, count(*) FROM web', '42000'],
     ['SELECT line::int FROM web', '22P02'],
     ['DELETE FROM web', '25006'],
   ] as const) {
@@ -41,7 +46,8 @@ test('simple and extended queries give the same rows, and errors have their SQLS
 });
 
 test('portals and cursors give their rows in parts, and free their turn when they end', async () => {
-  const client = await logIn((await startPostgresNode(['--sql-concurrent=1'])).url, tokens.reader.token);
+  const { url } = await startPostgresNode(['--sql-concurrent=1']);
+  const [client, other] = [await logIn(url, tokens.reader.token), await logIn(url, tokens.reader.token)];
   await client.rows('BEGIN');
   await client.ask(parse('', 'SELECT range FROM range(5000)'), bind('p', ''), sync);
   const first = await client.ask(execute('p', 3000), sync);
@@ -61,9 +67,33 @@ test('portals and cursors give their rows in parts, and free their turn when the
     '5001',
     '5002',
   ]);
+  expect(await client.query('SAVEPOINT s; SELECT 1')).toContain('ERROR 54000');
+  expect(await client.rows('ROLLBACK TO s; RELEASE s; FETCH c')).toEqual(['5003']);
   expect(await client.query('SELECT 1')).toEqual(['ERROR 54000', 'ready E']);
+  expect(await other.rows('SELECT 2')).toEqual(['2']);
   expect(await client.rows('ROLLBACK; SELECT 1')).toEqual(['1']);
   expect(await client.ask(execute('c'), sync)).toEqual(['ERROR 34000', 'ready I']);
+});
+
+test('a result that lacks records is an error, unless the session allows it', async () => {
+  const location = await temporaryDirectory();
+  const { url, node } = await startPostgresNode([`--export-allowed-locations=${location}`]);
+  const ops = { authorization: `Bearer ${tokens.ops.token}` };
+  await node.api.call('CreateExport', { definition: { name: 'cold', topic: 'web', location } }, ops);
+  await node.api.call('FlushExport', { name: 'cold' }, ops);
+  for (const name of readdirSync(location))
+    if (name.startsWith('date=')) rmSync(path.join(location, name), { recursive: true });
+
+  const client = await logIn(url, tokens.reader.token);
+  const count = 'SELECT count(*) FROM archive.cold';
+  expect((await client.query(count)).slice(-2)).toEqual(['ERROR 55000', 'ready I']);
+  expect(client.text).toMatch(/seq 0 to 2 .* is missing.*SET allow_partial = on/);
+  expect((await client.query(`SET allow_partial = true; ${count}`)).slice(-4)).toEqual([
+    'row 0',
+    'WARNING 01000',
+    'SELECT 1',
+    'ready I',
+  ]);
 });
 
 test('a statement ends by its key, by statement_timeout, and when its client leaves', async () => {

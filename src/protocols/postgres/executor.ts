@@ -44,6 +44,13 @@ export class Executor {
     throw new PostgresError(SqlState.failedTransaction, 'a statement of this transaction has failed: send ROLLBACK');
   }
 
+  /** The cursors of a transaction that can only be rolled back must not keep their turns until then. */
+  fail(cause: PostgresError): void {
+    const { transaction } = this.#parts;
+    transaction.fail();
+    if (transaction.status === 'E' && !transaction.hasSavepoints) this.portals.closeRows(cause);
+  }
+
   bind(name: string, command: Command, parameters: readonly Parameter[], formats: Formats, bytes: number): Portal {
     this.admit(command);
     const rows = command.type === 'query' ? this.#parts.queries.open(command.sql, parameters, formats) : undefined;

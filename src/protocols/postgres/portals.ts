@@ -80,6 +80,11 @@ export class Named<Entry extends { readonly bytes: number; readonly rows?: Rows 
     this.#entries.delete(name);
   }
 
+  /** The entries stay. */
+  closeRows(cause: PostgresError): void {
+    for (const { rows } of this.#entries.values()) rows?.close(cause);
+  }
+
   clear(): void {
     for (const name of this.#entries.keys()) this.delete(name);
   }

@@ -30,7 +30,8 @@ export class Queries {
   }
 
   open(text: string, parameters: readonly Parameter[], formats: Formats): Rows {
-    return new Rows(formats, (signal) => this.#execute(text, parameters, formats, signal));
+    const allowsPartial = this.#facts().settings.get('allow_partial') === 'on';
+    return new Rows(formats, allowsPartial, (signal) => this.#execute(text, parameters, formats, signal));
   }
 
   async *#execute(

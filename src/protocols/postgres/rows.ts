@@ -15,6 +15,7 @@ type State = 'new' | 'running' | 'over';
 
 export class Rows {
   readonly formats: Formats;
+  readonly #allowsPartial: boolean;
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<SqlEvent, void, void>;
   #fields: readonly Field[] | undefined;
@@ -22,8 +23,13 @@ export class Rows {
   #unsent: Buffer = Buffer.alloc(0);
   #state: State = 'new';
 
-  constructor(formats: Formats, start: (signal: AbortSignal) => AsyncGenerator<SqlEvent, void, void>) {
+  constructor(
+    formats: Formats,
+    allowsPartial: boolean,
+    start: (signal: AbortSignal) => AsyncGenerator<SqlEvent, void, void>,
+  ) {
     this.formats = formats;
+    this.#allowsPartial = allowsPartial;
     this.#events = start(this.#ended.signal);
   }
 
@@ -72,9 +78,11 @@ export class Rows {
     if (event?.type === 'rows') this.#unsent = event.bytes;
     if (event?.type !== 'done') return;
     for (const { message, reason } of event.gaps) {
-      channel.send(
-        report('WARNING', new PostgresError(SqlState.warning, `the result is incomplete: ${message}`, reason)),
-      );
+      const problem = `the result is incomplete: ${message}`;
+      // Most drivers show no warnings.
+      if (!this.#allowsPartial)
+        throw new PostgresError(SqlState.wrongState, `${problem} SET allow_partial = on accepts that.`, reason);
+      channel.send(report('WARNING', new PostgresError(SqlState.warning, problem, reason)));
     }
   }
 

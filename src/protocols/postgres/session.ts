@@ -107,7 +107,7 @@ export class Session {
         environment.logger.error('a PostgreSQL request failed', { cause: (error as Error).stack });
       const failure =
         known ?? new PostgresError(SqlState.internalError, "internal error: the node's log has the details");
-      this.#transaction.fail();
+      this.#executor.fail(failure);
       metrics.failed(failure.state);
       channel.send(backend.report('ERROR', failure));
       await channel.flush();

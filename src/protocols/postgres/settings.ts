@@ -49,6 +49,14 @@ const definitions: Readonly<Record<string, Definition>> = {
   standard_conforming_strings: reported(only('on', /^(on|true|yes|1)$/i)),
   // Drivers set their machine's zone unasked, so it cannot be refused. Every time is sent with its offset.
   TimeZone: reported({ initial: 'UTC', accept: () => 'UTC' }),
+  allow_partial: {
+    initial: 'off',
+    accept(value, name) {
+      if (/^(on|true|yes|1)$/i.test(value)) return 'on';
+      if (/^(off|false|no|0)$/i.test(value)) return 'off';
+      throw invalid(name, value, 'write on or off');
+    },
+  },
   bytea_output: only('hex', /^hex$/i),
   client_min_messages: kept('notice'),
   default_transaction_isolation: isolation,

@@ -29,6 +29,10 @@ export class Transaction {
     return this.#values.current;
   }
 
+  get hasSavepoints(): boolean {
+    return this.#savepoints.length > 0;
+  }
+
   set(name: string, value: string, isLocal: boolean): void {
     const { current, lasting } = this.#values;
     const changed = withSetting(current, name, value);

@@ -24,6 +24,7 @@ export const SqlState = {
   invalidQuery: '42000',
   insufficientPrivilege: '42501',
   syntaxError: '42601',
+  undefinedColumn: '42703',
   undefinedObject: '42704',
   undefinedTable: '42P01',
   duplicateCursor: '42P03',
@@ -82,6 +83,9 @@ const byFact = new Map<unknown, SqlState>([
   ['sql.memoryBytes', SqlState.outOfMemory],
 ]);
 
+/** DuckDB has one class for all that it cannot bind. */
+const unknownColumn = /Referenced column .* not found|does not have a column named/;
+
 const byStatus: Record<GrpcStatus, SqlState> = {
   [GrpcStatus.cancelled]: SqlState.queryCancelled,
   [GrpcStatus.invalidArgument]: SqlState.invalidQuery,
@@ -105,6 +109,8 @@ export function asPostgresError(error: unknown): PostgresError | undefined {
   if (error instanceof PostgresError) return error;
   if (!isLogboomError(error)) return undefined;
   const { reason, message, facts, status } = error;
+  if (facts['class'] === 'Binder' && unknownColumn.test(message))
+    return new PostgresError(SqlState.undefinedColumn, message, reason);
   const state = byFact.get(facts['class'] ?? facts['limit']) ?? byReason[reason] ?? byStatus[status];
   return new PostgresError(state, message, reason);
 }
