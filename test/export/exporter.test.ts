@@ -8,6 +8,7 @@ import { PooledFileWriters } from '../../src/export/files/writer.js';
 import { ShardStep } from '../../src/export/shard/steps.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../src/node/index.js';
 import { FileObjectStore } from '../../src/object-store/file.js';
+import { nodeClock } from '../../src/platform/node-clock.js';
 import { callsOf, type Call } from '../groups/support.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
@@ -49,6 +50,19 @@ test('files are cut by size and by age, and follow a topic that grows or is crea
   const [shard] = (await call('DescribeExport', { name })).shards;
   expect(shard).toMatchObject({ nextSeq: 2, gaps: [{ streamEpoch, firstSeq: 25 }] });
   expect(shard?.gaps[0]?.endSeq).toBeUndefined();
+  await expect.poll(() => findingsOf(call)).toContain('EXPORT_GAP');
+});
+
+test('after the clock has gone back, a file is still written only once in its age', async () => {
+  const { root, place, call } = await start();
+  await call('CreateTopic', { name: 't' });
+  const clock = vi.spyOn(nodeClock, 'wallMs').mockImplementation(() => Date.now() + 86_400_000);
+  const lines = await appendLines(call, 't', 'a', 2);
+  clock.mockRestore();
+  await call('CreateExport', { definition: definitionIn(root) });
+  await call('CreateExport', { definition: definitionIn(root, { name: 'aged', fileAgeMs: 2000 }) });
+  await expect.poll(() => linesIn(path.join(root, 'aged'))).toEqual(lines);
+  expect(objectsIn(place)).toEqual([]);
 });
 
 test('retention waits up to the hold while the store is away; the failure and the gap are reported', async () => {

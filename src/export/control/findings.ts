@@ -26,10 +26,13 @@ export function findingsOf({ export: summary, shards }: Description, nowMs: numb
     const action = 'If the lag grows, check the speed of the store, or raise export.concurrentFiles.';
     add('EXPORT_LAGGING', 'degraded', `is ${plural(Math.floor(lagMs / 60_000), 'minute')} behind${waiting}`, action);
   }
-  const gaps = shards.flatMap((shard) => shard.gaps);
-  if (gaps.some(({ endSeq, timeUnixMs }) => endSeq !== undefined && nowMs - timeUnixMs < gapShownMs)) {
+  const gaps = shards.flatMap((shard) => shard.gaps).filter(({ timeUnixMs }) => nowMs - timeUnixMs < gapShownMs);
+  const showGaps = `\`logboom export describe ${name}\` shows the gaps.`;
+  if (gaps.some(({ endSeq }) => endSeq !== undefined)) {
     const what = `lacks ${plural(lostRecords, 'record')}, deleted before they were exported`;
-    add('EXPORT_GAP', 'degraded', what, `\`logboom export describe ${name}\` shows the gaps.`);
+    add('EXPORT_GAP', 'degraded', what, showGaps);
+  } else if (gaps.length > 0) {
+    add('EXPORT_GAP', 'note', `may lack the last records of topic ${topic}, which was deleted`, showGaps);
   }
   return found;
 }

@@ -30,12 +30,17 @@ const readBytesMax = 2 * 1024 * 1024;
 /** A filter that leaves little would never fill a file. So the position still moves after so many times `fileBytes`. */
 const scannedFilesMax = 16;
 
-/** Whether there is a step to take, and how long ago the oldest record that is not exported was appended. */
+/**
+ * Whether there is a step to take, and how long ago the oldest record that is not exported was appended.
+ *
+ * @param idleMs how long this node has taken no step for the shard
+ */
 export async function assess(
   replica: StreamsReplica,
   stream: StreamView | undefined,
   { definition, state, until, tableEpoch }: Task,
   nowMs: number,
+  idleMs: number,
 ): Promise<{ readonly isDue: boolean; readonly lagMs: number }> {
   const hasIntent = state.progress.intent !== undefined;
   if (stream === undefined) return { isDue: hasIntent || !hasEnded(state), lagMs: 0 };
@@ -58,8 +63,9 @@ export async function assess(
   const isDue =
     isUnsettled ||
     seq < (seqIn(stream, until) ?? 0) ||
-    // An append time far in the future would never become old.
-    Math.abs(ageMs) >= fileAgeMs ||
+    ageMs >= fileAgeMs ||
+    // After the clock has gone back, append times are in the future and say nothing about age.
+    (ageMs <= -fileAgeMs && idleMs >= fileAgeMs) ||
     waitingBytes >= fileBytes ||
     (holdBytes > 0 && waitingBytes >= holdBytes / 2) ||
     newest.appendTimeMs >= prefixEndMs(spec, oldest.appendTimeMs);

@@ -34,6 +34,8 @@ interface Job {
   running: Promise<void> | undefined;
   failure: Report['failure'];
   retryAtMs: number;
+  /** When its last step ended, or it was first ordered. */
+  steppedMs: number;
 }
 
 interface LocalExport {
@@ -109,9 +111,10 @@ export class Exporter {
   async #handleShard(replica: StreamsReplica, local: LocalExport, task: Task): Promise<Report> {
     const { clock } = this.#parts.environment;
     const stream = replica.machine.streamByName(task.stream);
-    const { isDue, lagMs } = await assess(replica, stream, task, clock.wallMs());
-    const job = local.jobs.get(task.stream) ?? { task, running: undefined, failure: undefined, retryAtMs: 0 };
+    const fresh = { task, running: undefined, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
+    const job = local.jobs.get(task.stream) ?? fresh;
     local.jobs.set(task.stream, job);
+    const { isDue, lagMs } = await assess(replica, stream, task, clock.wallMs(), clock.monotonicMs() - job.steppedMs);
     job.task = task;
     if (!isDue || task.definition.isPaused) job.failure = undefined;
     else if (task.until !== undefined || clock.monotonicMs() >= job.retryAtMs)
@@ -123,19 +126,22 @@ export class Exporter {
   }
 
   async #run(replica: StreamsReplica, local: LocalExport, job: Job): Promise<void> {
-    const { signal } = this.#parts;
+    const { signal, environment } = this.#parts;
+    const { clock } = environment;
     try {
       // An order that was read while a step was stored is older than the step's result.
-      for (let state: ShardState | undefined = job.task.state; state !== undefined;) {
+      for (let state: ShardState | undefined = job.task.state; ;) {
         const release = await local.slots.take(signal);
         try {
           const ordered = job.task.state;
           const newest: ShardState = ordered.progress.revision > state.progress.revision ? ordered : state;
-          state = await this.#step(replica, { ...job.task, state: newest });
+          state = await this.#step(replica, { ...job.task, state: newest }, clock.monotonicMs() - job.steppedMs);
         } finally {
           release();
         }
-        if (state !== undefined) job.failure = undefined;
+        if (state === undefined) break;
+        job.failure = undefined;
+        job.steppedMs = clock.monotonicMs();
       }
     } catch (error) {
       if (!signal.aborted && !isRace(error)) this.#fail(job, error);
@@ -143,10 +149,10 @@ export class Exporter {
   }
 
   /** Answers the new state; undefined if there is nothing to do now. */
-  async #step(replica: StreamsReplica, task: Task): Promise<ShardState | undefined> {
+  async #step(replica: StreamsReplica, task: Task, idleMs: number): Promise<ShardState | undefined> {
     const { places, signal, environment } = this.#parts;
     const isDue = async (stream: StepParts['stream']): Promise<boolean> =>
-      (await assess(replica, stream, task, environment.clock.wallMs())).isDue;
+      (await assess(replica, stream, task, environment.clock.wallMs(), idleMs)).isDue;
     if (task.definition.isPaused || !replica.isLeader) return undefined;
     if (!(await isDue(replica.machine.streamByName(task.stream)))) return undefined;
     const store = await places.open(task.definition, 'write', signal);
