@@ -317,8 +317,12 @@ describe('what is refused, by name', () => {
       { flags: ['--wal-segment-bytes', '64000001'] },
       ['wal.segmentBytes', 'not a multiple of 4KiB'],
     ],
-    ['too little', { flags: ['--wal-segment-bytes', '4KiB'] }, ['wal.segmentBytes', 'below 1MiB']],
-    ['too much', { environment: { LOGBOOM_PORT: '70000' } }, ['port', '70000', 'above 65535', 'LOGBOOM_PORT']],
+    ['too little', { flags: ['--wal-segment-bytes', '4KiB'] }, ['wal.segmentBytes', 'below the minimum of 1MiB']],
+    [
+      'too much',
+      { environment: { LOGBOOM_PORT: '70000' } },
+      ['port', '70000', 'above the maximum of 65535', 'LOGBOOM_PORT'],
+    ],
     ['not one of', { flags: ['--log-level', 'loud'] }, ['log.level', 'debug, info, warn, error']],
     ['a wrong address', { flags: ['--advertised-addresses', 'a:1,b'] }, ['advertisedAddresses', '"b"', 'HOST:PORT']],
     ['a list for a number', file('port: [1, 2]'), ['port', '[1,2]', 'number']],
@@ -338,7 +342,7 @@ describe('what is refused, by name', () => {
 
 test('a batch of the largest size allowed did not fit into a frame between nodes: its partition never committed again', () => {
   const largest = 63 * mib;
-  expect(refusal({ flags: [`--limits-batch-bytes=${largest + 1}`] })).toContain('above 63MiB');
+  expect(refusal({ flags: [`--limits-batch-bytes=${largest + 1}`] })).toContain('above the maximum of 63MiB');
   expect(largest + entryOverheadBytes).toBeLessThan(defaultLinkOptions.frameBytesMax);
 });
 
