@@ -169,7 +169,7 @@ describe('a node with tokens', () => {
     await searchFor(page, '{topic="billing"}');
     await page.getByText('No records match').waitFor();
     await page.goto(`${node.url}/#/explore?topic=billing`);
-    await page.getByRole('alert').filter({ hasText: 'token web does not have the right read' }).waitFor();
+    await page.getByRole('alert').filter({ hasText: 'token web does not have the read right' }).waitFor();
     expect(await page.context().cookies()).toEqual([]);
     expect(await page.evaluate(() => localStorage.length)).toBe(0);
   });

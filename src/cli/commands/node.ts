@@ -158,7 +158,7 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
     syslog,
     Beats: lumberjack,
     HTTP: `${http}/metrics, ${http}/readyz`,
-    links: links && `${links}, for other nodes that join`,
+    peers: links && `${links}, for other nodes that join`,
     data: node.isNewDirectory ? `${node.dataDirectory} (new)` : node.dataDirectory,
   };
   const table = Object.entries(rows).flatMap(([name, text]) => (text ? [`${name.padEnd(6)} ${text}`] : []));
