@@ -1,11 +1,14 @@
 /** Nodes that all have one list, as the pods of a StatefulSet do. */
 import { expect, test } from 'vitest';
+import { runHere } from '../../cli/command-runner.js';
+import type { CommandResult } from '../../cli/command-runner.js';
+import { apiServerWith } from '../../kubernetes/support/mock-api-server.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { freePorts } from '../support/free-ports.js';
 import { ServerHost } from '../support/server-process.js';
 import { smallSettings } from '../support/small-settings.js';
 
-test('a node alone is joined by one that the list does not have, and by one whose list has grown', async () => {
+test('a node alone is joined by one that the list does not have, and by one whose list has grown; a scale-down leaves it alone again', async () => {
   const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 1, cluster: { autoJoin: true } }, 1);
   const [first = ''] = cluster.listed;
   await cluster.place({ cluster: { autoJoin: true, nodes: [first] } });
@@ -25,4 +28,19 @@ test('a node alone is joined by one that the list does not have, and by one whos
     return replicas?.flatMap(({ node, role, state }) => (role === 'voter' && state === 'settled' ? [node] : [])).sort();
   };
   await expect.poll(voters).toEqual([1, 2, 3]);
+
+  const api = await apiServerWith({ '/apis/apps/v1/namespaces/logs/statefulsets/logboom': { spec: { replicas: 3 } } });
+  const flags = ['--namespace=logs', '--stateful-set=logboom', '--replicas=1', `--api-server=${api.url}`];
+  const scaleDown = (): Promise<CommandResult> =>
+    runHere(['kubernetes', 'scale-down', ...flags, `--address=${cluster.node(1).address}`]);
+  const states = async (): Promise<string[]> => (await client.cluster.membership()).members.map(({ state }) => state);
+  expect(await scaleDown()).toMatchObject({ code: 1, errors: expect.stringContaining('replication factor is 3') });
+  expect([await states(), api.deleted]).toEqual([['active', 'active', 'active'], []]);
+
+  await client.cluster.setSetting('replication-factor', '1');
+  expect(await scaleDown()).toMatchObject({ code: 0, errors: '' });
+  expect([await states(), await voters()]).toEqual([['active', 'removed', 'removed'], [1]]);
+  expect(api.deleted).toEqual([2, 3].map((id) => `/api/v1/namespaces/logs/persistentvolumeclaims/data-logboom-${id}`));
+  expect(await scaleDown()).toMatchObject({ code: 0, errors: '' });
+  expect(await client.append('events', ['still served'])).toMatchObject({ firstSeq: 0 });
 });

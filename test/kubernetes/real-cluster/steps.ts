@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { step } from '../../containers/commands.js';
-import { tags } from './images.js';
+import { repository, tags } from './images.js';
 import { podOf, withAppends } from './load.js';
 import { node, s3 } from './node.js';
 import { eventually, Release } from './release.js';
@@ -72,19 +72,29 @@ async function security(release: Release): Promise<void> {
   assert.deepEqual(await ownRights('logboom'), ['nodes [] [] [get]']);
 }
 
-/** Starts a pod that prints two lines, and answers the labels of the records that the topic gets of it. */
-async function collected(release: Release, topic: string, namespace: Release, pod: string): Promise<unknown[]> {
+/** Starts a pod that prints two lines, and expects them in the topic, with their labels. */
+async function expectCollected(release: Release, topic: string, home: Release, pod: string): Promise<void> {
   const command = ['sh', '-c', `echo out of ${pod}; sleep 1; echo error of ${pod} >&2; sleep infinity`];
-  await namespace.kubectl('apply -f -', podOf(pod, command));
-  const search = async (): Promise<string[]> =>
-    (await release.logboom(`search ${topic} of --label pod=${pod} -o json`)).split('\n');
-  const hits = await eventually(`the lines of ${pod}`, search, (lines) => lines.length >= 2);
-  await namespace.kubectl(`delete pod ${pod}`);
-  return hits.map((hit) => JSON.parse(hit) as unknown);
+  await home.kubectl('apply -f -', podOf(pod, command));
+  const search = async (): Promise<{ value?: string; labels?: object }[]> =>
+    (await release.logboom(`search ${topic} of --label pod=${pod} -o json`))
+      .split('\n')
+      .map((line) => JSON.parse(line) as { value?: string; labels?: object })
+      .filter(({ value }) => value !== undefined);
+  const hits = await eventually(`the lines of ${pod}`, search, ({ length }) => length >= 2);
+  await home.kubectl(`delete pod ${pod}`);
+  const ofPod = { host: node.name, namespace: home.namespace, pod, container: 'main', image: `${repository}:${tags[0]}` };
+  assert.deepEqual(
+    hits.map(({ value, labels }) => [value, labels]),
+    [
+      [`out of ${pod}`, { ...ofPod, stream: 'stdout' }],
+      [`error of ${pod}`, { ...ofPod, stream: 'stderr' }],
+    ],
+  );
 }
 
-async function collection(release: Release, access: Access): Promise<void> {
-  console.log(await collected(release, 'pods', new Release(access, 'default'), 'shop'));
+function collection(release: Release, access: Access): Promise<void> {
+  return expectCollected(release, 'pods', new Release(access, 'default'), 'shop');
 }
 
 async function restart(release: Release): Promise<void> {
@@ -183,8 +193,8 @@ async function operator(release: Release, access: Access): Promise<void> {
   const resource = { apiVersion: 'logboom.io/v1alpha1', kind: 'LogPipeline', metadata: { name: 'web' }, spec: {} };
   await team.kubectl('apply -f -', JSON.stringify(resource));
   await team.kubectl('wait --for=condition=Ready logpipeline/web --timeout=5m');
-  assert.equal((await collected(release, 'k8s.default.web', team, 'inside')).length, 2);
-  assert.equal((await collected(release, 'pods', release, 'outside')).length, 2);
+  await expectCollected(release, 'k8s.default.web', team, 'inside');
+  await expectCollected(release, 'pods', release, 'outside');
   await team.kubectl('delete logpipeline/web');
   const kept = await release.logboom('read k8s.default.web -o raw');
   assert.ok(kept.includes('out of inside') && !kept.includes('outside'), kept);

@@ -1,7 +1,11 @@
 /** etcd and a real API server with RBAC, without controllers or nodes. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { get } from 'node:https';
 import path from 'node:path';
+import { json } from 'node:stream/consumers';
 import { finish, text } from '../../containers/commands.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { TestAuthority } from '../../support/certificates.js';
@@ -18,6 +22,8 @@ export interface ControlPlane {
   readonly kubeconfig: string;
   /** Standard output of a kubectl command that must succeed. */
   kubectl(args: readonly string[], input?: string): Promise<string>;
+  /** A path of the API; undefined when there is nothing. Cheaper than kubectl. */
+  get(resource: string): Promise<unknown>;
   stop(): Promise<void>;
 }
 
@@ -98,6 +104,14 @@ export async function startControlPlane(directory: string, address = '127.0.0.1'
     caFile,
     kubeconfig,
     kubectl: (args, input = '') => text([...kubectl, ...args], { input: Buffer.from(input), timeoutMs: 600_000 }),
+    async get(resource) {
+      const options = { ca: authority.certificate, headers: { authorization: `Bearer ${token}` } };
+      const [response] = (await once(get(`${url}${resource}`, options), 'response')) as [IncomingMessage];
+      const document = await json(response);
+      if (response.statusCode === 200) return document;
+      if (response.statusCode === 404) return undefined;
+      throw new Error(`GET ${resource}: ${JSON.stringify(document)}`);
+    },
     stop: () => daemons.stop(),
   };
 }

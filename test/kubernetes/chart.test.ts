@@ -1,0 +1,227 @@
+/** The rendered chart, judged by the code that will read it. main.ts runs it in a real cluster. */
+import { X509Certificate } from 'node:crypto';
+import { describe, expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { readSettings } from '../../src/agent/config/settings.js';
+import type { GivenSettings } from '../../src/agent/config/settings.js';
+import { digestOf } from '../../src/auth/token-table.js';
+import { parseTokensFile } from '../../src/auth/tokens-file.js';
+import { loadConfiguration } from '../../src/config/index.js';
+import type { Configuration } from '../../src/config/index.js';
+import { trimModeOf } from '../../src/config/validation.js';
+import { Field } from '../../src/pipelines/field.js';
+import { shouldRunWith } from './support/programs.js';
+import { objectOf, renderChart } from './support/rendered-chart.js';
+import type { Manifest } from './support/rendered-chart.js';
+
+interface Container {
+  readonly env?: { name: string; value?: string; valueFrom?: Record<string, Record<string, string>> }[];
+  readonly securityContext: object;
+  readonly volumeMounts?: { name: string; mountPath: string }[];
+}
+
+interface Volume {
+  readonly name: string;
+  readonly projected?: { sources: { secret?: { name: string; items: { key: string; path: string }[] } }[] };
+}
+
+interface Workload {
+  readonly spec: {
+    readonly template: { spec: { initContainers?: Container[]; containers: Container[]; volumes?: Volume[] } };
+    readonly volumeClaimTemplates?: { metadata: { name: string }; spec: object }[];
+  };
+}
+
+type Chart = readonly Manifest[];
+
+const peers = 'logboom-peers.logs.svc.cluster.local';
+/** Spares Helm the making of two RSA keys. */
+const ownTls = { tls: { existingSecret: 'own' } };
+
+const serversOf = (chart: Chart): Workload => objectOf<Workload>(chart, 'StatefulSet', 'logboom');
+const dataOf = (chart: Chart, kind: string, name: string, key: string): string =>
+  objectOf<{ data: Record<string, string> }>(chart, kind, name).data[key] ?? '';
+const secretOf = (chart: Chart, name: string, key: string): string =>
+  Buffer.from(dataOf(chart, 'Secret', name, key), 'base64').toString();
+const namesOf = (chart: Chart, kind: string): string[] =>
+  chart.filter((manifest) => manifest.kind === kind).map(({ metadata }) => metadata.name);
+
+/** As the server in that pod loads it, with the variables that the kubelet would give it. */
+function configurationOf(chart: Chart, id: number): Configuration {
+  const fields: Record<string, string> = {
+    "metadata.labels['apps.kubernetes.io/pod-index']": String(id),
+    'metadata.name': `logboom-${id}`,
+    'limits.memory': String(2 * 2 ** 30),
+  };
+  const environment: Record<string, string | undefined> = {};
+  for (const { name, value, valueFrom } of serversOf(chart).spec.template.spec.containers[0]?.env ?? []) {
+    const field = valueFrom?.['fieldRef']?.['fieldPath'] ?? valueFrom?.['resourceFieldRef']?.['resource'] ?? '';
+    environment[name] = value?.replaceAll(/\$\((\w+)\)/g, (_, other: string) => `${environment[other]}`) ?? fields[field];
+  }
+  const file = { path: 'server.yaml', text: dataOf(chart, 'ConfigMap', 'logboom', 'server.yaml') };
+  return loadConfiguration({ file, environment }).configuration;
+}
+
+function agentSettingsOf(chart: Chart): GivenSettings {
+  const file: unknown = parse(dataOf(chart, 'ConfigMap', 'logboom-agent', 'agent.yaml'));
+  return readSettings(new Field(file), { directory: '/etc/logboom/config', home: '/root' });
+}
+
+describe.runIf(shouldRunWith('helm'))('the chart', () => {
+  let rendered: Promise<Chart> | undefined;
+  const byDefault = (): Promise<Chart> => (rendered ??= renderChart());
+
+  test('by default, three secured servers whose budgets follow the memory limit', async () => {
+    const chart = await byDefault();
+    for (const id of [1, 2, 3]) {
+      expect(configurationOf(chart, id)).toMatchObject({
+        nodeId: id,
+        advertisedAddresses: [`logboom-${id}.${peers}:7400`],
+        cluster: { nodes: [1, 2, 3].map((one) => ({ id: one, linkAddress: `logboom-${one}.${peers}:7402` })) },
+        security: { allowInsecureListen: ['http'] },
+        sql: { memoryBytes: 2 ** 29, concurrent: 1 },
+      });
+    }
+  });
+
+  test('every secret file that the server is told of is mounted, from a key that its Secret has', async () => {
+    const chart = await byDefault();
+    const { containers, volumes = [] } = serversOf(chart).spec.template.spec;
+    const files = (containers[0]?.volumeMounts ?? []).flatMap(({ name, mountPath }) => {
+      const sources = volumes.find((volume) => volume.name === name)?.projected?.sources ?? [];
+      return sources.flatMap(({ secret }) =>
+        (secret?.items ?? []).flatMap(({ key, path }) => (secretOf(chart, secret!.name, key) ? `${mountPath}/${path}` : [])),
+      );
+    });
+    const { tls, cluster, security, log } = configurationOf(chart, 1);
+    const ofLinks = [cluster.linkCertificateFile, cluster.linkKeyFile, cluster.linkCaFile];
+    const told = [tls.certificateFile, tls.keyFile, tls.nodeCaFile, ...ofLinks, security.tokensFile, log.tokenFile];
+    expect(files).toEqual(expect.arrayContaining(told));
+  });
+
+  test('the certificate is from the CA, for the Service, for every pod and for the name that peers expect', async () => {
+    const chart = await byDefault();
+    const certificate = new X509Certificate(secretOf(chart, 'logboom-tls', 'tls.crt'));
+    expect(certificate.verify(new X509Certificate(secretOf(chart, 'logboom-ca', 'ca.crt')).publicKey)).toBe(true);
+    const { linkServerName } = configurationOf(chart, 1).cluster;
+    const hosts = ['logboom.logs.svc.cluster.local', 'logboom', `logboom-16.${peers}`, linkServerName, 'localhost'];
+    expect(hosts.filter((host) => certificate.checkHost(host) === undefined)).toEqual([]);
+    expect(certificate.checkHost('other.logs.svc.cluster.local')).toBeUndefined();
+  });
+
+  test('the tokens file knows each token, and the agent may only append', async () => {
+    const extra = { name: 'web', sha256: '1'.repeat(64), grants: [{ streams: 'web-*', rights: ['read'] }] };
+    const chart = await renderChart({ ...ownTls, tokens: { extra: [extra] }, agent: { allowedTopics: ['apps-*'] } });
+    const [admin, agent, web] = parseTokensFile('tokens.yaml', secretOf(chart, 'logboom-tokens', 'tokens.yaml'));
+    const digestOfSecret = (name: string): string => digestOf(secretOf(chart, name, 'token')).toString('hex');
+    expect(admin).toMatchObject({ sha256: digestOfSecret('logboom-admin'), cluster: ['admin', 'pipelines'] });
+    expect(agent).toMatchObject({
+      sha256: digestOfSecret('logboom-agent'),
+      grants: [{ streams: ['apps-*', 'pods', 'logboom.losses', 'logboom.agents'], rights: ['append'] }],
+      cluster: [],
+    });
+    expect(web).toMatchObject({ name: 'web', sha256: extra.sha256 });
+  });
+
+  test("no Secret of the agent's pod holds a key or another's token", async () => {
+    const { volumes = [] } = objectOf<Workload>(await byDefault(), 'DaemonSet', 'logboom-agent').spec.template.spec;
+    const secrets = volumes.flatMap(({ projected }) => projected?.sources.map(({ secret }) => secret?.name) ?? []);
+    expect(secrets).toEqual(['logboom-ca', 'logboom-agent']);
+  });
+
+  test('every container is confined, and has the volumes that it mounts', async () => {
+    const workloads = (await byDefault()).filter(({ kind }) => ['StatefulSet', 'DaemonSet', 'Job'].includes(kind));
+    expect(workloads).toHaveLength(3);
+    for (const { spec } of workloads as unknown as Workload[]) {
+      const { initContainers = [], containers, volumes = [] } = spec.template.spec;
+      const names = [...volumes, ...(spec.volumeClaimTemplates ?? []).map(({ metadata }) => metadata)].map(({ name }) => name);
+      for (const { securityContext, volumeMounts = [] } of [...initContainers, ...containers]) {
+        const confined = { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ['ALL'] } };
+        expect(securityContext).toEqual(confined);
+        expect(names).toEqual(expect.arrayContaining(volumeMounts.map(({ name }) => name)));
+      }
+    }
+  });
+
+  test('the number of replicas changes the list of nodes and restarts no pod; a setting restarts them', async () => {
+    const render = (server: object): Promise<Chart> => renderChart({ ...ownTls, server });
+    const [one, many] = [await render({ replicas: 1 }), await render({ replicas: 16 })];
+    expect(serversOf(one).spec.template).toEqual(serversOf(many).spec.template);
+    expect(trimModeOf(configurationOf(one, 1))).toBe('persisted');
+    // A second pod must never take itself for a cluster, also if it reads the old list.
+    expect(configurationOf(one, 2).cluster).toMatchObject({ autoJoin: true, nodes: [{ id: 1 }] });
+    expect(configurationOf(many, 16).cluster.nodes).toHaveLength(7);
+
+    const changed = await render({ config: { kafka: { enabled: false }, limits: { streams: 1_000_000 } } });
+    expect(configurationOf(changed, 1)).toMatchObject({ kafka: { enabled: false }, limits: { streams: 1_000_000 } });
+    expect(serversOf(changed).spec.template).not.toEqual(serversOf(one).spec.template);
+  });
+
+  test('a scale-down may delete only the data claims of pods that go', async () => {
+    const rulesOf = async (replicas: number): Promise<{ resourceNames: string[] }[]> => {
+      const chart = await renderChart({ ...ownTls, server: { replicas } });
+      return objectOf<{ rules: { resourceNames: string[] }[] }>(chart, 'Role', 'logboom-scale-down').rules;
+    };
+    expect((await rulesOf(14)).flatMap(({ resourceNames }) => resourceNames)).toEqual(['logboom', 'data-logboom-15', 'data-logboom-16']);
+    expect(await rulesOf(16)).toMatchObject([{ verbs: ['get'] }]);
+  });
+
+  test('claims: classes and sizes, one shared claim for logs, and one for snapshots', async () => {
+    const data = { size: '1Ti', storageClass: 'fast' };
+    const logs = { claim: 'shared', size: '5Gi', storageClass: 'nfs' };
+    const chart = await renderChart({ ...ownTls, server: { data, logs }, snapshots: { existingClaim: 'backups' } });
+    const claim = (storage: string, storageClassName: string, mode: string): object => ({
+      spec: { storageClassName, accessModes: [mode], resources: { requests: { storage } } },
+    });
+    expect(serversOf(chart).spec.volumeClaimTemplates).toMatchObject([claim('1Ti', 'fast', 'ReadWriteOnce')]);
+    expect(objectOf(chart, 'PersistentVolumeClaim', 'logboom-logs')).toMatchObject(claim('5Gi', 'nfs', 'ReadWriteMany'));
+    expect(configurationOf(chart, 2)).toMatchObject({
+      log: { file: expect.stringContaining('{name}') },
+      snapshots: { repository: '/snapshots' },
+    });
+  });
+
+  test('with cert-manager and tokens of its own, the chart makes no Secret', async () => {
+    const tls = { certManager: { enabled: true }, extraNames: ['logs.example'] };
+    const chart = await renderChart({ tls, tokens: { existingSecret: 'own' } });
+    expect(namesOf(chart, 'Secret')).toEqual([]);
+    expect(objectOf(chart, 'Certificate', 'logboom')).toMatchObject({
+      spec: {
+        secretName: 'logboom-tls',
+        dnsNames: expect.arrayContaining([peers, `*.${peers}`, 'logs.example']),
+        issuerRef: { kind: 'Issuer', name: 'logboom' },
+      },
+    });
+    expect(objectOf(chart, 'Issuer', 'logboom')).toMatchObject({ spec: { ca: { secretName: 'logboom-authority' } } });
+  });
+
+  test('with everything off, the configuration is valid, and nothing is cluster-wide', async () => {
+    const server = { logs: { claim: 'none' }, zones: { fromNodes: false }, resources: { limits: null } };
+    const chart = await renderChart({ secure: false, server, agent: { enabled: false } });
+    expect(configurationOf(chart, 1)).toMatchObject({ log: { file: '' }, memoryBytes: undefined });
+    expect(['Secret', 'ClusterRole', 'DaemonSet'].flatMap((kind) => namesOf(chart, kind))).toEqual([]);
+  });
+
+  test("the agent's own pipelines come before the one for all other pods, which the operator takes over", async () => {
+    const pipelines = [{ name: 'web', topic: 'web', containers: { include: { labels: { app: 'web' } } } }];
+    const topicsWith = async (values: object): Promise<string[]> => {
+      const chart = await renderChart({ ...ownTls, agent: { pipelines }, ...values });
+      return agentSettingsOf(chart).pipelines.map(({ topic }) => topic);
+    };
+    expect(await topicsWith({})).toEqual(['web', 'pods']);
+    expect(await topicsWith({ operator: { enabled: true } })).toEqual(['web']);
+  });
+
+  test.each([
+    [{ server: { replicas: 2 } }, '/server/replicas'],
+    [{ server: { replica: 3 } }, "'replica' not allowed"],
+    [{ server: { data: { size: '50GB' } } }, '/server/data/size'],
+    [{ server: { config: { nodeId: 4 } } }, 'nodeId'],
+    [{ snapshots: { repository: '/var/snapshots' } }, '/snapshots/repository'],
+    [{ snapshots: { repository: 's3://a/b', existingClaim: 'c' } }, 'not both'],
+    [{ tls: { existingSecret: 'own', certManager: { enabled: true } } }, 'not both'],
+    [{ fullnameOverride: 'a'.repeat(41) }, 'at most 40 characters'],
+  ])('%j is refused', async (values, said) => {
+    await expect(renderChart({ ...ownTls, ...values })).rejects.toThrow(said);
+  });
+});
