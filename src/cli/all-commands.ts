@@ -8,6 +8,7 @@ import { addDemoCommand } from './commands/demo/demo.js';
 import { addExportCommands } from './commands/exports/export.js';
 import { addConsumeCommand } from './commands/groups/consume.js';
 import { addGroupCommands } from './commands/groups/group.js';
+import { addKubernetesCommands } from './commands/kubernetes/kubernetes.js';
 import { addNodeCommands } from './commands/node.js';
 import { addOperatorCommand } from './commands/operator/operator.js';
 import { addPartitionCommands } from './commands/partition.js';
@@ -49,6 +50,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addSnapshotCommands(program, io);
   addTrimCommands(program, io);
   addClusterCommands(program, io);
+  addKubernetesCommands(program, io);
   addTokenCommands(program, io);
   addCompletionCommands(program, io);
 }

@@ -56,7 +56,8 @@ function configurationOf(chart: Chart, id: number): Configuration {
   const environment: Record<string, string | undefined> = {};
   for (const { name, value, valueFrom } of serversOf(chart).spec.template.spec.containers[0]?.env ?? []) {
     const field = valueFrom?.['fieldRef']?.['fieldPath'] ?? valueFrom?.['resourceFieldRef']?.['resource'] ?? '';
-    environment[name] = value?.replaceAll(/\$\((\w+)\)/g, (_, other: string) => `${environment[other]}`) ?? fields[field];
+    environment[name] =
+      value?.replaceAll(/\$\((\w+)\)/g, (_, other: string) => `${environment[other]}`) ?? fields[field];
   }
   const file = { path: 'server.yaml', text: dataOf(chart, 'ConfigMap', 'logboom', 'server.yaml') };
   return loadConfiguration({ file, environment }).configuration;
@@ -90,7 +91,9 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     const files = (containers[0]?.volumeMounts ?? []).flatMap(({ name, mountPath }) => {
       const sources = volumes.find((volume) => volume.name === name)?.projected?.sources ?? [];
       return sources.flatMap(({ secret }) =>
-        (secret?.items ?? []).flatMap(({ key, path }) => (secretOf(chart, secret!.name, key) ? `${mountPath}/${path}` : [])),
+        (secret?.items ?? []).flatMap(({ key, path }) =>
+          secretOf(chart, secret!.name, key) ? `${mountPath}/${path}` : [],
+        ),
       );
     });
     const { tls, cluster, security, log } = configurationOf(chart, 1);
@@ -134,9 +137,15 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(workloads).toHaveLength(3);
     for (const { spec } of workloads as unknown as Workload[]) {
       const { initContainers = [], containers, volumes = [] } = spec.template.spec;
-      const names = [...volumes, ...(spec.volumeClaimTemplates ?? []).map(({ metadata }) => metadata)].map(({ name }) => name);
+      const names = [...volumes, ...(spec.volumeClaimTemplates ?? []).map(({ metadata }) => metadata)].map(
+        ({ name }) => name,
+      );
       for (const { securityContext, volumeMounts = [] } of [...initContainers, ...containers]) {
-        const confined = { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: ['ALL'] } };
+        const confined = {
+          allowPrivilegeEscalation: false,
+          readOnlyRootFilesystem: true,
+          capabilities: { drop: ['ALL'] },
+        };
         expect(securityContext).toEqual(confined);
         expect(names).toEqual(expect.arrayContaining(volumeMounts.map(({ name }) => name)));
       }
@@ -162,7 +171,11 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       const chart = await renderChart({ ...ownTls, server: { replicas } });
       return objectOf<{ rules: { resourceNames: string[] }[] }>(chart, 'Role', 'logboom-scale-down').rules;
     };
-    expect((await rulesOf(14)).flatMap(({ resourceNames }) => resourceNames)).toEqual(['logboom', 'data-logboom-15', 'data-logboom-16']);
+    expect((await rulesOf(14)).flatMap(({ resourceNames }) => resourceNames)).toEqual([
+      'logboom',
+      'data-logboom-15',
+      'data-logboom-16',
+    ]);
     expect(await rulesOf(16)).toMatchObject([{ verbs: ['get'] }]);
   });
 
@@ -174,7 +187,9 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       spec: { storageClassName, accessModes: [mode], resources: { requests: { storage } } },
     });
     expect(serversOf(chart).spec.volumeClaimTemplates).toMatchObject([claim('1Ti', 'fast', 'ReadWriteOnce')]);
-    expect(objectOf(chart, 'PersistentVolumeClaim', 'logboom-logs')).toMatchObject(claim('5Gi', 'nfs', 'ReadWriteMany'));
+    expect(objectOf(chart, 'PersistentVolumeClaim', 'logboom-logs')).toMatchObject(
+      claim('5Gi', 'nfs', 'ReadWriteMany'),
+    );
     expect(configurationOf(chart, 2)).toMatchObject({
       log: { file: expect.stringContaining('{name}') },
       snapshots: { repository: '/snapshots' },

@@ -29,7 +29,8 @@ export async function tryOutChart(access: Access, chosen: readonly string[]): Pr
   try {
     await step('one helm install gives three servers and an agent', () => install(release));
     for (const [name, work] of Object.entries(steps))
-      if (chosen.length === 0 || chosen.some((word) => name.includes(word))) await step(name, () => work(release, access));
+      if (chosen.length === 0 || chosen.some((word) => name.includes(word)))
+        await step(name, () => work(release, access));
   } catch (error) {
     console.log(await release.describe().catch(String));
     throw error;
@@ -120,7 +121,8 @@ async function snapshots(release: Release): Promise<string> {
 }
 
 async function upgrade(release: Release): Promise<string> {
-  const secrets = (): Promise<string> => release.kubectl('get secrets -l app.kubernetes.io/name=logboom -o jsonpath={..data}');
+  const secrets = (): Promise<string> =>
+    release.kubectl('get secrets -l app.kubernetes.io/name=logboom -o jsonpath={..data}');
   const [secretsBefore, podsBefore] = [await secrets(), await release.servers()];
   const found = await withAppends(release, 'upgrade', async () => {
     await release.upgrade(`image.tag=${tags[1]}`);

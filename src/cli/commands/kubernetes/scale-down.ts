@@ -26,7 +26,9 @@ export async function scaleDown(io: CommandIo, options: ScaleDownOptions): Promi
   const [namespace, name] = [options.namespace, options.statefulSet].map(encodeURIComponent);
   const say = (text: string): void => void io.stdout.write(`${text}\n`);
   const setPath = `/apis/apps/v1/namespaces/${namespace}/statefulsets/${name}`;
-  const set = await askApiServer(io, options, (api) => api.get<{ spec: { replicas: number } }>(setPath, io.interrupted));
+  const set = await askApiServer(io, options, (api) =>
+    api.get<{ spec: { replicas: number } }>(setPath, io.interrupted),
+  );
   // Without asking the servers: an upgrade may be what they need to start.
   if (set === undefined || set.spec.replicas <= replicas) return say('no node has to leave');
 
