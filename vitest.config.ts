@@ -57,6 +57,7 @@ const onlyInSoak = [
   'test/integration/cluster/rolling-upgrade.long.test.ts',
   'test/integration/cluster/search-index.long.test.ts',
   'test/integration/cluster/sql.long.test.ts',
+  'test/integration/own-logs/plan.long.test.ts',
   'test/integration/search/index-states.long.test.ts',
   'test/integration/snapshots/damaged-snapshots.long.test.ts',
   'test/integration/snapshots/full-disk-import.long.test.ts',

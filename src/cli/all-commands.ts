@@ -13,6 +13,7 @@ import { addNodeCommands } from './commands/node.js';
 import { addOperatorCommand } from './commands/operator/operator.js';
 import { addPartitionCommands } from './commands/partition.js';
 import { addPipelineCommands } from './commands/pipeline.js';
+import { addPlanCommand } from './commands/plan/plan.js';
 import { addReadCommand } from './commands/read.js';
 import { addSearchCommands } from './commands/search.js';
 import { addSnapshotCommands } from './commands/snapshot.js';
@@ -51,6 +52,7 @@ export async function addAllCommands(program: Command, io: CommandIo, chosen: st
   addTrimCommands(program, io);
   addClusterCommands(program, io);
   addKubernetesCommands(program, io);
+  addPlanCommand(program, io);
   addTokenCommands(program, io);
   addCompletionCommands(program, io);
 }

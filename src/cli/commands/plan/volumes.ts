@@ -1,0 +1,99 @@
+/** How large the volumes of a cluster must be. docs/plan.md explains each term. */
+import type { Configuration } from '../../../config/index.js';
+
+export interface Workload {
+  /** Before compression, to the whole cluster. */
+  readonly bytesPerSecond: number;
+  readonly retentionMs: number;
+  /** Bytes that are sent for each byte that is stored. */
+  readonly compression: number;
+  readonly nodes: number;
+  readonly replicationFactor: number;
+  /** That share the rate evenly. */
+  readonly shards: number;
+  /** How long the repository may be down. */
+  readonly outageMs: number;
+}
+
+export interface Volume<Part extends string> {
+  /** Bytes. */
+  readonly parts: Readonly<Record<Part, number>>;
+  readonly neededBytes: number;
+  /** With a tenth for the file system, in whole GiB. */
+  readonly volumeBytes: number;
+}
+
+export interface Volumes {
+  /** Of each node. */
+  readonly data: Volume<'records' | 'searchIndex' | 'deleted' | 'wal' | 'outage' | 'install' | 'lowWaterMark'>;
+  /** Of each node. */
+  readonly logs: Volume<'files'>;
+  /** In place of those, one for all nodes. */
+  readonly sharedLogs: Volume<'files'>;
+  readonly snapshots: Volume<'records' | 'obsolete'>;
+}
+
+const mib = 2 ** 20;
+const gib = 2 ** 30;
+const minuteMs = 60_000;
+const searchIndexShare = 1 / 4;
+/** Blob files are compacted when a quarter of them is garbage. */
+const garbageShare = 1 / 3;
+/** A state store carries out deletions when they have this size or age. */
+const sweep = { bytes: 16 * mib, ageMs: minuteMs };
+/** Above it, partitions that hold the oldest segments are flushed and archived early. */
+const walTargetBytes = gib;
+/** A store with little traffic is flushed once in this many intervals. */
+const quietFlushIntervals = 36;
+const scheduleJitter = 1.2;
+
+export function planVolumes(workload: Workload, configuration: Configuration): Volumes {
+  const { nodes, replicationFactor, shards, outageMs } = workload;
+  const { snapshots, trim, wal, stateStore, disk, log } = configuration;
+  // Rates are stored bytes per millisecond.
+  const clusterRate = workload.bytesPerSecond / workload.compression / 1000;
+  const partitions = Math.min(shards, configuration.partitions);
+  const replicasPerNode = Math.ceil((partitions * replicationFactor) / nodes);
+  const partitionRate = (clusterRate * Math.ceil(shards / partitions)) / shards;
+  const nodeRate = Math.min(clusterRate, partitionRate * replicasPerNode);
+  const keptMs = workload.retentionMs + configuration.retention.checkIntervalMs;
+  const records = nodeRate * keptMs;
+
+  const snapshotEveryMs =
+    scheduleJitter * Math.min((snapshots.logBytes * partitions) / clusterRate, snapshots.maxAgeMs);
+  const untilTrimMs = Math.min(minuteMs, snapshotEveryMs) + trim.delayMs;
+  const isArchived = trim.mode !== 'persisted';
+  // Partitions share segments, so one with little traffic, such as the metadata, holds the entries of the busy ones.
+  const heldBytes = Math.min(
+    walTargetBytes,
+    nodeRate * (isArchived ? scheduleJitter * snapshots.maxAgeMs : quietFlushIntervals * stateStore.flushAgeMs),
+  );
+  const entryBytes = isArchived
+    ? Math.max(heldBytes, nodeRate * snapshotEveryMs) + nodeRate * untilTrimMs
+    : heldBytes + stateStore.dirtyBudgetBytes;
+  // Manifests wait for the grace period, and then their chunks do. Each wait begins and ends at a collection.
+  const collectEveryMs = Math.min(10 * minuteMs, snapshots.collectGraceMs / 4);
+  const obsoleteMs = snapshots.keep * snapshotEveryMs + 2 * (snapshots.collectGraceMs + 2 * collectEveryMs);
+
+  return {
+    data: volumeOf({
+      records,
+      searchIndex: records * searchIndexShare,
+      deleted: records * garbageShare + replicasPerNode * Math.min(sweep.bytes, partitionRate * sweep.ageMs),
+      wal: entryBytes + (2 + wal.spareSegments) * wal.segmentBytes,
+      outage: isArchived ? nodeRate * outageMs : 0,
+      install: nodes > 1 ? Math.min(records, partitionRate * keptMs * snapshots.concurrent) : 0,
+      lowWaterMark: 1.25 * disk.lowWaterMarkBytes,
+    }),
+    logs: volumeOf({ files: log.totalBytes }),
+    sharedLogs: volumeOf({ files: nodes * log.totalBytes }),
+    snapshots: volumeOf({ records: clusterRate * keptMs, obsolete: clusterRate * obsoleteMs }),
+  };
+}
+
+function volumeOf<Part extends string>(exact: Record<Part, number>): Volume<Part> {
+  const entries = Object.entries<number>(exact).map(([part, bytes]) => [part, Math.ceil(bytes)] as const);
+  const neededBytes = entries.reduce((sum, [, bytes]) => sum + bytes, 0);
+  const parts = Object.fromEntries(entries) as Record<Part, number>;
+  return { parts, neededBytes, volumeBytes: Math.ceil(neededBytes / 0.9 / gib) * gib };
+}
