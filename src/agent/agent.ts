@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { LogboomClient } from '../client/client.js';
+import type { OwnLog } from '../own-logs/own-log.js';
 import { CentralPipelines } from './central/central-pipelines.js';
 import { Collectors } from './collectors.js';
 import { needingRestart } from './config/settings.js';
@@ -14,6 +15,7 @@ import { Delivery } from './delivery/delivery.js';
 import { serverOf } from './delivery/server.js';
 import type { DeliveryStatus } from './delivery/status.js';
 import { keepIdentity, loadIdentity } from './identity.js';
+import { agentLogStore } from './log-topic.js';
 import { RunningPipelines } from './running-pipelines.js';
 import { StatusSocket } from './status/status-socket.js';
 import { progressOf } from './status/status.js';
@@ -27,6 +29,8 @@ export interface AgentOptions {
   /** Of the client, for messages. */
   readonly address: string;
   readonly logger: Logger;
+  /** The log that `logger` writes to. The agent reports its drops, and stores it in its topic. */
+  readonly log?: OwnLog;
   /** Of this program. */
   readonly version: string;
   /** Stops the agent. */
@@ -97,7 +101,7 @@ class Agent {
   }
 
   async #start(): Promise<{ pipelines: RunningPipelines; identity: string }> {
-    const { settings, configuration, client, address, logger, version } = this.#options;
+    const { settings, configuration, client, address, logger, log, version } = this.#options;
     const { name = hostname(), group, limits } = settings;
     const stateDirectory = this.#directory;
     const identity = await this.#inDirectory(async () => {
@@ -105,6 +109,8 @@ class Agent {
       return loadIdentity(stateDirectory, name);
     });
     logger.info('agent starts', { name, identity, group, address, stateDir: stateDirectory });
+    log?.topic?.start(agentLogStore(client, name));
+    this.#closers.push(() => log?.topic?.stop());
 
     const labels = { host: name, ...settings.labels };
     const delivery = await Delivery.open({
@@ -136,7 +142,7 @@ class Agent {
     this.#status = status;
     if (settings.metrics !== undefined) {
       const { listenForMetrics } = await import('./status/metrics-listener.js');
-      const listener = await listenForMetrics(settings.metrics, status);
+      const listener = await listenForMetrics(settings.metrics, status, log?.dropped);
       this.#closers.push(() => listener.close());
       logger.info('serving metrics', { url: `http://${listener.address}/metrics` });
     }

@@ -9,6 +9,10 @@ export const topicShardsMax = 256;
 /** Where agents record what they could not save. An ordinary topic, but for the retention that it is created with. */
 export const ledgerTopic = 'logboom.losses';
 
+/** Where nodes and agents store their own logs if `log.topic` is set. Ordinary topics in the same way. */
+export const serverLogTopic = 'logboom.server';
+export const agentLogTopic = 'logboom.agents';
+
 /** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
 export const systemStreams = { pipelines: '@pipelines', groups: '@groups' } as const;
 export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];

@@ -85,8 +85,20 @@ export function findViolations(configuration: Configuration): Violation[] {
     ...diskViolations(configuration),
     ...snapshotViolations(configuration),
     ...exportViolations(configuration),
+    ...logViolations(configuration),
     ...clusterViolations(configuration),
     ...listenerViolations(configuration, takenPorts(configuration)),
+  ];
+}
+
+function logViolations({ log, security }: Configuration): Violation[] {
+  if (!log.topic || security.tokensFile === '' || log.tokenFile !== '') return [];
+  return [
+    {
+      keys: ['log.topic', 'log.tokenFile'],
+      message:
+        'log.topic and security.tokensFile are set: put a token that may append to logboom.server into a file and set log.tokenFile',
+    },
   ];
 }
 

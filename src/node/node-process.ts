@@ -18,6 +18,7 @@ import { ArchiveService } from '../export/archive/archive-service.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
 import { Listeners } from './listeners.js';
+import { NodeLogTopic } from './log-topic.js';
 import { NodeServer } from './node-server.js';
 import { connectRepository } from './snapshots.js';
 import { NodeSecurity } from '../auth/node-security.js';
@@ -27,6 +28,7 @@ import { SqlService } from '../sql/sql-service.js';
 import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { GrpcHandler } from '../protocols/grpc/handlers.js';
+import type { OwnLog } from '../own-logs/own-log.js';
 import type { Sink } from '../ingest/sink.js';
 import type { Sql } from '../sql/common/sql.js';
 import type { Environment } from '../base/ports/environment.js';
@@ -39,6 +41,8 @@ import type { Api } from '../api/api.js';
 export interface StartOptions {
   /** Standard error when it is not given. */
   readonly logger?: Logger;
+  /** The log that `logger` writes to. The node reports its drops, and stores it in its topic. */
+  readonly log?: OwnLog;
   /** Called when the node must not go on: its WAL has failed. Ends the process with code 1 when it is not given. */
   readonly onFatal?: (error: Error) => void;
   /** Replaces parts of the environment; for tests. */
@@ -86,6 +90,10 @@ function readVersion(): string {
   return (JSON.parse(text) as { version: string }).version;
 }
 
+export function nodeNameOf({ nodeName, nodeId }: Configuration): string {
+  return nodeName === '' ? `node-${nodeId}` : nodeName;
+}
+
 /**
  * Starts a node: lock, identity, partitions, listeners, health SERVING. What was started is stopped again when a later
  * step fails.
@@ -126,7 +134,7 @@ class NodeProcess implements RunningNode {
   constructor(configuration: Configuration, options: StartOptions) {
     this.#configuration = configuration;
     this.#options = options;
-    this.name = configuration.nodeName === '' ? `node-${configuration.nodeId}` : configuration.nodeName;
+    this.name = nodeNameOf(configuration);
     this.dataDirectory = path.resolve(configuration.dataDir);
     this.#metrics = new PromMetrics();
     const logger = options.logger ?? makeLogger(configuration.log);
@@ -137,6 +145,7 @@ class NodeProcess implements RunningNode {
       logger: logger.child({ node: this.name }),
       ...options.environment,
     };
+    if (options.log) this.#countDrops(options.log);
     this.#stops = new StopSequence(this.#environment.logger);
     this.#replay = new ReplayReporter(this.#environment);
     const { threads, heapBytes, timeoutMs } = configuration.query;
@@ -200,6 +209,7 @@ class NodeProcess implements RunningNode {
     this.#stops.push(() => server.stop());
     const grpc = await server.start();
     this.#replay.finish();
+    await this.#startLogTopic();
     this.addresses = {
       ...this.addresses,
       ...opened(this.#listeners).addresses,
@@ -311,8 +321,27 @@ class NodeProcess implements RunningNode {
     return listeners.grpcHandlers();
   }
 
+  #countDrops(log: OwnLog): void {
+    const dropped = this.#metrics.counter(
+      'logboom_log_dropped_lines_total',
+      "Lines of the node's own log that were dropped because the file or the topic did not keep up, by destination.",
+    );
+    for (const [destination, lines] of log.dropped) dropped.add(lines, { destination });
+    log.onDrop = (destination) => dropped.add(1, { destination });
+  }
+
+  async #startLogTopic(): Promise<void> {
+    const topic = this.#options.log?.topic;
+    if (topic === undefined) return;
+    const store = new NodeLogTopic(opened(this.#listeners).parts, this.name);
+    await store.identity.run();
+    this.#stops.push(() => store.identity.stop());
+    topic.start(store);
+  }
+
   async #runDrain(): Promise<void> {
     this.#started.health.setPhase('draining');
+    if (this.#options.log?.topic) await this.#options.log.topic.stop();
     await this.#listeners?.drain();
     await this.#started.drain();
   }

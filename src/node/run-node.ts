@@ -1,7 +1,7 @@
 /** A node as the whole business of a process: signals in, exit code out. */
 import { StopRequests } from '../base/stop-requests.js';
-import { makeLogger } from '../platform/pino-logger.js';
-import { startNode } from './node-process.js';
+import { OwnLog } from '../own-logs/own-log.js';
+import { nodeNameOf, startNode } from './node-process.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { Configuration } from '../config/index.js';
 import type { RunningNode, StartOptions } from './node-process.js';
@@ -10,6 +10,8 @@ export interface RunNodeOptions {
   /** Called once the node serves: the place for a banner. */
   readonly onStarted?: (node: RunningNode) => void;
   readonly logger?: Logger;
+  /** In place of the one that the configuration describes. It is closed with the node. */
+  readonly log?: OwnLog;
   readonly makeLinks?: StartOptions['makeLinks'];
 }
 
@@ -26,7 +28,8 @@ const stopSignals = ['SIGTERM', 'SIGINT'] as const;
  * @throws LogboomError of `startNode`
  */
 export async function runNode(configuration: Configuration, options: RunNodeOptions = {}): Promise<number> {
-  const logger = options.logger ?? makeLogger(configuration.log);
+  const log = options.log ?? new OwnLog(configuration.log, nodeNameOf(configuration));
+  const logger = options.logger ?? log.logger;
   let node: RunningNode | undefined;
   let finish: (code: Promise<number>) => void = () => {};
   const finished = new Promise<number>((resolve) => (finish = resolve));
@@ -58,10 +61,14 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
   for (const signal of stopSignals) process.on(signal, onSignal);
   try {
     const { makeLinks } = options;
-    node = await startNode(configuration, { logger, ...(makeLinks === undefined ? {} : { makeLinks }) });
+    node = await startNode(configuration, { logger, log, ...(makeLinks === undefined ? {} : { makeLinks }) });
     options.onStarted?.(node);
     return await finished;
+  } catch (error) {
+    log.failed(error);
+    throw error;
   } finally {
+    log.close();
     clearInterval(alive);
     for (const signal of stopSignals) process.off(signal, onSignal);
   }

@@ -12,6 +12,7 @@ import { otlpProtobuf } from '../protocols/otlp/protobuf-format.js';
 import { lumberjackFormat } from '../protocols/lumberjack/format.js';
 import { countEvents } from '../protocols/lumberjack/frames.js';
 import { syslogFormat } from '../protocols/syslog/format.js';
+import { ownLogFormat } from './log-topic-format.js';
 import type { Format } from '../ingest/format.js';
 
 const formats: readonly Format<never>[] = [
@@ -23,6 +24,7 @@ const formats: readonly Format<never>[] = [
   lokiJson,
   syslogFormat,
   lumberjackFormat,
+  ownLogFormat,
 ];
 
 serveTasks([decodeTask(formats), renderTask, countEvents, produceTask, fetchTask]);

@@ -28,3 +28,9 @@ export function rotationInterval(ageMs: number): RotationInterval | undefined {
   const unit = units.find(([, unitMs, nextMs]) => ageMs % unitMs === 0 && nextMs % ageMs === 0);
   return unit && `${ageMs / unit[1]}${unit[0]}`;
 }
+
+/** A longer line is cut for the file and the topic. */
+export const lineBytesMax = 32 * kib;
+
+/** Lines that wait for the file, and those that wait for the topic. Past it, new lines are dropped. */
+export const queueBytesMax = 4 * mib;

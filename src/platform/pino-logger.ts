@@ -8,6 +8,8 @@ import { DescriptorLines } from './descriptor-lines.js';
 export interface LoggerOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   readonly format: 'json' | 'text';
+  /** Also gets every line, as JSON in either format. */
+  readonly copy?: (line: string) => void;
 }
 
 /**
@@ -23,7 +25,12 @@ export function makeLogger(options: LoggerOptions, destination: DestinationStrea
     timestamp: () => `,"time":"${new Date().toISOString()}"`,
     formatters: { level: (label: string) => ({ level: label }) },
   };
-  const logger = wrap(pino(settings, options.format === 'json' ? target : textLines(target)));
+  const formatted = options.format === 'json' ? target : textLines(target);
+  const write = (line: string): void => {
+    formatted.write(line);
+    options.copy?.(line);
+  };
+  const logger = wrap(pino(settings, { write }));
   return logger;
 }
 

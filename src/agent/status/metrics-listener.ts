@@ -13,7 +13,11 @@ export interface MetricsListener {
 }
 
 /** @param address HOST:PORT */
-export async function listenForMetrics(address: string, status: () => AgentStatus): Promise<MetricsListener> {
+export async function listenForMetrics(
+  address: string,
+  status: () => AgentStatus,
+  droppedLogLines: ReadonlyMap<string, number> = new Map(),
+): Promise<MetricsListener> {
   const processMetrics = new PromMetrics();
   const answer = async (route: string | undefined): Promise<[number, string]> => {
     if (route === '/healthz') return [200, 'ok\n'];
@@ -28,6 +32,11 @@ export async function listenForMetrics(address: string, status: () => AgentStatu
     if (route !== '/metrics') return [404, 'there are /metrics, /healthz and /readyz\n'];
     const metrics = new PromMetrics({ processMetrics: false });
     record(metrics, status());
+    const dropped = metrics.counter(
+      'logboom_agent_log_dropped_lines_total',
+      "Lines of the agent's own log that were dropped because the file or the topic did not keep up, by destination.",
+    );
+    for (const [destination, lines] of droppedLogLines) dropped.add(lines, { destination });
     const own = metrics.registry.getMetricsAsArray().filter(({ name }) => name.includes('_agent_'));
     const texts = await Promise.all(own.map(({ name }) => metrics.registry.getSingleMetricAsString(name)));
     return [200, `${texts.join('\n')}\n${await processMetrics.text()}`];

@@ -1,7 +1,7 @@
 /** EnsureTopic: topics that come into being because a sender names them. Ingest and the agent both use it. */
 import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
-import { ledgerTopic } from '../../base/shards.js';
+import { agentLogTopic, ledgerTopic, serverLogTopic } from '../../base/shards.js';
 import type { Configuration } from '../../config/index.js';
 import type * as messages from '../../proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
@@ -12,6 +12,12 @@ type Topics = Pick<TopicCatalog, 'get'> & Pick<TopicChanges, 'create'>;
 
 /** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
 const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
+const ownLog = { shards: 1, retentionAgeMs: 14 * 86_400_000, retentionBytes: 2 ** 28 };
+const systemTopics = new Map([
+  [ledgerTopic, ledger],
+  [serverLogTopic, ownLog],
+  [agentLogTopic, ownLog],
+]);
 
 export class NewTopics {
   readonly #topics: Topics;
@@ -37,10 +43,10 @@ export class NewTopics {
     } catch (error) {
       if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
     }
-    // The ledger is one topic of bounded size, and no loss should go unrecorded for lack of it.
-    if (name !== ledgerTopic && !context.caller.mayOn(name, this.rightsToCreate))
+    // System topics are few and of bounded size, and nothing should go unrecorded for lack of one.
+    if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
       throw mayNotCreate(name, 'newTopics.right');
-    const { shards, retentionAgeMs, retentionBytes } = name === ledgerTopic ? ledger : this.#settings;
+    const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
     const config = { retentionAgeMs, retentionBytes, indexDisabled: false };
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {
       try {

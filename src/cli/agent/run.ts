@@ -1,10 +1,11 @@
+import { hostname } from 'node:os';
 import path from 'node:path';
 import type { Command } from 'commander';
 import { runAgent } from '../../agent/agent.js';
 import { collectDeadBuffers } from '../../agent/dead-buffers.js';
 import { InlineZstdCompressor } from '../../client/common/inline-zstd.js';
 import { nodePorts } from '../../client/common/ports.js';
-import { makeLogger } from '../../platform/pino-logger.js';
+import { OwnLog } from '../../own-logs/own-log.js';
 import { completeAddresses } from '../common/address.js';
 import { withClient } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
@@ -31,12 +32,17 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
   process.on('SIGHUP', onHangup);
   // An agent goes on when the reader of its log is gone.
   io.stderr.on('error', () => {});
+  const opened: { log?: OwnLog } = {};
   try {
     await withAgentHint(async () => {
       const settings = await configuration.loadRunnable();
       // File names and parts of records are in these lines.
       const write = (line: string): void => void io.stderr.write(`${escapeQuotedControls(line.slice(0, -1))}\n`);
-      const logger = makeLogger({ level: 'info', format: 'text', ...settings.log }, { write });
+      const log = new OwnLog({ level: 'info', format: 'text', ...settings.log }, settings.name ?? hostname(), {
+        write,
+      });
+      opened.log = log;
+      const { logger } = log;
       const example = expandedGlob(globs);
       if (example !== undefined)
         logger.warn('only the named files are followed; if the shell expanded a glob, quote it to get new files too', {
@@ -49,6 +55,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
         settings,
         address,
         logger,
+        log,
         version: command.parent?.version() ?? '',
         signal: io.interrupted,
         takeReloadRequest,
@@ -56,7 +63,11 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
       const ports = { ...nodePorts, makeCompressor: () => new InlineZstdCompressor() };
       await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} }, ports);
     });
+  } catch (error) {
+    opened.log?.failed(error);
+    throw error;
   } finally {
+    opened.log?.close();
     stopCollecting();
     process.off('SIGHUP', onHangup);
   }

@@ -6,7 +6,7 @@ import type * as tokenTable from '../../auth/token-table.js';
 import type * as tokensFile from '../../auth/tokens-file.js';
 import type { TokenEntry } from '../../auth/tokens-file.js';
 import type { StreamPermission } from '../../auth/permissions.js';
-import { ledgerTopic } from '../../base/shards.js';
+import { agentLogTopic, ledgerTopic } from '../../base/shards.js';
 import { decodeTextFile } from '../../base/text-file.js';
 import { futureTimeArgument, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext, OutputFormat } from '../common/context.js';
@@ -34,7 +34,7 @@ A grant is RIGHTS:STREAMS. The rights are append, read and admin (create, change
 and delete streams). In stream names, * matches any characters. The rights for
 --cluster are read (view nodes and partitions), admin, and pipelines (manage what
 agents collect). --agent and --agent-group make a token for agents; both add the
-right to append to the loss ledger.
+right to append to the loss ledger and to the topic of the agents' own logs.
 
 Examples:
   logboom token create --name shipper --grant 'append:web-*'
@@ -132,7 +132,8 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
   const { file, table } = await loadServer();
   const token = table.newToken();
   const { name, cluster, agent, agentGroup: agentGroups, expires: expiresUnixMs, addTo } = options;
-  const ofAgent = (agent ?? agentGroups) ? [{ streams: [...(agent ?? []), ledgerTopic], rights: ['append'] }] : [];
+  const ofAgent =
+    (agent ?? agentGroups) ? [{ streams: [...(agent ?? []), ledgerTopic, agentLogTopic], rights: ['append'] }] : [];
   const grants = [...options.grant, ...ofAgent];
   if (grants.length === 0 && cluster === undefined)
     throw new UsageError('the token would have no rights: give --grant, --cluster, --agent or --agent-group');

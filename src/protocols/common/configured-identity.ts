@@ -1,7 +1,8 @@
-/** The token that a listener appends with when its protocol has no place for one. */
+/** The token that a listener appends with when its protocol has no place for one, or the node's own log. */
 import { WatchedFiles } from '../../auth/watched-files.js';
 import { LogboomError } from '../../base/errors.js';
 import { Rounds } from '../../base/rounds.js';
+import { serverLogTopic } from '../../base/shards.js';
 import { decodeTextFile } from '../../base/text-file.js';
 import type { RequestContext } from '../../api/api.js';
 import type { ListenerParts } from './listener.js';
@@ -13,13 +14,13 @@ export class ConfiguredIdentity {
   context: RequestContext = {};
   readonly topic: string;
   readonly #parts: ListenerParts;
-  readonly #name: 'syslog' | 'lumberjack';
+  readonly #name: 'syslog' | 'lumberjack' | 'log';
   #rounds: Rounds | undefined;
 
-  constructor(parts: ListenerParts, name: 'syslog' | 'lumberjack') {
+  constructor(parts: ListenerParts, name: 'syslog' | 'lumberjack' | 'log') {
     this.#parts = parts;
     this.#name = name;
-    this.topic = parts.configuration[name].topic || parts.configuration.ingest.topic;
+    this.topic = name === 'log' ? serverLogTopic : parts.configuration[name].topic || parts.configuration.ingest.topic;
   }
 
   /** Reads the file, and again when it changes. @throws LogboomError CONFIGURATION_INVALID */
@@ -37,7 +38,8 @@ export class ConfiguredIdentity {
     const file = new WatchedFiles(environment, { what: this.#name, files: [{ setting, path }], parse });
     this.context = await file.load();
     try {
-      sink.authorize(this.topic, this.context);
+      // The log reports its own failures.
+      if (this.#name !== 'log') sink.authorize(this.topic, this.context);
     } catch (error) {
       // Not fatal: an expired token must not keep a restarted node out of its cluster.
       const fields = { setting, topic: this.topic, cause: (error as Error).message };

@@ -61,7 +61,7 @@ test('the token that `token create` makes for agents lets them do their work, an
     (await runHere(['token', 'create', '--add-to', tokens, '--name', ...args])).text.trim();
   const token = await create('agents', '--agent', 'web-*', '--agent-group', 'web,web-*');
   expect((await runHere(['token', 'list', tokens])).text).toContain(
-    'append on web-*, logboom.losses; be an agent of web, web-*',
+    'append on web-*, logboom.losses, logboom.agents; be an agent of web, web-*',
   );
   const newTopics = ['--new-topics-right=append', '--new-topics-shards=3', '--new-topics-retention-age-ms=1h'];
   const flags = [`--security-tokens-file=${tokens}`, ...newTopics];
