@@ -25,6 +25,6 @@ export function requireToRead(caller: Caller, group: string, topics: readonly st
 
 /** It does not name the topics, which the caller is not to know of. */
 export function otherTopicsDenied(group: string, right: StreamPermission): LogboomError {
-  const message = `group ${JSON.stringify(group)} also has topics on which the token does not have the right ${right}`;
+  const message = `group ${JSON.stringify(group)} also has topics on which the token lacks the ${right} permission`;
   return new LogboomError('PERMISSION_DENIED', message, { facts: { right, group } });
 }

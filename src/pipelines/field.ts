@@ -135,8 +135,8 @@ export class Field {
 
   #within(value: Quantity, min: number, max: number, format: (value: number) => string = String): number {
     if (typeof value !== 'number') this.refuseValue(value.problem);
-    if (value < min) this.refuseValue(`is below ${format(min)}, the least`);
-    if (value > max) this.refuseValue(`is above ${format(max)}, the most`);
+    if (value < min) this.refuseValue(`is below the minimum of ${format(min)}`);
+    if (value > max) this.refuseValue(`is above the maximum of ${format(max)}`);
     return value;
   }
 }

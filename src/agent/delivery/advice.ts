@@ -7,7 +7,7 @@ import { messageOf } from '../common/problem.js';
 const rereads = 'The agent reads its checkpoint again, and goes on from there';
 
 const adviceByReason: Partial<Record<Reason, string>> = {
-  PERMISSION_DENIED: "Give the agent's token the right append on this topic",
+  PERMISSION_DENIED: "Give the agent's token the append permission on this topic",
   STREAM_NOT_FOUND: 'The agent creates the topic if it may, and tries again',
   FEATURE_LEVEL_UNSUPPORTED: 'The agent needs feature level 2, and starts to send when the cluster has it',
   UNIMPLEMENTED: 'The agent needs feature level 2, and starts to send when the cluster has it',

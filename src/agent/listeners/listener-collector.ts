@@ -115,7 +115,7 @@ export class ListenerCollector implements Collector<ListenerPipeline> {
     const gap = isLoopback(host) ? undefined : securityGap(source, this.#options);
     if (gap === undefined) return { host, port: Number(port) };
     throw invalid(
-      `other machines reach ${host}, and ${gap}: whoever reaches the port could write records. ` +
+      `other machines reach ${host}, and ${gap}: anyone who can reach the port could write records. ` +
         'Change that, listen on 127.0.0.1, or set listeners.allowInsecure when the network keeps others out',
     );
   }

@@ -36,7 +36,7 @@ export function serveLeaderCall<Request, Answer>(
     try {
       return schema.parse(JSON.parse(new TextDecoder().decode(bytes)));
     } catch (error) {
-      throw new LogboomError('INVALID_ARGUMENT', `the bytes are no message of the call ${name}`, { cause: error });
+      throw new LogboomError('INVALID_ARGUMENT', `the request of the call ${name} cannot be decoded`, { cause: error });
     }
   };
   peers.handle(name, {

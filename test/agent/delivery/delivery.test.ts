@@ -230,7 +230,7 @@ describe('the ledger', () => {
     await world.pass(100);
     const losses = { truncated: { count: 1, bytes: 100 } };
     expect(delivery.status().ledger).toMatchObject({ spooledEntries: 1, losses });
-    expect(delivery.status().ledger.problem).toContain('the right append');
+    expect(delivery.status().ledger.problem).toContain('the append permission');
     expect(delivery.status().sources).toMatchObject([{ losses, storedRecords: 1, lagBytes: 0 }]);
 
     world.refusedTopics.clear();
