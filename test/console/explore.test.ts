@@ -109,6 +109,16 @@ describe('with records', () => {
     await expect.poll(() => other.locator('.context .line').count()).toBe(14 + 75);
   });
 
+  test('a field is found as an attribute, in JSON and in logfmt', async () => {
+    const lines = ['{"trace":{"id":"t1"}}', 'msg="a b" trace.id=t1', 'plain'];
+    await node.call('/v1/topics/mixed/records', [lines[0], 'trace_id=t2', lines[1]].join('\n'));
+    await node.call('/v1/topics/mixed/records?message_field=msg', { msg: lines[2], trace_id: 't1' });
+    const page = await open(explore('topic=mixed&order=oldest'));
+    await rowsOf(page).first().click();
+    await button(page, 'Only this trace_id').click();
+    await expect.poll(() => linesOf(page)).toEqual(lines);
+  });
+
   test('a link shows a record that is not loaded', async () => {
     const page = await open(explore(`${ofOrders}&record=hello%230:0`));
     expect(await page.locator('.whole-line').textContent()).toBe(String.raw`\ufeffhello from Windows\r`);

@@ -8,7 +8,7 @@ import { Button, CopyButton, Dialog } from '../ui/controls.js';
 import { Badge } from '../ui/layout.js';
 import { Await, Empty, ErrorNotice, Notice, Spinner } from '../ui/states.js';
 import { Text } from '../ui/text.js';
-import { HitCells } from './hit-list.js';
+import { HitCells, needsDate } from './hit-list.js';
 import { fieldsOf, labelsOf, levelOf, lineOf, placeOf, timeMsOf, type FieldValue, type Hit } from './hits.js';
 import { loadContext, type Context } from './queries.js';
 import { adjust, toggleFilter, type View } from './view.js';
@@ -156,6 +156,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
   useLayoutEffect(() => void current.current?.scrollIntoView({ block: 'center' }), [context === undefined]);
   if (context === undefined) return error === undefined ? <Spinner /> : <ErrorNotice error={error} onRetry={reload} />;
   const { hits, truncated } = context;
+  const hasDate = needsDate(hits);
   const at = hits.findIndex((hit) => placeOf(hit) === place);
   const edge = (found: number, asked: number, word: string, counts: [number, number]): JSX.Element => (
     <div class="list-end">
@@ -188,7 +189,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
         {edge(at, before, 'earlier', [before + contextStep, after])}
         {hits.map((hit, index) => (
           <div key={hit.seq} ref={index === at ? current : null} class="hit" aria-current={index === at || undefined}>
-            <HitCells hit={hit} />
+            <HitCells hit={hit} hasDate={hasDate} />
             <span class="line">
               <Text value={lineOf(hit, 2000).replace(/\r$/, '')} mark={mark} />
             </span>

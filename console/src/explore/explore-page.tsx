@@ -1,6 +1,6 @@
 import './explore.css';
 import type { JSX } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { listAll } from '../lib/api.js';
 import { hrefOf } from '../lib/router.js';
 import { session } from '../lib/session.js';
@@ -12,7 +12,7 @@ import { LogsView } from './logs-view.js';
 import { MetricView } from './metric-view.js';
 import { SqlView } from './sql-view.js';
 import { Toolbar } from './toolbar.js';
-import { useView } from './view.js';
+import { adjust, useView } from './view.js';
 
 export function ExplorePage(): JSX.Element {
   const view = useView();
@@ -26,8 +26,14 @@ export function ExplorePage(): JSX.Element {
     },
     [],
     // A new user sends the first line while this page is open.
-    { refreshMs: hasNoTopics ? 2000 : 60_000 },
+    { refreshMs: hasNoTopics ? 2000 : 15_000 },
   );
+  // The first topic is there before its records are, so they are followed.
+  const hadNoTopics = useRef(false);
+  useLayoutEffect(() => {
+    if (hadNoTopics.current && !hasNoTopics) adjust(view, { live: 'on' });
+    hadNoTopics.current = hasNoTopics;
+  }, [hasNoTopics]);
   const names = topics.data ?? [];
   if (view.tab === 'sql') return <SqlView view={view} topics={names} />;
   const { topic, text, filters, from, to, isOldestFirst, allowsPartial } = view;

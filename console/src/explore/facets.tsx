@@ -25,13 +25,13 @@ interface Sampled extends Field {
   hits: number;
 }
 
-/** The most frequent first. Where a name is an attribute here and a part of the line there, the parser finds both. */
+/** The most frequent first. */
 function sampled(lists: readonly FieldValue[][]): Sampled[] {
   const byName = new Map<string, Sampled>();
-  for (const { name, value, parser } of lists.flat()) {
-    const known = byName.get(name) ?? { name, counts: new Map<string, number>(), hits: 0 };
+  for (const { name, value, isInLine } of lists.flat()) {
+    const known = byName.get(name) ?? { name, isInLine, counts: new Map<string, number>(), hits: 0 };
     known.counts.set(value, (known.counts.get(value) ?? 0) + 1);
-    byName.set(name, { ...known, parser: known.parser ?? parser, hits: known.hits + 1 });
+    byName.set(name, { ...known, hits: known.hits + 1 });
   }
   return [...byName.values()].sort((a, b) => b.hits - a.hits).slice(0, namesMax);
 }
@@ -116,7 +116,7 @@ function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
         {error === undefined || error.retryable ? <Spinner label="Counting" /> : <ErrorNotice error={error} />}
       </div>
     );
-  const { name, parser } = field;
+  const { name, isInLine } = field;
   const filterOf = (value: string): boolean | undefined =>
     view.filters.find((filter) => filter.name === name && filter.value === value)?.isExcluded;
   return (
@@ -126,7 +126,7 @@ function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
           <button
             aria-pressed={filterOf(value) === false}
             title={`${visible(value)}: ${formatCount(count)}`}
-            onClick={() => toggleFilter(view, { name, parser, value, isExcluded: false })}
+            onClick={() => toggleFilter(view, { name, isInLine, value, isExcluded: false })}
           >
             <span class="share" style={{ width: `${(100 * count) / (counts[0]?.[1] ?? 1)}%` }} />
             <span class="grow ellipsis">
@@ -139,7 +139,7 @@ function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
             small
             icon="minus"
             label={`Exclude ${visible(value, 40)}`}
-            onClick={() => toggleFilter(view, { name, parser, value, isExcluded: true })}
+            onClick={() => toggleFilter(view, { name, isInLine, value, isExcluded: true })}
           />
         </li>
       ))}

@@ -58,6 +58,7 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
     if (end + rowsAhead > hits.length) onNearEnd();
   }, [end, hits]);
 
+  const hasDate = needsDate(hits);
   const moveTo = (wanted: number): void => {
     const index = Math.max(0, Math.min(hits.length - 1, wanted));
     const [element, hit] = [box.current, hits[index]];
@@ -117,7 +118,7 @@ export function HitList({ hits, added, open, mark, onOpen, onNearEnd, children }
               onOpen(hit);
             }}
           >
-            <HitCells hit={hit} />
+            <HitCells hit={hit} hasDate={hasDate} />
             <span class="source ellipsis">
               <Text value={sourceOf(hit)} max={40} />
             </span>
@@ -139,16 +140,21 @@ function oneLine(hit: Hit): string {
     .replace(/\r?\n\t*/g, ' ↵ ');
 }
 
+/** Whether the first or the last is not of today. */
+export function needsDate(hits: readonly Hit[]): boolean {
+  const today = formatTime(Date.now()).slice(0, 10);
+  return [hits[0], hits.at(-1)].some((hit) => hit !== undefined && !formatTime(timeMsOf(hit)).startsWith(today));
+}
+
 /** Time and level. */
-export function HitCells({ hit }: { readonly hit: Hit }): JSX.Element {
+export function HitCells({ hit, hasDate }: { readonly hit: Hit; readonly hasDate: boolean }): JSX.Element {
   const time = formatTime(timeMsOf(hit), { withMs: true });
   const level = levelOf(hit);
-  const isToday = time.slice(0, 10) === formatTime(Date.now()).slice(0, 10);
   return (
     <>
       <span class="stripe" style={{ background: `var(${colorOfLevel(level)})` }} />
       <time dateTime={hit.time} title={time}>
-        {!isToday && <span class="wide-only">{time.slice(0, 11)}</span>}
+        {hasDate && <span class="wide-only">{time.slice(0, 11)}</span>}
         {time.slice(11, 19)}
         <span class="wide-only">{time.slice(19)}</span>
       </time>

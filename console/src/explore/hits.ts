@@ -1,5 +1,5 @@
 /** A record as a search gives it, and what the console reads out of one. */
-import type { Field, Parser } from './logql.js';
+import type { Field } from './logql.js';
 
 type Values = Readonly<Record<string, string>>;
 
@@ -67,9 +67,9 @@ function pairsOfJson(value: unknown, name: string): [string, string][] {
   return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}_${key}`));
 }
 
-function pairsOf(line: string, parser: Parser): [string, string][] {
+function pairsOf(line: string): [string, string][] {
   try {
-    if (parser === 'json') return pairsOfJson(parseKeepingNumbers(line, String), '');
+    if (/^\s*\{/.test(line)) return pairsOfJson(parseKeepingNumbers(line, String), '');
     // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
     return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:("(?:[^"\\]|\\.)*")|([^\s"=]*))(?=\s|$)/g)].map(
       ([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : (JSON.parse(quoted) as string)],
@@ -85,16 +85,13 @@ export const labelsOf = (hit: Hit): FieldValue[] =>
 /** Attributes, fields of a JSON or logfmt line under the names that `| json` and `| logfmt` give them, and what the query parsed. */
 export function fieldsOf(hit: Hit): FieldValue[] {
   const own = new Map(Object.entries(hit.attributes ?? {}));
-  const fields = new Map<string, FieldValue>([...own].map(([name, value]) => [name, { name, value }]));
+  const fields = new Map([...own, ...Object.entries(hit.parsed ?? {})]);
   const line = lineOf(hit, parsedLengthMax).replace(/^\ufeff/, '');
-  const parser = /^\s*\{/.test(line) ? 'json' : 'logfmt';
-  for (const [key, value] of line.length > parsedLengthMax ? [] : pairsOf(line, parser)) {
+  for (const [key, value] of line.length > parsedLengthMax ? [] : pairsOf(line)) {
     const plain = key.replace(/\W/gu, '_').replace(/^(?=\d|$)/, '_');
     const name = own.has(plain) || Object.hasOwn(hit.labels, plain) ? `${plain}_extracted` : plain;
-    if (value !== '' && !fields.has(name)) fields.set(name, { name, value, parser });
+    if (value !== '' && !fields.has(name)) fields.set(name, value);
   }
-  for (const [name, value] of Object.entries(hit.parsed ?? {}))
-    if (fields.get(name)?.value !== value) fields.set(name, { name, value });
   fields.delete(levelField);
-  return [...fields.values()].slice(0, fieldsMax);
+  return [...fields].map(([name, value]) => ({ name, value, isInLine: true })).slice(0, fieldsMax);
 }

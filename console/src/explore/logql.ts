@@ -1,12 +1,11 @@
 /** From what the user has typed and clicked to LogQL. */
 
 export type Mode = 'words' | 'logql' | 'metric';
-export type Parser = 'json' | 'logfmt';
 
-/** A label or attribute, or with `parser` a field of the line. */
 export interface Field {
   readonly name: string;
-  readonly parser?: Parser | undefined;
+  /** Also look for it in JSON and logfmt lines, because one service has it here and another there. Otherwise it is a label. */
+  readonly isInLine?: boolean | undefined;
 }
 
 export interface Filter extends Field {
@@ -45,15 +44,12 @@ function termsOf(text: string): { readonly term: string; readonly isExcluded: bo
 
 const matcherOf = ({ name, isExcluded, value }: Filter): string => `${name}${isExcluded ? '!=' : '='}${quote(value)}`;
 
-/** @param parser one to run even if no filter needs it */
-export function logQueryOf({ text, filters }: Search, parser?: Parser): string {
-  const ofLabels = filters.filter((filter) => filter.parser === undefined).map(matcherOf);
-  const ofFields = filters.filter((filter) => filter.parser !== undefined).map(matcherOf);
-  const parsers = [...new Set([...filters.map((filter) => filter.parser), parser])].filter(
-    (each) => each !== undefined,
-  );
-  // A line that the parser cannot read only lacks the field.
-  const stages = parsers.length === 0 ? [] : [...parsers, 'drop __error__', ...ofFields];
+/** @param parsesLines even if no filter needs it */
+export function logQueryOf({ text, filters }: Search, parsesLines = false): string {
+  const ofLabels = filters.filter(({ isInLine }) => !isInLine).map(matcherOf);
+  const ofFields = filters.filter(({ isInLine }) => isInLine).map(matcherOf);
+  // A line that a parser cannot read only lacks the field.
+  const stages = parsesLines || ofFields.length > 0 ? ['json', 'logfmt', 'drop __error__', ...ofFields] : [];
   const piped = (list: readonly string[]): string => list.map((stage) => ` | ${stage}`).join('');
   if (modeOf(text) === 'logql') {
     // The user's text comes first, so that the line and column of an error are right. It may end in a comment.
@@ -66,10 +62,10 @@ export function logQueryOf({ text, filters }: Search, parser?: Parser): string {
 }
 
 /** Counts the hits by the values of a field, over `lengthMs`. */
-export function countQueryOf(search: Search, { name, parser }: Field, lengthMs: number): string {
+export function countQueryOf(search: Search, { name, isInLine }: Field, lengthMs: number): string {
   // The list has the records that a stage failed on, so they are counted too.
   const tolerant = modeOf(search.text) === 'logql' ? ' | drop __error__' : '';
-  return `sum by (${name}) (count_over_time(${logQueryOf(search, parser)}${tolerant} [${lengthMs}ms]))`;
+  return `sum by (${name}) (count_over_time(${logQueryOf(search, isInLine)}${tolerant} [${lengthMs}ms]))`;
 }
 
 /** What to highlight: the words, or the texts of `|=`. Never the user's own regular expression, which could hang the page. */
@@ -84,16 +80,14 @@ export function markOf(text: string): RegExp | undefined {
     : new RegExp(`(${longestFirst.map(literal).join('|')})`, isWords ? 'i' : '');
 }
 
-/** In a URL: `host=web-1`, `json.status!=200`. */
-export function filterText({ parser, name, isExcluded, value }: Filter): string {
-  return `${parser === undefined ? '' : `${parser}.`}${name}${isExcluded ? '!=' : '='}${value}`;
+/** In a URL: `host=web-1`, `field.status!=200`. */
+export function filterText({ isInLine, name, isExcluded, value }: Filter): string {
+  return `${isInLine ? 'field.' : ''}${name}${isExcluded ? '!=' : '='}${value}`;
 }
 
 export function parseFilter(text: string): Filter | undefined {
-  const [, parser, name, not, value = ''] = /^(?:(json|logfmt)\.)?([a-zA-Z_]\w*)(!?)=(.*)$/s.exec(text) ?? [];
-  return name === undefined
-    ? undefined
-    : { parser: parser as Parser | undefined, name, isExcluded: not === '!', value };
+  const [, field, name, not, value = ''] = /^(field\.)?([a-zA-Z_]\w*)(!?)=(.*)$/s.exec(text) ?? [];
+  return name === undefined ? undefined : { isInLine: field !== undefined, name, isExcluded: not === '!', value };
 }
 
 /** A second click takes a filter away. A wanted value replaces the other filters of its name; exclusions add up. */

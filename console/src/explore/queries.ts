@@ -156,8 +156,10 @@ export async function loadLabelNames({ view, nowMs }: Run, signal: AbortSignal):
 }
 
 export async function loadMetric(run: Run, signal: AbortSignal): Promise<MetricAnswer & { readonly xs: number[] }> {
-  const { fromMs, toMs } = (await loadSpan(run, signal)) ?? spanAround(run.nowMs, run.nowMs);
-  const stepMs = stepMsFor(toMs - fromMs);
+  const { fromMs, toMs: endMs } = (await loadSpan(run, signal)) ?? spanAround(run.nowMs, run.nowMs);
+  const stepMs = stepMsFor(endMs - fromMs);
+  // A window that ends in the future is not full yet, and would look like a drop.
+  const toMs = run.view.from === 'all' || run.view.to !== '' ? endMs : run.nowMs;
   const times = { since_unix_nanos: nanosText(fromMs), until_unix_nanos: nanosText(toMs), step: `${stepMs}ms` };
   const answer = await query<MetricAnswer>(run.view, { query: run.view.text, ...times }, signal);
   const xs = Array.from({ length: Math.floor((toMs - fromMs) / stepMs) + 1 }, (_, at) => fromMs + at * stepMs);

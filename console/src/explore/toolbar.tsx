@@ -67,7 +67,7 @@ export function Toolbar({ view, topics, onRefresh }: ToolbarProps): JSX.Element 
           ref={box}
           rows={1}
           aria-label="Search"
-          placeholder={'Words, "a phrase", -not, or {LogQL}'}
+          placeholder="Search for words, or by LogQL"
           spellcheck={false}
           autocapitalize="off"
           enterkeyhint="search"

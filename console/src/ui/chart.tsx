@@ -203,7 +203,12 @@ function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'he
   const nameAt = (at: number): string => visible(String(current().xs[at] ?? ''), 14);
   const ticks: uPlot.Axis = areNames(xs)
     ? { incrs: [1, 2, 5, 10, 20, 50, 100, 500], values: (_, places) => places.map(nameAt) }
-    : { values: timeTicks };
+    : {
+        values: timeTicks,
+        // The text of a tick at the right edge would be cut off.
+        filter: (plot, times) =>
+          times.filter((time) => plot.valToPos(time, 'x') < plot.bbox.width / uPlot.pxRatio - 28),
+      };
   const drawn = series.map((each, at): uPlot.Series => {
     const color = colorOf(tokenOf(each, at));
     if (kind !== 'bars') return { stroke: color, width: 1.5, points: { size: 4, fill: color } };

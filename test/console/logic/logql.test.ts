@@ -52,7 +52,7 @@ const anyText = fc.string({
 });
 const anyFilter: fc.Arbitrary<Filter> = fc.record({
   name: fc.constantFrom('host', 'offset', 'by', 'json', '_1'),
-  parser: fc.constantFrom(undefined, 'json' as const, 'logfmt' as const),
+  isInLine: fc.boolean(),
   isExcluded: fc.boolean(),
   value: anyText,
 });
