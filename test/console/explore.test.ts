@@ -94,7 +94,7 @@ describe('with records', () => {
     await expectTotal(page, '40 records');
     await button(page, 'error 40').click();
     await button(page, 'Newest first').click();
-    await rowsOf(page).filter({ hasText: 'order=40 ' }).click();
+    await rowsOf(page).filter({ hasText: 'order=40 status' }).click();
     await button(page, 'Show context').click();
 
     const other = await open(page.url());
