@@ -134,6 +134,30 @@ agent:
   extraVolumes: []
   extraVolumeMounts: []
 
-# Turns LogPipeline resources into topics and central pipelines.
+# Turns LogPipeline resources into topics and central pipelines: docs/kubernetes-pipelines.md.
 operator:
   enabled: false
+  # Of new topics whose LogPipeline names none; '0' is no limit.
+  retentionAge: 7d
+  maxPerNamespace: 25
+  resources:
+    requests:
+      cpu: 10m
+      memory: 128Mi
+    limits:
+      memory: 512Mi
+  podAnnotations: {}
+  podLabels: {}
+  priorityClassName: ''
+  nodeSelector: {}
+  tolerations: []
+
+# docs/alerts.md. podMonitor and rules need the Prometheus Operator.
+monitoring:
+  podMonitor: false
+  # The rules cover all releases that a Prometheus scrapes, so enable them in one.
+  rules: false
+  # Those by which your Prometheus selects these two objects.
+  labels: {}
+  # A ConfigMap with the label grafana_dashboard.
+  dashboard: false

@@ -9,7 +9,7 @@
 {{- $_ := set $rights "agent" (dict "grants" (list (dict "streams" $topics "rights" (list "append"))) "agentGroups" (list .Values.agent.group)) }}
 {{- end }}
 {{- if .Values.operator.enabled }}
-{{- $_ := set $rights "operator" (dict "grants" (list (dict "streams" $ofPods "rights" (list "read" "admin"))) "cluster" (list "pipelines")) }}
+{{- $_ := set $rights "operator" (dict "grants" (list (dict "streams" $ofPods "rights" (list "admin"))) "cluster" (list "pipelines")) }}
 {{- end }}
 {{- $entries := list }}
 {{- range $name, $entry := $rights }}
