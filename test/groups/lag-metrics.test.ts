@@ -64,5 +64,6 @@ test('the pairs of a group and a topic beyond 500 are counted as unreported', as
   for (const member of members) await member.beat();
   await expect.poll(gauges).toMatchObject({ unreported_topics: 10 });
   await members[0]!.leave();
+  await call('DeleteGroup', { group: 'a' });
   await expect.poll(gauges).toMatchObject({ unreported_topics: 0 });
 });
