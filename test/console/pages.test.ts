@@ -160,17 +160,13 @@ test('the wizard makes a pipeline that a real agent runs, and its lag and losses
   await page.getByRole('button', { name: 'Create pipeline' }).click();
   await page.getByText(`logboom agent --group shop --allow-path '${logs}/*.log'`).waitFor();
 
-  const client = clientOfOwner();
-  const stored = async (topic: string) => (await client.readTopicPage(topic).catch(() => undefined)) ?? [];
-  await expect
-    .poll(async () => [...(await stored('app'))])
-    .toMatchObject([
-      { attributes: { level: 'WARN', message: markup }, timestampNanos: 1_769_860_800n * 10n ** 9n },
-      {},
-    ]);
-  await expect.poll(async () => [...(await stored('logboom.losses'))]).toHaveLength(1);
+  const stored = (topic: string) => expect.poll(() => node.call(`/v1/topics/${topic}/records`, undefined, 'owner'));
+  await stored('app').toMatchObject({
+    records: [{ attributes: { level: 'WARN', message: markup }, timestamp_unix_nanos: '1769860800000000000' }, {}],
+  });
+  await stored('logboom.losses').toMatchObject({ records: [{}] });
   const progress = { sourceCount: 3, lagBytes: 5 * 2 ** 20, problem: `${markup}\u202e` };
-  await client.agents.heartbeat({ group: 'shop', id: 'slow', host: 'shop-2', progress });
+  await clientOfOwner().agents.heartbeat({ group: 'shop', id: 'slow', host: 'shop-2', progress });
   await page.getByRole('link', { name: 'See the agents' }).click();
   await textsOf(rowsOf(page, 'Agents')).toEqual([
     like(/^shop-2 .*<img .*\\u202e shop failing app: v1 pending 3 5 MiB/),
