@@ -5,12 +5,12 @@ import { gzipSync } from 'node:zlib';
 import type { BrowserContextOptions, Locator, Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
-import { exitOf, startProcess } from '../cli/command-runner.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { freePorts } from '../integration/support/free-ports.js';
+import { launcher, ServerProcess } from '../integration/support/server-process.js';
 import { isSoak } from '../support/rounds.js';
 import { tokensFileOf } from '../support/secured-node.js';
-import { phone } from './browser.js';
+import { phone, screenshot } from './browser.js';
 import { useBrowser, useNode } from './support.js';
 
 const node = useNode((directory) => {
@@ -128,10 +128,12 @@ test('the wizard makes a pipeline that a real agent runs, and its lag and losses
   mkdirSync(logs);
   const sample = `2026-01-31T12:00:00Z WARN ${markup}\nno-fields\n`;
   appendFileSync(path.join(logs, 'app.log'), sample);
-  const flags = ['--group=shop', `--allow-path=${logs}`, `--state-dir=${node.directory}/agent`, '--name=shop-1'];
-  const agent = startProcess(['agent', ...flags, `--address=127.0.0.1:${node.port}`], { LOGBOOM_TOKEN: 'owner' });
-  const exited = exitOf(agent);
-  onTestFinished(async () => void (agent.kill('SIGKILL'), await exited));
+  const [tokenFile, configFile] = [`${node.directory}/agent.token`, `${node.directory}/agent.json`];
+  const settings = { group: 'shop', name: 'shop-1', allowedPaths: [logs], stateDir: `${node.directory}/agent` };
+  writeFileSync(tokenFile, 'owner', { mode: 0o600 });
+  writeFileSync(configFile, JSON.stringify({ ...settings, tokenFile, address: `127.0.0.1:${node.port}` }));
+  const agent = new ServerProcess([launcher, 'agent'], configFile);
+  onTestFinished(async () => void (await agent.kill()));
 
   const page = await signedIn('agents');
   await page.getByText('No losses are recorded.').waitFor();
@@ -159,6 +161,7 @@ test('the wizard makes a pipeline that a real agent runs, and its lag and losses
   await page.getByLabel(/^Paths/).fill(`${logs}/*.log`);
   await page.getByRole('button', { name: 'Create pipeline' }).click();
   await page.getByText(`logboom agent --group shop --allow-path '${logs}/*.log'`).waitFor();
+  await screenshot(page, 'wizard-done');
 
   const stored = (topic: string) => expect.poll(() => node.call(`/v1/topics/${topic}/records`, undefined, 'owner'));
   await stored('app').toMatchObject({
@@ -175,9 +178,12 @@ test('the wizard makes a pipeline that a real agent runs, and its lag and losses
   await textsOf(rowsOf(page, 'Groups of agents')).toEqual(['shop 2 1 silent or failing app 5 MiB']);
   await textsOf(page.getByRole('list', { name: 'Losses by cause' })).toEqual(['unparsed 1 9 B']);
   await textsOf(rowsOf(page, 'Newest losses')).toEqual([like(/unparsed shop-1 \S+app\.log .* 1 9 B$/)]);
+  await rowsOf(page, 'Newest losses').scrollIntoViewIfNeeded();
+  await screenshot(page, 'agents');
 
   await rowsOf(page, 'Pipelines').getByRole('link').first().click();
   await page.getByRole('button', { name: 'Delete' }).click();
+  await page.getByRole('button', { name: 'Stop it on all agents' }).click();
   await page.getByRole('button', { name: 'Restore' }).click();
   await textsOf(rowsOf(page, 'Versions')).toEqual([like(/^3, as 1 .* by owner/), like(/^2, deletion/), like(/^1 /)]);
 });
@@ -212,6 +218,7 @@ test('the pages fit a phone', async () => {
     await page.goto(`${node.url}/#/${view}`);
     await page.getByText(last, { exact: true }).waitFor();
     expect(await page.locator('main').evaluate((main) => main.scrollWidth), view).toBeLessThanOrEqual(phone.width);
+    await screenshot(page, `${view}-phone`);
   }
 });
 
@@ -230,7 +237,7 @@ test.runIf(isSoak)('Cluster follows three nodes while one is killed and comes ba
   await cluster.node(3).process.kill();
   await textsOf(totals).toEqual(['2 of 3', '3 of 3', '6 of 9', like(/B$/)]);
   await textsOf(rowsOf(page, 'Nodes').last()).toEqual([like(/^node-3 .* unreachable /)]);
-  await page.getByText('Start it, or see its log.').waitFor();
+  await page.getByText('Start the node if it is down.').waitFor();
   await partition.getByText('it does not answer, and keeps its log until it is back').waitFor();
   expect(await page.getByText('The cluster is healthy.').count()).toBe(0);
 

@@ -1,5 +1,6 @@
 /** Central pipelines, and the versions of one. */
 import type { JSX } from 'preact';
+import { useState } from 'preact/hooks';
 import { api, type RequestOptions } from '../lib/api.js';
 import { formatAgo, formatTime } from '../lib/format.js';
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
@@ -75,8 +76,10 @@ function PipelineDialog({ name, onChange }: { readonly name: string; readonly on
   const path = `/v1/pipelines/${encodeURIComponent(name)}`;
   const loaded = useLoad((signal) => api<{ versions: Pipeline[] }>(path, { signal }), [path]);
   const { isRunning, error, run } = useAction();
+  const [asks, setAsks] = useState(false);
   const change = (action: string, options: RequestOptions): void =>
     run(async () => {
+      setAsks(false);
       await api(path + action, options);
       loaded.reload();
       onChange();
@@ -97,12 +100,9 @@ function PipelineDialog({ name, onChange }: { readonly name: string; readonly on
       class: 'number',
       cell: (pipeline) => {
         if (pipeline.definition === undefined) return none;
-        const onClick = (): void =>
-          pipeline === newest
-            ? change('', { method: 'DELETE' })
-            : change('/rollback', { method: 'POST', params: { version: pipeline.version } });
+        const restore = (): void => change('/rollback', { method: 'POST', params: { version: pipeline.version } });
         return (
-          <Button small disabled={isRunning} onClick={onClick}>
+          <Button small disabled={isRunning} onClick={pipeline === newest ? () => setAsks(true) : restore}>
             {pipeline === newest ? 'Delete' : 'Restore'}
           </Button>
         );
@@ -128,6 +128,15 @@ function PipelineDialog({ name, onChange }: { readonly name: string; readonly on
           </>
         )}
       </Await>
+      {asks && (
+        <div class="row wrap">
+          <span class="grow">Delete it? It can be restored.</span>
+          <Button onClick={() => setAsks(false)}>Keep it</Button>
+          <Button kind="primary" onClick={() => change('', { method: 'DELETE' })}>
+            Stop it on all agents
+          </Button>
+        </div>
+      )}
     </Dialog>
   );
 }

@@ -66,7 +66,7 @@ function Totals({ cluster: { nodes, partitions } }: { readonly cluster: Cluster 
     <div class="stats">
       <Stat label="Nodes that answer" value={share(nodes.filter(answers), nodes)} />
       <Stat label="Partitions with a leader" value={share(led, partitions)} />
-      <Stat label="Replicas that are well" value={share(well, replicas)} />
+      <Stat label="Healthy replicas" value={share(well, replicas)} />
       <Stat label="Stored, all replicas" value={formatBytes(sumOf(replicas, (replica) => replica.store_bytes))} />
     </div>
   );

@@ -55,7 +55,12 @@ interface PartitionProps {
 }
 
 function PartitionRows({ cluster, partition }: PartitionProps): JSX.Element {
-  const { id, replicas, trim } = partition;
+  const { id, trim } = partition;
+  // Those without LSNs come last, because the first row names the columns.
+  const isSilent = ({ role }: Replica): number => Number(role === 'unreachable');
+  const replicas = partition.replicas.toSorted(
+    (one, other) => isSilent(one) - isSilent(other) || one.node_id - other.node_id,
+  );
   const placeOf = lsnScale(replicas.flatMap((replica) => marks.map(({ key }) => replica[key] ?? 0)));
   const leader = replicas.find((replica) => replica.node_id === trim.leader_node);
   return (

@@ -57,7 +57,7 @@ export function FirstLine({ onFiles }: { readonly onFiles: OnFiles }): JSX.Eleme
         <CodeBlock code="logboom demo" />
         <p class="muted">
           In a checkout, write <code>npx logboom</code>. Add <code>--address HOST:PORT</code> unless the node is at
-          127.0.0.1:7400. This address also takes OpenTelemetry and Loki’s push.
+          127.0.0.1:7400. The console’s port also takes OpenTelemetry and Loki’s push.
         </p>
       </div>
     </div>

@@ -56,6 +56,7 @@ function AllTopics({ onFiles }: { readonly onFiles: (files: readonly File[]) => 
   const actions = !isEmpty && (
     <>
       <input
+        class="topic-prefix"
         type="search"
         aria-label="Names that begin with"
         placeholder="Name begins with"
