@@ -232,7 +232,7 @@ test.runIf(isSoak)('Cluster follows three nodes while one is killed and comes ba
   const partition = page.getByRole('region', { name: 'Partition 1' });
   await textsOf(totals).toEqual(['3 of 3', '3 of 3', '9 of 9', like(/B$/)]);
   await partition.getByText('Trimming is held').click();
-  await partition.getByText('Set snapshots.repository').waitFor();
+  await partition.getByText(/^Set snapshots.repository/).waitFor();
 
   await cluster.node(3).process.kill();
   await textsOf(totals).toEqual(['2 of 3', '3 of 3', '6 of 9', like(/B$/)]);
