@@ -1,4 +1,5 @@
 /** Settings that are right by themselves and wrong together. */
+import path from 'node:path';
 import { formatBytes } from '../base/units.js';
 import { parseObjectStoreLocation } from '../object-store/index.js';
 import { filesInTotalMin } from '../own-logs/limits.js';
@@ -91,15 +92,23 @@ export function findViolations(configuration: Configuration): Violation[] {
   ];
 }
 
-function logViolations({ log, security }: Configuration): Violation[] {
-  if (!log.topic || security.tokensFile === '' || log.tokenFile !== '') return [];
-  return [
-    {
+function logViolations({ log, security, dataDir }: Configuration): Violation[] {
+  const found: Violation[] = [];
+  if (log.topic && security.tokensFile !== '' && log.tokenFile === '') {
+    found.push({
       keys: ['log.topic', 'log.tokenFile'],
       message:
         'log.topic and security.tokensFile are set: put a token that may append to logboom.server into a file and set log.tokenFile',
-    },
-  ];
+    });
+  }
+  // A new data directory must be empty, and the log is there first.
+  if (log.file !== '' && path.resolve(log.file).startsWith(path.join(path.resolve(dataDir), path.sep))) {
+    found.push({
+      keys: ['log.file', 'dataDir'],
+      message: `log.file is inside dataDir (${dataDir}), which must hold only the node's data: put the log in another directory`,
+    });
+  }
+  return found;
 }
 
 function takenPorts(configuration: Configuration): Map<number, string> {
@@ -210,8 +219,8 @@ function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
     ],
   ];
   const found = groups.flatMap((group): Violation[] => {
-    const set = group.filter(([, path]) => path !== '').map(([key]) => key);
-    const missing = group.filter(([, path]) => path === '').map(([key]) => key);
+    const set = group.filter(([, file]) => file !== '').map(([key]) => key);
+    const missing = group.filter(([, file]) => file === '').map(([key]) => key);
     if (set.length === 0 || missing.length === 0) return [];
     return [{ keys: [...set, ...missing], message: `${set.join(' and ')} needs ${missing.join(' and ')}` }];
   });

@@ -46,6 +46,7 @@ test.each([
   ['--rate 5MB/s --retention 1d --trim-mode none', 'grows for ever'],
   ['--rate 5MB/s --retention 1d --log-total-bytes 20MiB', 'three files'],
   ['--rate 5MB/s --retention 1d --log-file-age-ms 5h', 'must divide'],
+  ['--rate 5MB/s --retention 1d --log-file data/logs/a.log', 'inside dataDir'],
   ['--rate 5MB/s --retention 1d --log-topic --security-tokens-file t', 'log.tokenFile'],
 ])('%s is refused', async (flags, message) => {
   expect(await run(flags)).toMatchObject({ code: 2, text: '', errors: expect.stringContaining(message) as string });
