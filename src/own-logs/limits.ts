@@ -15,10 +15,8 @@ export const filesInTotalMin = 3;
 
 export const rotationIntervalRule = 'must divide a minute, an hour or a day, such as 15min or 6h, or be whole days';
 
-type RotationInterval = `${number}${'s' | 'm' | 'h' | 'd'}`;
-
 /** As rotating-file-stream writes it; undefined if rotations could not fall on the same times of every day. */
-export function rotationInterval(ageMs: number): RotationInterval | undefined {
+export function rotationInterval(ageMs: number): string | undefined {
   if (ageMs % dayMs === 0) return `${ageMs / dayMs}d`;
   const units = [
     ['h', 3_600_000, dayMs],

@@ -95,7 +95,7 @@ export class RotatingFile {
   async #close(): Promise<void> {
     const stream = this.#stream;
     this.#stream = undefined;
-    if (stream && !stream.closed) await new Promise((resolve) => stream.destroy().once('close', resolve));
+    if (stream && !stream.closed) await new Promise<void>((resolve) => stream.destroy().once('close', resolve));
   }
 
   async #size(): Promise<number | undefined> {
