@@ -84,7 +84,13 @@ async function expectCollected(release: Release, topic: string, home: Release, p
       .filter(({ value }) => value !== undefined);
   const hits = await eventually(`the lines of ${pod}`, search, ({ length }) => length >= 2);
   await home.kubectl(`delete pod ${pod}`);
-  const ofPod = { host: node.name, namespace: home.namespace, pod, container: 'main', image: `${repository}:${tags[0]}` };
+  const ofPod = {
+    host: node.name,
+    namespace: home.namespace,
+    pod,
+    container: 'main',
+    image: `${repository}:${tags[0]}`,
+  };
   assert.deepEqual(
     hits.map(({ value, labels }) => [value, labels]),
     [
@@ -108,7 +114,9 @@ async function restart(release: Release): Promise<void> {
   assert.equal(await release.exec(2, 'logboom read kept --stale -o raw'.split(' ')), keptLines);
   const after = await linesOf();
   assert.deepEqual(after.slice(0, before.length), before);
-  assert.ok(after.slice(before.length).some((line) => line.includes('the node stops') && line.includes('SIGTERM')));
+  assert.ok(
+    after.slice(before.length).some((line) => line.includes('the node is stopping') && line.includes('SIGTERM')),
+  );
   await release.settled(3);
 }
 
