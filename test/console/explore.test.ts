@@ -79,6 +79,13 @@ describe('with records', () => {
       );
     await page.goBack();
     await expectTotal(page, '303 records');
+
+    await page.getByLabel('Time range').selectOption('custom');
+    await page.getByLabel('To', { exact: true }).fill('2026-01-31T12:00:15');
+    await button(page, 'Apply').click();
+    await expectTotal(page, '5 records');
+    await button(page, 'Zoom out').click();
+    await expectTotal(page, '15 records');
   });
 
   test('labels, fields and levels have counts and filter, and the URL has the whole view', async () => {

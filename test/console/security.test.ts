@@ -48,8 +48,8 @@ describe('an open node', () => {
     await page.locator('.chip').waitFor();
     await rowsOf(page).nth(5).click();
     expect(await page.locator('.values dt').allTextContents()).toEqual([
-      'service',
       'topic',
+      'service',
       '__proto__',
       'constructor',
     ]);

@@ -62,8 +62,10 @@ function Welcome(): JSX.Element {
   return (
     <Empty icon="topics" title={hasToken ? 'There are no topics that your token may see' : 'No logs yet'}>
       <p>Fill the node with the logs of a made-up shop, and they appear here:</p>
-      <CodeBlock code="npx logboom demo" />
-      <p>Or begin with logs of your own.</p>
+      <CodeBlock code="logboom demo" />
+      <p>
+        In a checkout, that is <code>npx logboom demo</code>. Or begin with logs of your own.
+      </p>
       <a class="button primary" href={hrefOf(['topics'])}>
         Send a line or drop a file
       </a>

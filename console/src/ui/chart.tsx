@@ -192,6 +192,9 @@ const timeTicks = [
   [1, '{mm}:{ss}.{fff}', null, null, null, null, null, null, 0],
 ];
 
+/** Without uPlot's 2.5, which no count has. */
+const valueSteps = Array.from({ length: 30 }, (_, at) => [1, 2, 5].map((digit) => Number(`${digit}e${at - 9}`))).flat();
+
 function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'height'> {
   const { xs, series, kind } = current();
   const axis = {
@@ -235,6 +238,7 @@ function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'he
       {
         ...axis,
         space: 26,
+        incrs: valueSteps,
         size: current().format === undefined ? 46 : 72,
         grid: { stroke: colorOf('--border'), width: 1 },
         values: (_, values) => values.map((value) => (current().format ?? formatCompact)(value)),
