@@ -1,6 +1,8 @@
 /** What `logboom sql` does. */
+import { isUtf8 } from 'node:buffer';
 import { addAbortSignal } from 'node:stream';
-import { text as readText } from 'node:stream/consumers';
+import { buffer } from 'node:stream/consumers';
+import { decodeTextFile } from '../../base/text-file.js';
 import { makeContext, withClient } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
@@ -19,13 +21,21 @@ export async function runSql(io: CommandIo, statement: string | undefined, optio
       return runPrompt(run);
     }
     try {
-      await runScript(run, statement ?? (await readText(addAbortSignal(io.interrupted, io.stdin))));
+      await runScript(run, statement ?? (await readScript(io)));
     } catch (error) {
       // Whoever makes a copy must not take a part of it for the whole.
       if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: the result is not complete');
       if (!context.output.closed.aborted) throw error;
     }
   });
+}
+
+async function readScript({ interrupted, stdin }: CommandIo): Promise<string> {
+  const bytes = await buffer(addAbortSignal(interrupted, stdin));
+  // A search for a word in Latin-1 would silently find nothing. Statements in UTF-16 have zero bytes.
+  if (!isUtf8(bytes) && !bytes.includes(0))
+    throw new UsageError('standard input is neither UTF-8 nor UTF-16', 'Save the file as UTF-8.');
+  return decodeTextFile(bytes);
 }
 
 async function runScript(run: SqlRun, script: string): Promise<void> {

@@ -1,8 +1,11 @@
 /** Finds where statements end. The server parses them. */
 
-/** What may hold a semicolon that ends nothing, each also unfinished at the end of the text; a word; any other character. */
+/**
+ * What may hold a semicolon that ends nothing, each also unfinished at the end of the text, but of a block comment only its start;
+ * a word; any other character.
+ */
 const token =
-  /--.*|\/\*[^]*?(?:\*\/|$)|[eE]'(?:\\[^]|''|[^'\\])*(?:'|\\?$)|'[^']*'?|"[^"]*"?|(\$(?:[\p{L}_][\p{L}\d_]*)?\$)[^]*?(?:\1|$)|[\p{L}\d_][\p{L}\d_$]*|\S/gu;
+  /--.*|\/\*|[eE]'(?:\\[^]|''|[^'\\])*(?:'|\\?$)|'[^']*'?|"[^"]*"?|(\$(?:[\p{L}_][\p{L}\d_]*)?\$)[^]*?(?:\1|$)|[\p{L}\d_][\p{L}\d_$]*|\S/gu;
 
 export interface Split {
   /** Each without its semicolon. Those that have only comments are left out. */
@@ -14,13 +17,29 @@ export interface Split {
 export function splitStatements(text: string): Split {
   const statements: string[] = [];
   let start: number | undefined;
-  for (const { 0: found, index } of text.matchAll(token)) {
+  token.lastIndex = 0;
+  for (let match = token.exec(text); match !== null; match = token.exec(text)) {
+    const { 0: found, index } = match;
     if (found === ';') {
       if (start !== undefined) statements.push(text.slice(start, index));
       start = undefined;
-    } else if (!/^--|^\/\*[^]*\*\/$/.test(found)) {
+    } else if (found === '/*') {
+      const end = commentEnd(text, index);
+      if (end === undefined) start ??= index;
+      token.lastIndex = end ?? text.length;
+    } else if (!found.startsWith('--')) {
       start ??= index;
     }
   }
   return { statements, rest: start === undefined ? '' : text.slice(start) };
+}
+
+/** Comments nest. Undefined if this one does not end. */
+function commentEnd(text: string, start: number): number | undefined {
+  let depth = 0;
+  for (const { 0: edge, index } of text.slice(start).matchAll(/\/\*|\*\//g)) {
+    depth += edge === '/*' ? 1 : -1;
+    if (depth === 0) return start + index + edge.length;
+  }
+  return undefined;
 }

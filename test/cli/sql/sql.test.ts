@@ -83,6 +83,14 @@ describe('logboom sql', () => {
     expect([refused.code, refused.errors]).toEqual([2, expect.stringContaining('(SQL_NOT_ALLOWED)')]);
   });
 
+  test('reads a script as Windows saves it, and refuses one whose encoding it cannot know', async () => {
+    const script = "\uFEFF-- a report\r\nSELECT 'café\r\n' AS a;\r\n";
+    for (const stdin of [Buffer.from(script), Buffer.from(script, 'utf16le'), Buffer.from(script, 'utf16le').swap16()])
+      expect((await run(['sql', '-o', 'json'], { stdin })).text).toBe('{"a":"café\\n"}\n');
+    const refused = await run(['sql'], { stdin: Buffer.from(script.slice(1), 'latin1') });
+    expect([refused.code, refused.errors]).toEqual([2, expect.stringContaining('Save the file as UTF-8.')]);
+  });
+
   test('fails when it is interrupted', async () => {
     const interrupt = new AbortController();
     const { code, errors } = await run(['sql', many], { signal: interrupt.signal, onOutput: () => interrupt.abort() });

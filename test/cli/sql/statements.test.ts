@@ -10,6 +10,7 @@ test.each([
   ["a -- it's\n;", ["a -- it's\n"], ''],
   ["a; 'open;\n", ['a'], "'open;\n"],
   ['a; /* open;\n', ['a'], '/* open;\n'],
+  ['/* a; /* b; */ c; */ d; /* e /* f */ g;', ['d'], '/* e /* f */ g;'],
   ['$x$ open;\n', [], '$x$ open;\n'],
 ])('%j has the statements %j and the rest %j', (text, statements, rest) => {
   expect(splitStatements(text)).toEqual({ statements, rest });
