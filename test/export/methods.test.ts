@@ -1,7 +1,7 @@
 /** ExportService on a real node: rights, definitions and locations. */
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import type { ExportDefinition } from '../../src/proto/generated/logboom/v1/exports.js';
 import { callsOf, type Call } from '../groups/support.js';
 import { startSecuredNode } from '../support/secured-node.js';
@@ -105,4 +105,17 @@ test('definitions and locations that are refused, and objects that are adopted',
   const third = await appendLines(call, 't', 'third', 1);
   await call('FlushExport', { name: 'new' });
   expect(linesIn(path.join(root, 'new'))).toEqual(third);
+});
+
+test('a list of more than ten exports causes no warning of a leak', async () => {
+  const root = await temporaryDirectory();
+  const { node } = await startTestNode({ flags: [`--export-allowed-locations=${root}`] });
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 't' });
+  for (let count = 0; count < 11; count++)
+    await call('CreateExport', { definition: definitionIn(root, { name: `e${count}` }) });
+  const warn = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => warn.mockRestore());
+  expect((await call('ListExports', {})).exports).toHaveLength(11);
+  expect(warn).not.toHaveBeenCalled();
 });

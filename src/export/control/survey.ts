@@ -1,4 +1,5 @@
 /** Sends the leaders of an export's shards their orders, and makes the export's description of what they report. */
+import { setMaxListeners } from 'node:events';
 import type { Router } from '../../api/common/routing.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
@@ -45,6 +46,8 @@ export class Surveyor {
   async survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey | undefined> {
     const definition = definitionOf(table, name);
     if (definition === undefined) return undefined;
+    // One signal serves the calls to all partitions, and those of all exports in a list.
+    setMaxListeners(0, options.signal);
     const shards = await this.#ask(table, definition, 0, knownShardCount(table, definition), options);
     // The entries change in place, and may be those of another export by now.
     if (definitionOf(table, name)?.id === definition.id)
