@@ -1,4 +1,4 @@
-/** Sizes and counts for people, rounded. */
+/** Text for people: rounded sizes and counts, and cells of spreadsheets. */
 
 const binaryUnits = ['KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
@@ -24,3 +24,14 @@ export function formatCount(count: number): string {
 export function plural(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
+
+/**
+ * What a spreadsheet may take for a formula: `=`, `+`, `-` or `@`, also behind blanks or in their wide forms, or a tab or line break
+ * first. A cell that begins with the guard gets another, so that taking one away is always right.
+ */
+const needsGuard = /^(?:['\t\r\n]|\s*[=+\-@＝＋－＠])/;
+const plainNumber = /^[+-]?\d+(?:\.\d+)?$/;
+
+/** The text of a CSV cell, with a `'` in front if a spreadsheet might run it. */
+export const spreadsheetSafe = (text: string): string =>
+  needsGuard.test(text) && !plainNumber.test(text) ? `'${text}` : text;

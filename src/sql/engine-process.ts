@@ -34,6 +34,8 @@ export class EngineProcess {
   constructor({ memoryBytes, threads }: Omit<ChildOptions, 'parentPid'>, logger: Logger) {
     const options: ChildOptions = { memoryBytes, threads, parentPid: process.pid };
     const flags = [`--max-old-space-size=${Math.ceil(memoryBytes / 2 ** 20)}`, '--max-semi-space-size=4'];
+    // The library assigns the fields of a struct to a plain object, where one named __proto__ would be lost.
+    flags.push('--disable-proto=delete');
     // The node's environment may hold credentials.
     const env = { TZ: 'UTC', MALLOC_ARENA_MAX: '2' };
     const child = spawn(process.execPath, [...flags, childModule, JSON.stringify(options)], {

@@ -16,6 +16,7 @@ test('topics are tables', async () => {
   await longScans(node);
   await parameters(node);
   await formats(node);
+  await valuesStayAsTheyAre(node);
   expect(await metricOf(node, 'logboom_sql_process_starts_total')).toBe(1);
   expect(await metricOf(node, 'logboom_sql_statements_total', 'outcome="SQL_INVALID"')).toBeGreaterThan(0);
 
@@ -43,6 +44,7 @@ async function columnsAndNames(node: TestNode): Promise<void> {
   expect(await rowsOf(node, 'SELECT line FROM Mixed')).toEqual([['upper']]);
   expect((await failureOf(ask(node, 'FROM Mixed, mixed m'))).message).toMatch(/differ only in case/);
   expect((await failureOf(ask(node, 'FROM app.web'))).message).toMatch(/double quotes: "app.web"/);
+  expect((await failureOf(ask(node, 'SELECT 1 FROM app-logs'))).message).toMatch(/needs double quotes/);
   expect(await failureOf(ask(node, 'FROM nothing'))).toMatchObject({ reason: 'STREAM_NOT_FOUND' });
   expect(await failureOf(ask(node, 'SELECT\n  nope FROM mixed'))).toMatchObject({
     reason: 'SQL_INVALID',
@@ -157,4 +159,13 @@ async function formats(node: TestNode): Promise<void> {
   expect(await rowsOf(node, 'SELECT $1::TIMESTAMPTZ[]', { parameters: [{ text: JSON.stringify(times) }] })).toEqual([
     [times],
   ]);
+}
+
+async function valuesStayAsTheyAre(node: TestNode): Promise<void> {
+  const fields = `SELECT {'__proto__': 1} AS a, '{"__proto__":"x"}'::JSON::VARIANT AS b, [0.1::FLOAT] AS c`;
+  expect((await ask(node, fields)).text).toBe('{"a":{"__proto__":1},"b":{"__proto__":"x"},"c":[0.1]}\n');
+  const cells = `SELECT '{"n":-5.5}'->>'n' AS a, '-5+A1' AS b, ' =A1' AS c, 0.1::FLOAT AS d`;
+  expect((await ask(node, cells, { format: SqlFormat.SQL_FORMAT_CSV })).text).toBe(
+    "a,b,c,d\r\n-5.5,'-5+A1,' =A1,0.1\r\n",
+  );
 }

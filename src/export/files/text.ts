@@ -1,5 +1,6 @@
 /** CSV and JSON lines: a piece is whole rows, compressed on their own. */
 import { isUtf8 } from 'node:buffer';
+import { spreadsheetSafe } from '../../base/format.js';
 import { asBuffer } from '../../proto/codec.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';
@@ -47,18 +48,10 @@ const appendTimes = timeWriter();
 const timeOf = (row: Row): string => eventTimes(microsOf(eventNanos(row)));
 const appendTimeOf = (row: Row): string => appendTimes(BigInt(row.appendTimeMs) * 1000n);
 
-/**
- * What a spreadsheet may take for a formula: `=`, `+`, `-` or `@`, also behind blanks or in their wide forms, or a tab or line break
- * first. A cell that begins with the guard gets another, so that taking one away is always right.
- */
-const needsGuard = /^(?:['\t\r\n]|\s*[=+\-@＝＋－＠])/;
-const plainNumber = /^[+-]?\d+(?:\.\d+)?$/;
-
 /** Text is always quoted, so an empty text differs from a missing one. */
 function cell(text: string | null, { allowsFormulas }: FileSpec): string {
   if (text === null) return '';
-  const guard = !allowsFormulas && needsGuard.test(text) && !plainNumber.test(text) ? "'" : '';
-  return `"${guard}${text.replaceAll('"', '""')}"`;
+  return `"${(allowsFormulas ? text : spreadsheetSafe(text)).replaceAll('"', '""')}"`;
 }
 
 /** Of CSV as it is written here; an empty cell without quotes is null. */

@@ -111,7 +111,12 @@ function errorOf(
   if (position === undefined) return new LogboomError(reason, message, { facts: { class: type } });
   const lines = Buffer.from(text).toString('utf8', 0, Number(position)).split('\n');
   const [line, column] = [lines.length, [...(lines.at(-1) ?? '')].length + 1];
-  return new LogboomError(reason, `Line ${line}, column ${column} of the statement: ${message}`, {
+  const isInName =
+    type === 'Parser' &&
+    /near "[-/]"$/.test(message) &&
+    /\b(?:from|join)\s+[\w.]+$/i.test(lines.at(-1)?.slice(-300) ?? '');
+  const advice = isInName ? '. A name with - or / needs double quotes: FROM "app-logs".' : '';
+  return new LogboomError(reason, `Line ${line}, column ${column} of the statement: ${message}${advice}`, {
     facts: { class: type, line, column },
   });
 }

@@ -29,8 +29,8 @@ export function cellOf(value: DuckDBValue, type: DuckDBType): SqlValue {
   if (typeof value === 'bigint')
     return BigInt.asIntN(64, value) === value ? { integer: `${value}` } : { text: `${value}` };
   if (typeof value === 'number') {
-    const isReal = type.typeId === DuckDBTypeId.DOUBLE || type.typeId === DuckDBTypeId.FLOAT;
-    return isReal ? { real: value } : { integer: `${value}` };
+    if (type.typeId === DuckDBTypeId.FLOAT) return { real: shortestFloat(value) };
+    return type.typeId === DuckDBTypeId.DOUBLE ? { real: value } : { integer: `${value}` };
   }
   if (value instanceof DuckDBBlobValue) return { blob: asBuffer(value.bytes) };
   const json = nestedJsonOf(value, type);
@@ -41,8 +41,18 @@ export function cellOf(value: DuckDBValue, type: DuckDBType): SqlValue {
 export function jsonOf(value: DuckDBValue, type: DuckDBType | undefined): string {
   if (typeof value === 'string') return type?.alias === 'JSON' ? embedded(value) : JSON.stringify(value);
   if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`;
+  if (typeof value === 'number' && type?.typeId === DuckDBTypeId.FLOAT) return String(shortestFloat(value));
   if (value === null || typeof value !== 'object' || value instanceof DuckDBDecimalValue) return String(value);
   return nestedJsonOf(value, type) ?? JSON.stringify(textOf(value));
+}
+
+/** The number with the fewest digits that is the same FLOAT: 0.1, and not 0.10000000149011612. */
+export function shortestFloat(value: number): number {
+  for (let digits = 1; digits < 10; digits++) {
+    const short = Number(value.toPrecision(digits));
+    if (Math.fround(short) === value) return short;
+  }
+  return value;
 }
 
 let lastValidJson = 'null';

@@ -1,5 +1,6 @@
 /** Encodes results in the child process, so that the node only passes bytes on. sql.proto describes the formats. */
 import type { DuckDBDataChunk, DuckDBType, DuckDBValue } from '@duckdb/node-api';
+import { spreadsheetSafe } from '../../base/format.js';
 import { ExecuteSqlResponse } from '../../proto/generated/logboom/v1/sql.js';
 import { pieceBytes, type ResultColumn, type RowEncoder } from '../common/row-encoder.js';
 import type { Encoding } from '../common/sql.js';
@@ -49,13 +50,13 @@ function jsonEncoder(columns: readonly ResultColumn[]): RowEncoder {
 
 function csvEncoder(columns: readonly ResultColumn[], isSpreadsheetSafe: boolean): RowEncoder {
   const fieldOf = (given: string, isText: boolean): string => {
-    const text = isText && isSpreadsheetSafe && /^[=+\-@\t\r\n]/.test(given) ? `'${given}` : given;
+    const text = isText && isSpreadsheetSafe ? spreadsheetSafe(given) : given;
     return /^$|[",\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
   };
   const valueOf = (value: DuckDBValue, type: DuckDBType): string => {
     if (value === null) return '';
-    const { text, json, blob } = cellOf(value, type);
-    const field = text ?? json ?? blob?.toString('base64') ?? String(value);
+    const { text, json, blob, real } = cellOf(value, type);
+    const field = text ?? json ?? blob?.toString('base64') ?? String(real ?? value);
     return fieldOf(field, typeof value === 'string' || blob !== undefined);
   };
   const lineOf = (row: readonly string[]): string => `${row.join(',')}\r\n`;

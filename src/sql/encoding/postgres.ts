@@ -11,7 +11,7 @@ import {
   timeText,
 } from '../postgres/scalars.js';
 import { postgresType, typeOfDuckdb } from '../postgres/types.js';
-import { jsonOf } from './cells.js';
+import { jsonOf, shortestFloat } from './cells.js';
 import type {
   DuckDBBlobValue,
   DuckDBDataChunk,
@@ -75,23 +75,16 @@ const timestamp = (zone: string): Codec => ({
   },
 });
 
-/** The shortest text that reads back as the same 32 bits. */
-function float4Text(value: number): string {
-  for (let digits = 1; digits < 10; digits++) {
-    const short = Number(value.toPrecision(digits));
-    if (Math.fround(short) === value) return String(short);
-  }
-  return String(value);
-}
-
 const codecs: Partial<Record<ScalarName, Codec>> = {
+  // PostgreSQL's text has no NUL, and psql would silently drop all that follows one.
+  text: { text: (value) => String(value).replaceAll('\0', '\uFFFD') },
   bool: { text: (value) => (value === true ? 't' : 'f'), binary: (value) => Uint8Array.of(Number(value)) },
   bytea: { text: (value) => `\\x${Buffer.from(blob(value)).toString('hex')}`, binary: blob },
   int2: { text: String, binary: (value) => int32(value as number).subarray(2) },
   int4: { text: String, binary: (value) => int32(value as number) },
   int8: { text: String, binary: (value) => int64(BigInt(value as number | bigint)) },
   float4: {
-    text: (value) => float4Text(value as number),
+    text: (value) => String(shortestFloat(value as number)),
     binary: (value) => fixed(4, (bytes) => bytes.writeFloatBE(value as number)),
   },
   float8: { text: String, binary: (value) => fixed(8, (bytes) => bytes.writeDoubleBE(value as number)) },
