@@ -31,6 +31,16 @@ test('simple and extended queries give the same rows, and errors have their SQLS
     await client.ask(bind('', 's', [int32(0), 'GET /a 200'], [1, 0]), describe('P', ''), execute('', 1), sync),
   ).toEqual(['bound', 'columns seq:20:binary line:25', 'row 0x0000000000000001|GET /b 404', 'suspended', 'ready I']);
   expect(await client.ask(bind('', 's', [Buffer.of(1), null]), sync)).toEqual(['ERROR 22P03', 'ready I']);
+  const arrays = 'SELECT seq, $3 AS text FROM web WHERE line = ANY($1) AND seq = ANY($2::bigint[])';
+  const withoutTypes = bind('', '', ['{"GET /a 200","GET /b 404"}', '{1,2}', '{"a": 1}']);
+  expect(await client.ask(parse('', arrays), withoutTypes, execute(''), sync)).toEqual([
+    'parsed',
+    'bound',
+    'row 1|{"a": 1}',
+    'SELECT 1',
+    'ready I',
+  ]);
+  expect(await client.rows("SELECT 'a' || chr(0) || 'b', ['a' || chr(0)]")).toEqual(['a\uFFFDb|{a\uFFFD}']);
   for (const [statement, state] of [
     ['SELEC 1', '42601'],
     ['SELECT * FROM web2', '42P01'],

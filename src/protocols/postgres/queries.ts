@@ -1,7 +1,7 @@
 /** A session's way to the SQL engine: with its token, and with PostgreSQL's catalog. */
 import { tablesParameter } from '../../sql/catalog/relations.js';
 import { rewrite } from '../../sql/catalog/rewrite.js';
-import { tokenize } from '../../sql/catalog/tokens.js';
+import { isKey, tokenize } from '../../sql/catalog/tokens.js';
 import { Rows } from './rows.js';
 import type { RequestContext } from '../../api/api.js';
 import type { SessionFacts } from '../../sql/catalog/functions.js';
@@ -12,6 +12,16 @@ import type { Formats } from './wire/frontend.js';
 /** The highest n of a `$n`. */
 export const parameterCountOf = (tokens: readonly Token[]): number =>
   tokens.reduce((count, { kind, text }) => (kind === 'parameter' ? Math.max(count, Number(text.slice(1))) : count), 0);
+
+/** The n of each `$n` that stands for a whole array, as in `ANY($n)`. DuckDB finds no type for these. */
+export function arrayParametersOf(sql: string): Set<number> {
+  const tokens = tokenize(sql);
+  const isArrayAt = (at: number): boolean =>
+    isKey(tokens[at - 2], 'any', 'all', 'some', 'unnest') && isKey(tokens[at - 1], '(') && isKey(tokens[at + 1], ')');
+  return new Set(
+    tokens.flatMap(({ kind, text }, at) => (kind === 'parameter' && isArrayAt(at) ? [Number(text.slice(1))] : [])),
+  );
+}
 
 export class Queries {
   readonly #sql: Sql;

@@ -64,8 +64,9 @@ export const functions: ReadonlyMap<string, Expansion> = new Map<string, Expansi
     'pg_table_is_visible',
     ([oid]) => `((${oid ?? 'NULL'}) IN (SELECT oid FROM ${tablesRelation} WHERE schema = 'public'))`,
   ],
-  ...each('pg_type_is_visible pg_function_is_visible', () => 'true'),
-  ...each('pg_is_in_recovery pg_relation_is_publishable', () => 'false'),
+  // JDBC sorts by the first, and DuckDB refuses to sort by a constant.
+  ...each('pg_type_is_visible pg_function_is_visible', ([oid]) => `(${oid ?? 'NULL'}) IS NOT NULL`),
+  ...each('pg_is_in_recovery pg_is_other_temp_schema pg_relation_is_publishable', () => 'false'),
   // The catalog has only what the caller may read, and nobody may do more.
   ...each(
     'has_table_privilege has_any_column_privilege',
@@ -80,6 +81,7 @@ export const functions: ReadonlyMap<string, Expansion> = new Map<string, Expansi
       'pg_get_statisticsobjdef_columns pg_get_function_result pg_get_function_arguments pg_get_serial_sequence',
     () => 'NULL::VARCHAR',
   ),
+  ['pg_get_keywords', () => 'SELECT keyword_name AS word FROM duckdb_keywords()'],
   ['array_upper', ([array]) => `nullif(len(${array ?? 'NULL'}), 0)`],
   [
     'quote_ident',

@@ -29,7 +29,8 @@ const expansionsMax = 200;
 export function rewrite(statement: readonly Token[], parameterCount: number, session: SessionFacts): Rewritten {
   const tokens = withoutQualifiers(statement);
   const named = new Set(tokens.flatMap((token, at) => (isRelationAt(tokens, at) ? [token.value] : [])));
-  const body = new Expander(named.size > 0 ? inDuckdbDialect(tokens) : tokens, session);
+  const isOnCatalog = named.size > 0 || tokens.some((token) => isKey(token, 'pg_get_keywords'));
+  const body = new Expander(isOnCatalog ? inDuckdbDialect(tokens) : tokens, session);
   const text = body.expand();
   const definitions = [...relations]
     .filter(([name]) => named.has(name))
@@ -85,7 +86,7 @@ function inDuckdbDialect(tokens: readonly Token[]): Token[] {
       kept.push({ kind: 'word', lead: ' ', text: `${value} `, value });
     } else if (isLiteral && isKey(before, 'like', 'ilike') && !isKey(tokens[at + 1], 'escape', '|', '::')) {
       kept.push({ ...token, text: `${token.text} ESCAPE '\\'` });
-    } else if (/^'\{[\d,]*\}'$/.test(token.text)) kept.push({ ...token, text: `'[${token.value.slice(1, -1)}]'` });
+    } else if (/^'\{[\w,"-]*\}'$/.test(token.text)) kept.push({ ...token, text: `'[${token.value.slice(1, -1)}]'` });
     else kept.push(token);
   }
   return kept;

@@ -139,9 +139,12 @@ function numericTypeOf(texts: readonly (string | null)[]): string {
   return wholeMax + scale > decimalDigitsMax ? 'DOUBLE' : `DECIMAL(${decimalDigitsMax},${scale})`;
 }
 
-/** Whether DuckDB can read the value only once its type is known: a binary one, or a date with a zone, as JDBC sends it. */
+/**
+ * Whether DuckDB can read the value only once its type is known: a binary one, a date with a zone, as JDBC sends it, or what may be
+ * an array, as psycopg sends a list of strings.
+ */
 export const needsType = (bytes: Buffer | null, isBinary: boolean): boolean =>
-  bytes !== null && (isBinary || /^\d{4}-\d\d-\d\d [+-][\d:]{2,8}$/.test(bytes.toString('latin1', 0, 32)));
+  bytes !== null && (isBinary || /^\{|^\d{4}-\d\d-\d\d [+-][\d:]{2,8}$/.test(bytes.toString('latin1', 0, 32)));
 
 function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter {
   const known = typeOfOid(oid);
