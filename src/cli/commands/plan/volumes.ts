@@ -36,7 +36,8 @@ export interface Volumes {
 const mib = 2 ** 20;
 const gib = 2 ** 30;
 const minuteMs = 60_000;
-const searchIndexShare = 1 / 4;
+/** The limit of its filters. Typical logs take a quarter. */
+const searchIndexShare = 0.35;
 /** Blob files are compacted when a quarter of them is garbage. */
 const garbageShare = 1 / 3;
 /** A state store carries out deletions when they have this size or age. */
@@ -46,6 +47,10 @@ const walTargetBytes = gib;
 /** A store with little traffic is flushed once in this many intervals. */
 const quietFlushIntervals = 36;
 const scheduleJitter = 1.2;
+/** Of one snapshot, with the wait for its turn. */
+const snapshotMs = minuteMs;
+/** A snapshot uploads chunks below this size again: the newest, and those that retention has thinned. */
+const rewrittenBytes = 4 * mib;
 
 export function planVolumes(workload: Workload, configuration: Configuration): Volumes {
   const { nodes, replicationFactor, shards, outageMs } = workload;
@@ -61,16 +66,13 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
 
   const snapshotEveryMs =
     scheduleJitter * Math.min((snapshots.logBytes * partitions) / clusterRate, snapshots.maxAgeMs);
-  const untilTrimMs = Math.min(minuteMs, snapshotEveryMs) + trim.delayMs;
   const isArchived = trim.mode !== 'persisted';
-  // Partitions share segments, so one with little traffic, such as the metadata, holds the entries of the busy ones.
-  const heldBytes = Math.min(
-    walTargetBytes,
-    nodeRate * (isArchived ? scheduleJitter * snapshots.maxAgeMs : quietFlushIntervals * stateStore.flushAgeMs),
-  );
+  // Partitions share segments, so an idle one, such as the metadata, holds the entries of the busy ones.
   const entryBytes = isArchived
-    ? Math.max(heldBytes, nodeRate * snapshotEveryMs) + nodeRate * untilTrimMs
-    : heldBytes + stateStore.dirtyBudgetBytes;
+    ? Math.max(walTargetBytes, nodeRate * snapshotEveryMs) + nodeRate * (snapshotMs + trim.delayMs)
+    : Math.min(walTargetBytes, nodeRate * quietFlushIntervals * stateStore.flushAgeMs) + stateStore.dirtyBudgetBytes;
+  const rewriteRate =
+    (partitions * Math.min(rewrittenBytes, partitionRate * keptMs) * scheduleJitter) / snapshotEveryMs;
   // Manifests wait for the grace period, and then their chunks do. Each wait begins and ends at a collection.
   const collectEveryMs = Math.min(10 * minuteMs, snapshots.collectGraceMs / 4);
   const obsoleteMs = snapshots.keep * snapshotEveryMs + 2 * (snapshots.collectGraceMs + 2 * collectEveryMs);
@@ -87,7 +89,7 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
     }),
     logs: volumeOf({ files: log.totalBytes }),
     sharedLogs: volumeOf({ files: nodes * log.totalBytes }),
-    snapshots: volumeOf({ records: clusterRate * keptMs, obsolete: clusterRate * obsoleteMs }),
+    snapshots: volumeOf({ records: clusterRate * keptMs, obsolete: (clusterRate + rewriteRate) * obsoleteMs }),
   };
 }
 
