@@ -38,6 +38,8 @@ const layers = {
   proto: ['base'],
   client: ['base', 'proto'],
   tailer: ['base', 'client'],
+  platform: ['base'],
+  'own-logs': ['base', 'platform'],
   config: [
     'base',
     'streams',
@@ -50,8 +52,6 @@ const layers = {
     'own-logs/limits.ts',
   ],
   pipelines: ['base', 'parsers', 'tailer/content', 'config/suggest.ts', 'streams/common/stream-name.ts'],
-  platform: ['base'],
-  'own-logs': ['base', 'platform'],
   auth: ['base', 'transport', 'config'],
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster', 'pipelines/central.ts'],
