@@ -85,6 +85,7 @@ async function expectCollected(release: Release, topic: string, home: Release, p
   const hits = await eventually(`the lines of ${pod}`, search, ({ length }) => length >= 2);
   await home.kubectl(`delete pod ${pod}`);
   const ofPod = {
+    topic,
     host: node.name,
     namespace: home.namespace,
     pod,
