@@ -69,7 +69,7 @@ export class Release {
   }
 
   async upgrade(...settings: readonly string[]): Promise<void> {
-    const args = ['upgrade', 'logboom', chartDirectory, '--reuse-values', '--wait', '--timeout=10m'];
+    const args = ['upgrade', 'logboom', chartDirectory, '--reset-then-reuse-values', '--wait', '--timeout=10m'];
     await this.helm([...args, ...settings.map((setting) => `--set=${setting}`)]);
   }
 
