@@ -191,7 +191,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       claim('5Gi', 'nfs', 'ReadWriteMany'),
     );
     expect(configurationOf(chart, 2)).toMatchObject({
-      log: { file: expect.stringContaining('{name}') },
+      log: { file: expect.stringContaining('{name}') as string },
       snapshots: { repository: '/snapshots' },
     });
   });
@@ -203,7 +203,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(objectOf(chart, 'Certificate', 'logboom')).toMatchObject({
       spec: {
         secretName: 'logboom-tls',
-        dnsNames: expect.arrayContaining([peers, `*.${peers}`, 'logs.example']),
+        dnsNames: expect.arrayContaining([peers, `*.${peers}`, 'logs.example']) as string[],
         issuerRef: { kind: 'Issuer', name: 'logboom' },
       },
     });

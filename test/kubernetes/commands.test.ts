@@ -36,7 +36,11 @@ describe('zone', () => {
     [404, 'has no node worker'],
     [500, 'answered 500'],
   ])('after %d nothing is written, so that no server starts in the wrong zone', async (status, said) => {
-    expect(await zoneOf(status)).toMatchObject({ code: 1, errors: expect.stringContaining(said), written: undefined });
+    expect(await zoneOf(status)).toMatchObject({
+      code: 1,
+      errors: expect.stringContaining(said) as string,
+      written: undefined,
+    });
   });
 });
 

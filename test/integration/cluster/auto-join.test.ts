@@ -34,7 +34,10 @@ test('a node alone is joined by one that the list does not have, and by one whos
   const scaleDown = (): Promise<CommandResult> =>
     runHere(['kubernetes', 'scale-down', ...flags, `--address=${cluster.node(1).address}`]);
   const states = async (): Promise<string[]> => (await client.cluster.membership()).members.map(({ state }) => state);
-  expect(await scaleDown()).toMatchObject({ code: 1, errors: expect.stringContaining('replication factor is 3') });
+  expect(await scaleDown()).toMatchObject({
+    code: 1,
+    errors: expect.stringContaining('replication factor is 3') as string,
+  });
   expect([await states(), api.deleted]).toEqual([['active', 'active', 'active'], []]);
 
   await client.cluster.setSetting('replication-factor', '1');

@@ -59,5 +59,6 @@ export async function withAppends(release: Release, name: string, work: () => Pr
   }
   await release.kubectl(`delete pod ${name}`);
   const sent = results.reduce((sum, result) => sum + result.sent, 0);
-  return `${sent} appends, none failed, the slowest took ${Math.max(...results.map(({ longestMs }) => longestMs))} ms`;
+  const slowest = results.map(({ topic, longestMs }) => `${topic} ${longestMs} ms`).join(', ');
+  return `${sent} appends, none failed; the slowest: ${slowest}`;
 }
