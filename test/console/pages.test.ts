@@ -160,7 +160,7 @@ test('the wizard makes a pipeline that a real agent runs, and its lag and losses
   await page.getByRole('alert').getByText('CONFIGURATION_INVALID').waitFor();
   await page.getByLabel(/^Paths/).fill(`${logs}/*.log`);
   await page.getByRole('button', { name: 'Create pipeline' }).click();
-  await page.getByText(`logboom agent --group shop --allow-path '${logs}/*.log'`).waitFor();
+  await page.getByText(`logboom agent --group shop --allow-path ${logs}`, { exact: true }).waitFor();
   await screenshot(page, 'wizard-done');
 
   const stored = (topic: string) => expect.poll(() => node.call(`/v1/topics/${topic}/records`, undefined, 'owner'));
@@ -176,7 +176,7 @@ test('the wizard makes a pipeline that a real agent runs, and its lag and losses
     like(/^shop-1 .* shop ok app v1 \d \d+ B/),
   ]);
   await textsOf(rowsOf(page, 'Groups of agents')).toEqual(['shop 2 1 silent or failing app 5 MiB']);
-  await textsOf(page.getByRole('list', { name: 'Losses by cause' })).toEqual(['unparsed 1 9 B']);
+  await textsOf(page.getByRole('list', { name: 'Losses by cause' })).toEqual(['unparsed 1 time, 9 B']);
   await textsOf(rowsOf(page, 'Newest losses')).toEqual([like(/unparsed shop-1 \S+app\.log .* 1 9 B$/)]);
   await rowsOf(page, 'Newest losses').scrollIntoViewIfNeeded();
   await screenshot(page, 'agents');

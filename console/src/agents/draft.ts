@@ -75,9 +75,12 @@ export function definitionOf(draft: Draft): { name: string; topic: string; group
 
 const shellWord = (word: string): string => (/^[\w./:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
 
-/** Starts an agent that may read what the pipeline names, and no more. */
+/** Rotated copies have other names than the file, and must be allowed too. Never the root. */
+const placeOf = (glob: string): string => glob.replace(/\/[^/]*$/, '') || `${glob}*`;
+
+/** Starts an agent that may run the pipeline. */
 export function agentCommandOf(draft: Draft): string {
-  const allowed = draft.source === 'files' ? pathsOf(draft) : ['container:stdout'];
+  const allowed = draft.source === 'files' ? [...new Set(pathsOf(draft).map(placeOf))] : ['container:stdout'];
   const flags = ['--group', listOf(draft.groups)[0] ?? '', ...allowed.flatMap((path) => ['--allow-path', path])];
   return `logboom agent ${flags.map(shellWord).join(' ')}`;
 }

@@ -1,7 +1,7 @@
 /** The loss ledger (docs/agent-guarantees.md): an ordinary topic, which is read with queries. */
 import type { JSX } from 'preact';
 import { api, asApiError } from '../lib/api.js';
-import { formatBytes, formatCount, formatTime } from '../lib/format.js';
+import { counted, formatBytes, formatCount, formatTime } from '../lib/format.js';
 import { hrefOf } from '../lib/router.js';
 import { useLoad } from '../lib/use-load.js';
 import { Badge, Card } from '../ui/layout.js';
@@ -107,8 +107,7 @@ export function LedgerCard(): JSX.Element {
                   {totals.map(({ cause, count, bytes }) => (
                     <li key={cause} class="row">
                       <Cause cause={cause} />
-                      <strong>{formatCount(count)}</strong>
-                      <span class="muted">{formatBytes(bytes)}</span>
+                      {`${counted(count, 'time')}, ${formatBytes(bytes)}`}
                     </li>
                   ))}
                 </ul>

@@ -219,7 +219,7 @@ function Applied({ pipeline, draft }: { readonly pipeline: Pipeline; readonly dr
       </Notice>
       <Card
         title="Start an agent"
-        description="On a machine that has none. An agent reads only what its own --allow-path permits, so one that runs may need this path too."
+        description="On each machine that has none, with --address for this cluster. One that runs already needs this --allow-path too."
       >
         <CodeBlock code={agentCommandOf(draft)} />
       </Card>
