@@ -49,8 +49,8 @@ const quietFlushIntervals = 36;
 const scheduleJitter = 1.2;
 /** Of one snapshot, with the wait for its turn. */
 const snapshotMs = minuteMs;
-/** A snapshot uploads chunks below this size again: the newest, and those that retention has thinned. */
-const rewrittenBytes = 4 * mib;
+/** A snapshot uploads chunks below 4 MiB again: the newest, which has half of that on average, and those thinned by retention. */
+const rewrittenBytes = 3 * mib;
 
 export function planVolumes(workload: Workload, configuration: Configuration): Volumes {
   const { nodes, replicationFactor, shards, outageMs } = workload;
