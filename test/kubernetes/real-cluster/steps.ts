@@ -74,7 +74,7 @@ async function security(release: Release): Promise<void> {
 }
 
 /** Starts a pod that prints two lines, and expects them in the topic, with their labels. */
-async function expectCollected(release: Release, topic: string, home: Release, pod: string): Promise<void> {
+async function expectCollected(release: Release, topic: string, home: Release, pod: string, more = {}): Promise<void> {
   const command = ['sh', '-c', `echo out of ${pod}; sleep 1; echo error of ${pod} >&2; sleep infinity`];
   await home.kubectl('apply -f -', podOf(pod, command));
   const search = async (): Promise<{ value?: string; labels?: object }[]> =>
@@ -85,6 +85,7 @@ async function expectCollected(release: Release, topic: string, home: Release, p
   const hits = await eventually(`the lines of ${pod}`, search, ({ length }) => length >= 2);
   await home.kubectl(`delete pod ${pod}`);
   const ofPod = {
+    ...more,
     topic,
     host: node.name,
     namespace: home.namespace,
@@ -204,7 +205,7 @@ async function operator(release: Release, access: Access): Promise<void> {
   const resource = { apiVersion: 'logboom.io/v1alpha1', kind: 'LogPipeline', metadata: { name: 'web' }, spec: {} };
   await team.kubectl('apply -f -', JSON.stringify(resource));
   await team.kubectl('wait --for=condition=Ready logpipeline/web --timeout=5m');
-  await expectCollected(release, 'k8s.default.web', team, 'inside');
+  await expectCollected(release, 'k8s.default.web', team, 'inside', { log_pipeline: 'default/web' });
   await expectCollected(release, 'pods', release, 'outside');
   await team.kubectl('delete logpipeline/web');
   const kept = await release.logboom('read k8s.default.web -o raw');
