@@ -112,11 +112,15 @@ test('Cluster pictures the LSNs of each partition, and says why trimming is held
   const page = await signedIn('cluster', 'watcher');
   await textsOf(rowsOf(page, 'Nodes')).toEqual([like(/^node-1 .* ok default 3 3 /)]);
   const partition = page.getByRole('region', { name: 'Partition 1' });
-  const [leader] = (await clientOfOwner().cluster.partitions()).find(({ id }) => id === 1)?.replicas ?? [];
-  const lsns = `Applied ${leader?.appliedLsn} Commit ${leader?.commitLsn}`;
-  await textsOf(partition.locator('dl')).toEqual([
-    like(new RegExp(`^Trim point 0 Archived – Persisted \\d+ ${lsns}$`)),
-  ]);
+  const client = clientOfOwner();
+  // Both are read anew each time, because the log may still grow.
+  await expect
+    .poll(async () => {
+      const [leader] = (await client.cluster.partitions()).find(({ id }) => id === 1)?.replicas ?? [];
+      const shown = (await partition.locator('dl').innerText()).replaceAll(/\s+/g, ' ').trim();
+      return shown.replace(`Applied ${leader?.appliedLsn} Commit ${leader?.commitLsn}`, 'as the API says');
+    })
+    .toMatch(/^Trim point 0 Archived – Persisted \d+ as the API says$/);
   const widthOf = async (part: string) => (await partition.locator(part).boundingBox())?.width;
   expect([await widthOf('i.trim_point'), await widthOf('i.commit_lsn')]).toEqual([0, await widthOf('.lsn-bar')]);
   await partition.getByText('Trimming is held').click();

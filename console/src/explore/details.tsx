@@ -17,6 +17,8 @@ const lineLengthAtFirst = 10_000;
 const contextStep = 50;
 const contextMax = 1000;
 
+const moreThan = (lines: number): number => Math.min(contextMax, lines + contextStep);
+
 interface DetailsProps {
   readonly view: View;
   /** Undefined when the record of a link is not among the loaded ones. */
@@ -186,7 +188,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
         <Notice tone="warn">Lines may be missing at the ends: they are further away than query.contextBytes.</Notice>
       )}
       <div class="context" tabIndex={0}>
-        {edge(at, before, 'earlier', [before + contextStep, after])}
+        {edge(at, before, 'earlier', [moreThan(before), after])}
         {hits.map((hit, index) => (
           <div key={hit.seq} ref={index === at ? current : null} class="hit" aria-current={index === at || undefined}>
             <HitCells hit={hit} hasDate={hasDate} />
@@ -195,7 +197,7 @@ function ContextLines({ place, mark }: { readonly place: string; readonly mark: 
             </span>
           </div>
         ))}
-        {edge(hits.length - 1 - at, after, 'later', [before, after + contextStep])}
+        {edge(hits.length - 1 - at, after, 'later', [before, moreThan(after)])}
       </div>
     </>
   );

@@ -9,7 +9,7 @@ import { bytesOf, type Hit } from './hits.js';
 import { loadHits, type Run } from './queries.js';
 
 /** The browser holds the file until it is whole. */
-const bytesMax = 512 * 1024 * 1024;
+export const fileBytesMax = 512 * 1024 * 1024;
 
 const formats = {
   log: (hit: Hit): BlobPart => hit.line ?? bytesOf(hit.line_base64 ?? ''),
@@ -53,7 +53,7 @@ async function download(
       bytes += part.size;
       gaps += page.gaps.length;
       pageToken = page.next_page_token;
-    } while (pageToken !== '' && bytes < bytesMax);
+    } while (pageToken !== '' && bytes < fileBytesMax);
     const end = pageToken !== '' ? 'limit' : gaps > 0 ? 'gaps' : 'all';
     save(parts, `${view.topic || 'logs'}${end === 'all' ? '' : '-incomplete'}`, format);
     tell({ records, bytes, end });
@@ -75,8 +75,8 @@ export function Download({ run, onClose }: { readonly run: Run; readonly onClose
   return (
     <Dialog title="Download" onClose={onClose}>
       <p class="muted">
-        All records of this search, oldest first, up to {formatBytes(bytesMax)}. JSON Lines also has their times, labels
-        and attributes.
+        All records of this search, oldest first, up to {formatBytes(fileBytesMax)}. JSON Lines also has their times,
+        labels and attributes.
       </p>
       <div class="row">
         <Button kind="primary" icon="download" onClick={() => setJob({ format: 'log' })}>

@@ -48,7 +48,8 @@ interface FacetsProps {
 export function Facets({ run, view, hits }: FacetsProps): JSX.Element {
   // Not for every event of a live tail: the names would jump.
   const sample = useMemo(() => hits.slice(0, sampleMax), [Math.ceil(Math.log2(Math.min(hits.length, sampleMax) + 1))]);
-  const fields = useMemo(() => sampled(sample.map(fieldsOf)), [sample]);
+  // The errors of stages cannot be counted.
+  const fields = useMemo(() => sampled(sample.map(fieldsOf)).filter(({ isInLine }) => isInLine), [sample]);
   const ofSample = useMemo(() => sampled(sample.map(labelsOf)), [sample]);
   const names = useLoad((signal) => loadLabelNames(run, signal), []).data ?? [];
   const rare = names.filter((name) => !ofSample.some((label) => label.name === name));

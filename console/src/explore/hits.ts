@@ -53,6 +53,8 @@ export function sourceOf({ labels, topic }: Hit): string {
 
 const parsedLengthMax = 64 * 1024;
 const fieldsMax = 300;
+/** Each key below a long one repeats it, so the names of one line could have hundreds of megabytes. */
+const nameLengthMax = 256;
 
 /** Numbers stay the text that they were, where the browser can tell it: `1.50`, or an id of 19 digits. */
 export function parseKeepingNumbers(json: string, kept: (source: string) => unknown): unknown {
@@ -62,21 +64,27 @@ export function parseKeepingNumbers(json: string, kept: (source: string) => unkn
 }
 
 function pairsOfJson(value: unknown, name: string): [string, string][] {
+  if (name.length > nameLengthMax) return [];
   if (typeof value === 'string' || typeof value === 'boolean') return [[name, String(value)]];
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return [];
   return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}_${key}`));
 }
 
-function pairsOf(line: string): [string, string][] {
+function orNone(pairs: () => [string, string][]): [string, string][] {
   try {
-    if (/^\s*\{/.test(line)) return pairsOfJson(parseKeepingNumbers(line, String), '');
-    // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
-    return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:("(?:[^"\\]|\\.)*")|([^\s"=]*))(?=\s|$)/g)].map(
-      ([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : (JSON.parse(quoted) as string)],
-    );
+    return pairs();
   } catch {
     return [];
   }
+}
+
+function pairsOf(line: string): [string, string][] {
+  if (/^\s*\{/.test(line)) return orNone(() => pairsOfJson(parseKeepingNumbers(line, String), ''));
+  // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
+  return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:("(?:[^"\\]|\\.)*")|([^\s"=]*))(?=\s|$)/g)].flatMap(
+    ([, key = '', quoted, plain = '']) =>
+      orNone(() => [[key, quoted === undefined ? plain : (JSON.parse(quoted) as string)]]),
+  );
 }
 
 export const labelsOf = (hit: Hit): FieldValue[] =>
@@ -93,5 +101,7 @@ export function fieldsOf(hit: Hit): FieldValue[] {
     if (value !== '' && !fields.has(name)) fields.set(name, value);
   }
   fields.delete(levelField);
-  return [...fields].map(([name, value]) => ({ name, value, isInLine: true })).slice(0, fieldsMax);
+  // The error of the user's own stage is matched as a label is: the stages that look into the line drop it.
+  const isError = (name: string): boolean => name === '__error__' || name === '__error_details__';
+  return [...fields].slice(0, fieldsMax).map(([name, value]) => ({ name, value, isInLine: !isError(name) }));
 }

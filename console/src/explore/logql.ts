@@ -25,8 +25,10 @@ const logQuery = new RegExp(
 );
 const metricStart = /^[-+*/\d.\s(]*[a-z_]+\s*(\(|(by|without)\s*\()/;
 
+const fromFirstToken = (text: string): string => text.replace(/^(\s*#.*\n)*\s*/, '');
+
 export function modeOf(text: string): Mode {
-  const query = text.replace(/^(\s*#.*\n)*\s*/, '');
+  const query = fromFirstToken(text);
   if (logQuery.test(query)) return 'logql';
   return metricStart.test(query) && new RegExp(String.raw`\(\s*${selector}`).test(query) ? 'metric' : 'words';
 }
@@ -53,7 +55,7 @@ export function logQueryOf({ text, filters }: Search, parsesLines = false): stri
   const piped = (list: readonly string[]): string => list.map((stage) => ` | ${stage}`).join('');
   if (modeOf(text) === 'logql') {
     // The user's text comes first, so that the line and column of an error are right. It may end in a comment.
-    return `${/^\s*\|/.test(text) ? '{}' : ''}${text}\n${piped([...ofLabels, ...stages])}`;
+    return `${fromFirstToken(text).startsWith('|') ? '{}' : ''}${text}\n${piped([...ofLabels, ...stages])}`;
   }
   const words = termsOf(text).map(
     ({ term, isExcluded }) => ` ${isExcluded ? '!~' : '|~'} ${quote(`(?i)${literal(term)}`)}`,

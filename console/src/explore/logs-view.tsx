@@ -1,6 +1,6 @@
 /** The answer to a log query: facets, histogram, hits and details. It is made anew for each search. */
 import type { JSX } from 'preact';
-import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useState } from 'preact/hooks';
 import { counted, formatCount, formatDuration } from '../lib/format.js';
 import { useStore } from '../lib/store.js';
 import { useLoad } from '../lib/use-load.js';
@@ -35,7 +35,8 @@ export function LogsView({ view }: { readonly view: View }): JSX.Element {
     void results.more();
     return () => results.close();
   }, []);
-  useEffect(() => {
+  // Not after the paint, or a row could still come in below "Paused".
+  useLayoutEffect(() => {
     const controller = new AbortController();
     if (isLive) void results.follow(controller.signal);
     return () => controller.abort();

@@ -1,5 +1,5 @@
 /** The requests of Explore. */
-import { api, ApiError, lostConnection, request, type ErrorJson } from '../lib/api.js';
+import { api, ApiError, lostConnection, request, textOf, type ErrorJson } from '../lib/api.js';
 import { searchParamsOf, type Params } from '../lib/router.js';
 import { levelField, levels, timeMsOf, type Hit } from './hits.js';
 import { countQueryOf, logQueryOf, modeOf, type Field } from './logql.js';
@@ -187,16 +187,10 @@ export interface TailEvent {
 /** The node's server-sent events, read by `fetch` because an EventSource cannot send a token. It ends by throwing. */
 export async function* tail(view: View, token: string, signal: AbortSignal): AsyncGenerator<TailEvent, never> {
   const body = searchParamsOf({ query: logQueryOf(view), topic: view.topic, follow: true, tail_token: token });
-  const response = await request('/v1/query', { body, signal });
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
-  let rest = '';
-  let data = '{"hits":[],"gaps":[]}';
-  for (const nothing = data; ;) {
-    const chunk = await reader?.read().catch((error: unknown) => {
-      throw lostConnection(error);
-    });
-    if (chunk?.value === undefined) throw lostConnection(undefined);
-    const lines = chunk.value.split('\n');
+  const nothing = '{"hits":[],"gaps":[]}';
+  let [rest, data] = ['', nothing];
+  for await (const text of textOf(await request('/v1/query', { body, signal }))) {
+    const lines = text.split('\n');
     lines[0] = rest + (lines[0] ?? '');
     rest = lines.pop() ?? '';
     for (const line of lines) {
@@ -209,4 +203,5 @@ export async function* tail(view: View, token: string, signal: AbortSignal): Asy
       data = nothing;
     }
   }
+  throw lostConnection(undefined);
 }

@@ -82,6 +82,7 @@ export class Results {
   /** Until `signal` aborts. A later call, as after a lost connection, goes on behind the last hit. */
   async follow(signal: AbortSignal): Promise<void> {
     for (let failures = 0; !signal.aborted;) {
+      if (this.#tailToken === undefined && this.state.value.paging === 'failed') return;
       // A browser has six connections for a node, and each tab that follows holds one.
       if (this.#tailToken === undefined || document.hidden) {
         await pause(100, signal);
@@ -120,9 +121,10 @@ export class Results {
     for (const hit of fresh) this.#characters += sizeOf(hit);
     const byTime = fresh.toSorted((a, b) => (a.time < b.time ? -1 : a.time > b.time ? 1 : 0));
     const hits = byTime.reverse().concat(before);
+    const full = { paging: 'full', pageError: undefined } as const;
     const isFull = !this.#hasRoom(hits.length);
     while (!this.#hasRoom(hits.length)) this.#characters -= sizeOf(hits.pop() as Hit);
-    this.#update({ hits, added: added + fresh.length, tailError: undefined, ...(isFull && { paging: 'full' }) }, gaps);
+    this.#update({ hits, added: added + fresh.length, tailError: undefined, ...(isFull && full) }, gaps);
   }
 
   get #isFull(): boolean {

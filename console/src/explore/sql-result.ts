@@ -1,5 +1,6 @@
 /** The first rows of a statement's result, and the chart that its columns suggest. */
-import { ApiError, lostConnection, request, type ErrorJson } from '../lib/api.js';
+import { ApiError, lostConnection, request, textOf, type ErrorJson } from '../lib/api.js';
+import { formatBytes } from '../lib/format.js';
 import type { ChartProps } from '../ui/chart.js';
 import { parseKeepingNumbers } from './hits.js';
 
@@ -21,22 +22,40 @@ export interface SqlResult {
   readonly isCut: boolean;
 }
 
+async function* answerOf(statement: string, format: 'json' | 'csv', signal: AbortSignal): AsyncGenerator<string> {
+  let end = '';
+  // A statement that fails late writes its error as a last line, and the connection is cut.
+  const failure = (error: unknown): Error => {
+    const [, line] = /\n(\{"error":.*)\n$/.exec(end) ?? [];
+    if (line === undefined) return lostConnection(error);
+    return new ApiError(200, (JSON.parse(line) as { error: ErrorJson }).error);
+  };
+  const response = await request('/v1/sql', { params: { format }, json: { statement }, signal });
+  for await (const text of textOf(response, failure)) {
+    end = (end + text).slice(-100_000);
+    yield text;
+  }
+}
+
+/** All rows, in parts. @throws Error past `bytesMax` */
+export async function loadCsv(statement: string, bytesMax: number, signal: AbortSignal): Promise<Blob[]> {
+  const parts: Blob[] = [];
+  let bytes = 0;
+  for await (const text of answerOf(statement, 'csv', signal)) {
+    const part = new Blob([text]);
+    parts.push(part);
+    bytes += part.size;
+    if (bytes > bytesMax)
+      throw new Error(`The result has more than ${formatBytes(bytesMax)}. Save it with logboom sql.`);
+  }
+  return parts;
+}
+
 /** Reads the answer until it has enough rows, and then hangs up, which ends the statement. */
 export async function runSql(statement: string, signal: AbortSignal): Promise<SqlResult> {
-  const response = await request('/v1/sql', { json: { statement }, signal });
-  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
   let text = '';
   let [depth, lists, rows, isInString, isEscaped] = [0, 0, 0, false, false];
-  for (;;) {
-    const chunk = await reader?.read().catch((error: unknown) => {
-      // A statement that fails late writes its error as a last line, and the connection is cut.
-      const [, line] = /\n(\{"error":.*)\n$/.exec(text.slice(-100_000)) ?? [];
-      throw line === undefined
-        ? lostConnection(error)
-        : new ApiError(200, (JSON.parse(line) as { error: ErrorJson }).error);
-    });
-    if (chunk?.value === undefined) return resultOf(text, false);
-    const { value } = chunk;
+  for await (const value of answerOf(statement, 'json', signal)) {
     // The answer is {"columns":[...],"rows":[{...},{...}],...}: a comma of the second list stands between rows.
     for (let at = 0; at < value.length; at++) {
       const character = value[at];
@@ -45,13 +64,12 @@ export async function runSql(statement: string, signal: AbortSignal): Promise<Sq
       else if (character === '"') isInString = true;
       else if (character === '{' || character === '[') lists += ++depth === 2 ? 1 : 0;
       else if (character === '}' || character === ']') depth--;
-      else if (character === ',' && depth === 2 && lists === 2 && (++rows >= rowsMax || text.length > charactersMax)) {
-        await reader?.cancel();
+      else if (character === ',' && depth === 2 && lists === 2 && (++rows >= rowsMax || text.length > charactersMax))
         return resultOf(`${text}${value.slice(0, at)}]}`, true);
-      }
     }
     text += value;
   }
+  return resultOf(text, false);
 }
 
 /** A number with all the digits that the node sent. */

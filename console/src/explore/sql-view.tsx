@@ -1,16 +1,16 @@
 /** The SQL tab: a statement, and its result as a table and a chart. */
 import type { JSX } from 'preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { asApiError, request, type ApiError } from '../lib/api.js';
 import { counted, formatDuration } from '../lib/format.js';
 import { useKeys } from '../lib/keys.js';
+import { useAction } from '../lib/use-action.js';
 import { useLoad } from '../lib/use-load.js';
 import { Chart } from '../ui/chart.js';
 import { Button } from '../ui/controls.js';
 import { Await, Empty, ErrorNotice } from '../ui/states.js';
 import { Text } from '../ui/text.js';
-import { save } from './download.js';
-import { chartOf, isNumeric, runSql, type SqlResult } from './sql-result.js';
+import { fileBytesMax, save } from './download.js';
+import { chartOf, isNumeric, loadCsv, runSql, type SqlResult } from './sql-result.js';
 import { ViewTabs } from './toolbar.js';
 import { search, type View } from './view.js';
 
@@ -116,17 +116,9 @@ interface ResultProps {
 function Result({ statement, result }: ResultProps): JSX.Element {
   const { columns, rows, isCut, elapsedMs } = result;
   const chart = useMemo(() => chartOf(result), [result]);
-  const [saving, setSaving] = useState<ApiError | boolean>(false);
-  const saveCsv = async (): Promise<void> => {
-    setSaving(true);
-    try {
-      const response = await request('/v1/sql', { params: { format: 'csv' }, json: { statement } });
-      save([await response.blob()], 'result', 'csv');
-      setSaving(false);
-    } catch (error) {
-      setSaving(asApiError(error));
-    }
-  };
+  const saving = useAction();
+  const saveCsv = (): void =>
+    saving.run(async (signal) => save(await loadCsv(statement, fileBytesMax, signal), 'result', 'csv'));
   // Not made again for each key that the user types into the statement.
   const table = useMemo(() => <Table columns={columns} rows={rows} />, [result]);
   return (
@@ -140,11 +132,11 @@ function Result({ statement, result }: ResultProps): JSX.Element {
           {isCut && '. The CSV file has all rows'}
           {chart?.isCut && '. The chart shows only the first names'}
         </span>
-        <Button kind="quiet" small icon="download" disabled={saving === true} onClick={() => void saveCsv()}>
+        <Button kind="quiet" small icon="download" disabled={saving.isRunning} onClick={saveCsv}>
           CSV
         </Button>
       </div>
-      {typeof saving === 'object' && <ErrorNotice error={saving} />}
+      {saving.error !== undefined && <ErrorNotice error={saving.error} />}
       {chart !== undefined && <Chart label="The result as a chart" height={210} {...chart} />}
       {table}
     </>

@@ -53,7 +53,8 @@ export const stepMsFor = (lengthMs: number): number =>
 
 /** Down to a whole step of the local clock. */
 function floorTo(timeMs: number, stepMs: number): number {
-  const offsetMs = new Date(timeMs).getTimezoneOffset() * 60_000;
+  // Before 1900 an offset can be a fraction of a minute.
+  const offsetMs = Math.round(new Date(timeMs).getTimezoneOffset() * 60_000);
   return Math.floor((timeMs - offsetMs) / stepMs) * stepMs + offsetMs;
 }
 

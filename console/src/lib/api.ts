@@ -96,6 +96,23 @@ export async function api<Answer>(path: string, options: RequestOptions = {}): P
   return (text === '' ? undefined : JSON.parse(text)) as Answer;
 }
 
+/**
+ * The body in pieces, as they come. Leaving the loop hangs up.
+ *
+ * @param failure gives what is thrown when the body is cut off
+ */
+export async function* textOf(response: Response, failure = lostConnection): AsyncGenerator<string, void> {
+  const reader = response.body?.pipeThrough(new TextDecoderStream('utf-8', { ignoreBOM: true })).getReader();
+  try {
+    for (let chunk = await reader?.read(); chunk?.done === false; chunk = await reader?.read()) yield chunk.value;
+  } catch (error) {
+    throw failure(error);
+  } finally {
+    // It rejects with the error that was just thrown.
+    void reader?.cancel().catch(() => undefined);
+  }
+}
+
 /** The items called `name` of all pages of a list, such as `listAll('/v1/topics', 'topics')`. */
 export async function listAll<Item>(path: string, name: string, options: RequestOptions = {}): Promise<Item[]> {
   const items: Item[] = [];

@@ -11,7 +11,7 @@ export interface Loaded<Data> {
 }
 
 export interface LoadOptions {
-  /** Loads again so long after each answer, while the tab is visible. */
+  /** Loads again so long after each answer, or as long as that took, while the tab is visible. */
   readonly refreshMs?: number | undefined;
   /** Whether an error that may pass, such as that of a node that is down, is tried again by itself. By default it is. */
   readonly retries?: boolean;
@@ -31,38 +31,50 @@ interface Outcome<Data> {
 export function useLoad<Data>(
   load: (signal: AbortSignal) => Promise<Data>,
   inputs: readonly unknown[],
-  { refreshMs, retries = true }: LoadOptions = {},
+  options: LoadOptions = {},
 ): Loaded<Data> {
   const key = JSON.stringify(inputs);
   const [outcome, setOutcome] = useState<Outcome<Data>>({});
   const [round, setRound] = useState(0);
   useEffect(() => {
     const controller = new AbortController();
-    const { signal } = controller;
-    const run = async (): Promise<void> => {
-      for (let failures = 0; !signal.aborted;) {
-        try {
-          const data = await load(signal);
-          if (signal.aborted) return;
-          setOutcome({ key, data });
-          failures = 0;
-        } catch (thrown) {
-          if (signal.aborted) return;
-          const error = asApiError(thrown);
-          setOutcome((last) => ({ key, data: last.key === key ? last.data : undefined, error }));
-          if (error.retryable && retries) {
-            await backOff(++failures, signal);
-            continue;
-          }
-        }
-        if (refreshMs === undefined) return;
-        do await pause(refreshMs, signal);
-        while (document.hidden && !signal.aborted);
-      }
-    };
-    void run();
+    const tell = (next: Outcome<Data>): void =>
+      setOutcome((last) => ({ key, data: last.key === key ? last.data : undefined, ...next }));
+    void keepLoading(load, tell, options, controller.signal);
     return () => controller.abort();
-  }, [key, round, refreshMs]);
+  }, [key, round, options.refreshMs]);
   const { data, error }: Outcome<Data> = outcome.key === key ? outcome : {};
   return { data, error, isLoading: outcome.key !== key, reload: () => setRound((count) => count + 1) };
+}
+
+/** Tells each answer and each error, and nothing once `signal` has aborted. */
+export async function keepLoading<Data>(
+  load: (signal: AbortSignal) => Promise<Data>,
+  tell: (outcome: Outcome<Data>) => void,
+  { refreshMs, retries = true }: LoadOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  for (let failures = 0; !signal.aborted;) {
+    const startMs = performance.now();
+    try {
+      const data = await load(signal);
+      if (signal.aborted) return;
+      tell({ data });
+      failures = 0;
+    } catch (thrown) {
+      if (signal.aborted) return;
+      const error = asApiError(thrown);
+      tell({ error });
+      // It would cost the node as much again, and fail again.
+      if (error.reason === 'QUERY_LIMIT_EXCEEDED') return;
+      if (error.retryable && retries) {
+        await backOff(++failures, signal);
+        continue;
+      }
+    }
+    if (refreshMs === undefined) return;
+    // A page that is left open must not keep the node busy all the time.
+    await pause(Math.max(refreshMs, performance.now() - startMs), signal);
+    while (document.hidden && !signal.aborted) await pause(refreshMs, signal);
+  }
 }

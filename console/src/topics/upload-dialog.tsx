@@ -1,6 +1,6 @@
 /** Appends files that were dropped or chosen. */
 import type { JSX } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { api } from '../lib/api.js';
 import { counted, formatBytes } from '../lib/format.js';
 import { hrefOf } from '../lib/router.js';
@@ -58,13 +58,11 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
   const [progress, setProgress] = useState<Progress>();
   const [isDone, setDone] = useState(false);
   const { isRunning, error, run } = useAction();
-  const closed = useMemo(() => new AbortController(), []);
-  useEffect(() => () => closed.abort(), [closed]);
   const totalBytes = sumOf(files, (file) => file.size);
   const submit = (event: Event): void => {
     event.preventDefault();
-    run(async () => {
-      for await (const step of append(files, topic.trim(), closed.signal)) setProgress(step);
+    run(async (signal) => {
+      for await (const step of append(files, topic.trim(), signal)) setProgress(step);
       setDone(true);
     });
   };

@@ -60,7 +60,7 @@ const anyFilter: fc.Arbitrary<Filter> = fc.record({
 test('whatever is typed as words or clicked gives valid LogQL, and comes back from a URL', () => {
   const texts = fc.oneof(
     anyText.filter((text) => modeOf(text) === 'words'),
-    fc.constantFrom('{a="b"} # comment', '| json'),
+    fc.constantFrom('{a="b"} # comment', '| json', '# why\n| json'),
   );
   fc.assert(
     fc.property(texts, anyFilter, anyFilter, (text, filter, field) => {

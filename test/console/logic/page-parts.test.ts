@@ -1,8 +1,8 @@
 /** The parts of Topics and Cluster that need no browser. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { lsnScale } from '../../console/src/cluster/lsn-scale.js';
-import { piecesOf } from '../../console/src/topics/file-pieces.js';
+import { lsnScale } from '../../../console/src/cluster/lsn-scale.js';
+import { piecesOf } from '../../../console/src/topics/file-pieces.js';
 
 async function bodiesOf(file: Buffer, pieceBytes: number): Promise<Buffer[]> {
   const bodies = [];

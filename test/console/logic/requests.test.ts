@@ -1,0 +1,121 @@
+/** How the console reads answers that are cut anywhere, fail or never end. `fetch` is a stand-in for the node. */
+import fc from 'fast-check';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import type { View } from '../../../console/src/explore/view.js';
+
+function stubBrowser(): void {
+  vi.stubGlobal('location', new URL('http://127.0.0.1/'));
+  vi.stubGlobal('addEventListener', () => {});
+  vi.stubGlobal('document', Object.assign(new EventTarget(), { baseURI: location.href, hidden: false }));
+}
+
+// Some modules look at the browser as they load.
+stubBrowser();
+const { ApiError } = await import('../../../console/src/lib/api.js');
+const { keepLoading } = await import('../../../console/src/lib/use-load.js');
+const { Results } = await import('../../../console/src/explore/results.js');
+const { loadCsv, runSql } = await import('../../../console/src/explore/sql-result.js');
+beforeEach(stubBrowser);
+
+const { signal } = new AbortController();
+
+function useFakeTime(): void {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+}
+
+/** Sends `text` in pieces of `pieceBytes`, and then ends, is cut, or stays open. */
+function answer(text: string, pieceBytes: number, end: 'ends' | 'cut' | 'open', cancel = () => {}): Response {
+  const bytes = Buffer.from(text);
+  let at = 0;
+  const pull = async (controller: ReadableStreamDefaultController<Uint8Array>): Promise<void> => {
+    if (at < bytes.length) return controller.enqueue(bytes.subarray(at, (at += pieceBytes)));
+    // An error drops the pieces that have not been read.
+    await new Promise(setImmediate);
+    if (end === 'cut') controller.error(new TypeError('network error'));
+    if (end === 'ends') controller.close();
+  };
+  return new Response(new ReadableStream({ pull, cancel }));
+}
+
+const view = { text: '', filters: [], topic: '', from: 'all', to: '' } as unknown as View;
+const hitsOf = (...seqs: number[]) => seqs.map((seq) => ({ seq, time: `${seq}`, line: 'é\nid: x', labels: {} }));
+
+test('pages and a live tail give every hit once, wherever the connection is cut', async () => {
+  useFakeTime();
+  const events = [[3, 4], [], [5], [6, 7]].map((seqs, at) => {
+    const data = seqs.length === 0 ? ': keep-alive' : `data: ${JSON.stringify({ hits: hitsOf(...seqs), gaps: [] })}`;
+    return `${data}\nid: ${at + 1}\n\n`;
+  });
+  const anyCuts = fc.array(fc.nat(events.join('').length), { maxLength: 3 });
+  const property = fc.asyncProperty(anyCuts, fc.integer({ min: 1, max: 99 }), async ([...cuts], pieceBytes) => {
+    vi.stubGlobal('fetch', (_: URL, { body }: { body: URLSearchParams }) => {
+      if (body.has('follow')) {
+        const rest = events.slice(Number(body.get('tail_token'))).join('');
+        const cut = cuts.pop();
+        if (cut === undefined && rest === '') following.abort();
+        return Promise.resolve(answer(rest.slice(0, cut), pieceBytes, cut === undefined ? 'ends' : 'cut'));
+      }
+      const page = body.has('page_token')
+        ? { hits: hitsOf(0), next_page_token: '', tail_token: '3' }
+        : { hits: hitsOf(2, 1), next_page_token: 'more', tail_token: '0' };
+      return Promise.resolve(Response.json({ ...page, gaps: [] }));
+    });
+    const following = new AbortController();
+    const results = new Results({ view, nowMs: 0 });
+    await results.more();
+    const ended = Promise.all([results.more(), results.more(), results.follow(following.signal)]);
+    while (!following.signal.aborted) await vi.advanceTimersByTimeAsync(1000);
+    await ended;
+    expect(results.state.value.hits.map(({ seq }) => seq)).toEqual([7, 6, 5, 4, 3, 2, 1, 0]);
+    expect(vi.getTimerCount()).toBe(0);
+  });
+  await fc.assert(property, { numRuns: 30 });
+});
+
+test('a live tail ends when its search is refused', async () => {
+  const error = { reason: 'QUERY_INVALID', message: 'no', retryable: false };
+  vi.stubGlobal('fetch', () => Promise.resolve(Response.json({ error }, { status: 400 })));
+  const results = new Results({ view, nowMs: 0 });
+  await Promise.all([results.follow(signal), results.more()]);
+  expect(results.state.value).toMatchObject({ paging: 'failed', pageError: { reason: 'QUERY_INVALID' } });
+});
+
+const columns = '{"columns":[{"name":"a","type":"VARCHAR"}],"rows":[';
+
+test('SQL hangs up after 1,000 rows, and a CSV file past its limit', async () => {
+  const cancel = vi.fn();
+  const text = columns + String.raw`{"a":"\\\"},é"},`.repeat(1500);
+  vi.stubGlobal('fetch', () => Promise.resolve(answer(text, 101, 'open', cancel)));
+  expect(await runSql('', signal)).toMatchObject({ rows: Array(1000).fill(['\\"},é']), isCut: true });
+  await expect(loadCsv('', 1024, signal)).rejects.toThrow('more than 1 KiB');
+  await expect.poll(() => cancel.mock.calls.length).toBe(2);
+});
+
+test('a CSV file has the bytes that the node sent', async () => {
+  const text = '\ufeffa\r\n😀\r\n';
+  vi.stubGlobal('fetch', () => Promise.resolve(answer(text, 1, 'ends')));
+  expect(Buffer.from(await new Blob(await loadCsv('', 1024, signal)).arrayBuffer()).toString()).toBe(text);
+});
+
+test('a statement that fails late does so in the words of the API', async () => {
+  const error = { reason: 'SQL_FAILED', message: 'cannot convert', retryable: false };
+  const text = `${columns}{"a":"b"}\n${JSON.stringify({ error })}\n`;
+  vi.stubGlobal('fetch', () => Promise.resolve(answer(text, 7, 'cut')));
+  await expect(runSql('', signal)).rejects.toMatchObject(error);
+  await expect(loadCsv('', 1024, signal)).rejects.toMatchObject(error);
+});
+
+test('a refresh waits as long as a slow answer took, and ends at a limit of the node', async () => {
+  useFakeTime();
+  const startMs = performance.now();
+  const starts: number[] = [];
+  const load = async (): Promise<void> => {
+    const round = starts.push(performance.now() - startMs);
+    if (round === 2) await new Promise((resolve) => setTimeout(resolve, 20_000));
+    if (round === 3) throw new ApiError(400, { reason: 'QUERY_LIMIT_EXCEEDED', message: '', retryable: false });
+  };
+  void keepLoading(load, () => {}, { refreshMs: 3000 }, signal);
+  await vi.advanceTimersByTimeAsync(600_000);
+  expect(starts).toEqual([0, 3000, 43_000]);
+});
