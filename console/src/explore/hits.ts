@@ -70,20 +70,21 @@ function pairsOfJson(value: unknown, name: string): [string, string][] {
   return Object.entries(value).flatMap(([key, each]) => pairsOfJson(each, name === '' ? key : `${name}_${key}`));
 }
 
-function orNone(pairs: () => [string, string][]): [string, string][] {
+/** As the node does it: an unknown escape stays. */
+const unescaped = (text: string): string =>
+  text.replace(/\\(?:u[\da-fA-F]{4}|["'\\/bfnrt])/g, (escape) =>
+    escape === "\\'" ? "'" : (JSON.parse(`"${escape}"`) as string),
+  );
+
+function pairsOf(line: string): [string, string][] {
   try {
-    return pairs();
+    if (/^\s*\{/.test(line)) return pairsOfJson(parseKeepingNumbers(line, String), '');
   } catch {
     return [];
   }
-}
-
-function pairsOf(line: string): [string, string][] {
-  if (/^\s*\{/.test(line)) return orNone(() => pairsOfJson(parseKeepingNumbers(line, String), ''));
   // A quoted value of another key is matched as a whole, so nothing in it counts as a key.
-  return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:("(?:[^"\\]|\\.)*")|([^\s"=]*))(?=\s|$)/g)].flatMap(
-    ([, key = '', quoted, plain = '']) =>
-      orNone(() => [[key, quoted === undefined ? plain : (JSON.parse(quoted) as string)]]),
+  return [...line.matchAll(/(?:^|\s)([a-zA-Z_][\w.-]*)=(?:"((?:[^"\\]|\\.)*)"|([^\s"=]*))(?=\s|$)/g)].map(
+    ([, key = '', quoted, plain = '']) => [key, quoted === undefined ? plain : unescaped(quoted)],
   );
 }
 

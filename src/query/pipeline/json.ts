@@ -6,7 +6,7 @@ import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
 import type { Line } from './needle.js';
 import type { Parser } from './parser.js';
-import { isKeyOf, nameOfKey } from './parser.js';
+import { isKeyOf, nameOfKey, textStart } from './parser.js';
 import type { Failure, Place } from './stage.js';
 
 const nestingMax = 200;
@@ -16,8 +16,8 @@ const invalidJson: Failure = { error: 'JSONParserErr', details: 'the line is not
 
 /** Calls `read` with the scanner at the start of the line. */
 function scan(scanner: JsonScanner, line: Line, allowsArray: boolean, read: () => void): Failure | undefined {
-  const { bytes, start, end } = line;
-  scanner.reset(bytes, start, end);
+  const { bytes, end } = line;
+  scanner.reset(bytes, textStart(line), end);
   // Plain text is told by its first character, because an exception costs more than a line of JSON.
   const first = scanner.isAtEnd() ? 0 : bytes[scanner.position];
   if (first !== 0x7b && !(allowsArray && first === 0x5b)) return notAnObject;

@@ -4,7 +4,7 @@ import { labelName } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import type { Line } from './needle.js';
 import type { Parser } from './parser.js';
-import { isKeyOf, nameOfKey } from './parser.js';
+import { isKeyOf, nameOfKey, textStart } from './parser.js';
 import type { Failure } from './stage.js';
 
 /**
@@ -15,8 +15,8 @@ export function logfmtParser({ extractions, isStrict }: Stage & { readonly type:
   const pairs = new LogfmtPairs(isStrict ? 'strict' : 'skipping');
   const hasName = (index: number, name: string): boolean =>
     isKeyOf(name, pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index));
-  const read = ({ bytes, start, end }: Line): Failure | undefined => {
-    const details = pairs.read(bytes, start, end);
+  const read = (line: Line): Failure | undefined => {
+    const details = pairs.read(line.bytes, textStart(line), line.end);
     return isStrict && details !== undefined ? { error: 'LogfmtParserErr', details } : undefined;
   };
   const common = { canFail: isStrict, read };

@@ -22,6 +22,12 @@ export interface Parser {
   newLine?(): Line | undefined;
 }
 
+/** Behind the byte order mark that the first line of a file may have. */
+export function textStart({ bytes, start, end }: Line): number {
+  const isMarked = end - start >= 3 && bytes[start] === 0xef && bytes[start + 1] === 0xbb && bytes[start + 2] === 0xbf;
+  return isMarked ? start + 3 : start;
+}
+
 export function parserStage(parser: Parser, input: View): CompiledStage {
   const output = new ParserLayer(parser, input);
   const maySet = (name: string): boolean => (isErrorLabel(name) ? parser.canFail : mayGive(parser, name));

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { fieldsOf, type Hit } from '../../../console/src/explore/hits.js';
 import { logQueryOf } from '../../../console/src/explore/logql.js';
+import { labelsOf, run } from '../../query/pipeline/records.js';
 
 const hitOf = (line: string, more: Partial<Hit> = {}): Hit => ({
   topic: 'web',
@@ -12,15 +13,14 @@ const hitOf = (line: string, more: Partial<Hit> = {}): Hit => ({
   ...more,
 });
 
-const pairsOf = (hit: Hit): string[] => fieldsOf(hit).map(({ name, value }) => `${name}=${value}`);
-
-test('fields have the names that the parsers of LogQL give them', () => {
-  const hit = hitOf('\ufeff{"trace":{"id":"t"},"1st":true,"host":"b","list":[1]}', { labels: { host: 'a' } });
-  expect(pairsOf(hit)).toEqual(['trace_id=t', '_1st=true', 'host_extracted=b']);
-});
-
-test('a value of logfmt that cannot be read costs only its own field', () => {
-  expect(pairsOf(hitOf(String.raw`a=1 path="C:\Users" msg="b=2 \"c\""`))).toEqual(['a=1', 'msg=b=2 "c"']);
+test.each([
+  ['json', '\ufeff{"trace":{"id":"t"},"1st":true,"é x":"b","list":[1]}'],
+  ['logfmt', '\ufeffa=1 trace.id=t'],
+  ['logfmt', String.raw`a=1 path="C:\Users\\new" msg="b=2 \"c\" \'d\' \u00e9\n"`],
+])('the fields of a line are those that the node finds with %s: %j', (parser, line) => {
+  const found = Object.fromEntries(fieldsOf(hitOf(line)).map(({ name, value }) => [name, value]));
+  expect(found).toEqual(labelsOf(run(`| ${parser}`, line)));
+  expect(Object.keys(found).length).toBeGreaterThan(1);
 });
 
 test('the keys below a very long one are left out', () => {

@@ -20,6 +20,8 @@ describe('parsers', () => {
     ['| json', '{"1st":1,"é😀x":2,"aé":3,"":4}', { _1st: '1', __x: '2', a_: '3', _: '4' }],
     ['| json', '{"__proto__":1,"constructor":2}', { ['__proto__']: '1', constructor: '2' }],
     ['| json', '{"__error__":"x","detected_level":"y"}', { __error___extracted: 'x', detected_level_extracted: 'y' }],
+    ['| json', '\ufeff{"a":1}\r', { a: '1' }],
+    ['| logfmt', '\ufeffa=1\r', { a: '1' }],
     ['| json', 'plain', notJson],
     ['| json', '', notJson],
     ['| json', '[1]', notJson],
