@@ -142,7 +142,7 @@ const parts = {
     about: 'the Helm chart in a real cluster of one node: install, upgrade, scaling, a lost claim',
     lane: 'rest',
     services: ['helm', 'apiserver', 'kubenode', 'containers', 'faults', 's3'],
-    commands: [`${tsx} test/kubernetes/main.ts`],
+    commands: [`${fullRounds} --project integration real-api-server`, `${tsx} test/kubernetes/main.ts`],
   },
   faults: {
     about: 'a real cluster under faults of network, disk and process, for 90 s',
