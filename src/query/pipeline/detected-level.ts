@@ -70,6 +70,11 @@ function levelOfLine(bytes: Buffer, start: number, lineEnd: number): string {
   let valueStart = -1;
   for (let at = start; at < end; at += 1) {
     if (isAlphanumeric[bytes[at] as number] === 0) continue;
+    if (bytes[at - 1] === 0x5b && at - 2 >= start && bytes[at - 2] === 0x1b) {
+      // The last letter of a colour code, as in `ESC[1;31mERROR`, is no part of the next word.
+      while (at < end && (bytes[at] as number) < 0x40) at += 1;
+      continue;
+    }
     const from = at;
     do at += 1;
     while (at < end && isAlphanumeric[bytes[at] as number] === 1);

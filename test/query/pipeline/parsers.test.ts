@@ -151,6 +151,8 @@ describe('detected_level', () => {
     ['warn', 'Warning: disk is full'],
     ['critical', 'x CRIT y'],
     ['error', 'read error.'],
+    ['error', '\x1b[2m10:00\x1b[0m \x1b[1;31mERROR\x1b[0m no info'],
+    ['warn', '[\x1b[33mwarn\x1b[m] slow'],
     ['unknown', 'GET /var/error.log error_count=0 error=none no-debug errors {"error":1}'],
     ['unknown', 'a stack trace for your information'],
     ['unknown', 'level='],
