@@ -82,6 +82,9 @@ test('an empty node shows how to send a line, and takes a dropped or chosen file
   });
   await page.getByRole('link', { name: 'Explore them' }).click();
   expect(page.url()).toContain('#/explore?topic=web');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+  await page.getByRole('textbox', { name: 'Search' }).dispatchEvent('drop', { dataTransfer });
+  expect(await topic.inputValue()).toBe('My-App');
 });
 
 test('Topics shows sizes, rates, retention, shards, groups with their lag, and exports', async () => {

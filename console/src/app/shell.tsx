@@ -11,6 +11,7 @@ import { hrefOf, navigate, useRoute } from '../lib/router.js';
 import { session, setToken } from '../lib/session.js';
 import { useStore } from '../lib/store.js';
 import { theme, toggleTheme } from '../lib/theme.js';
+import { FileDrop } from '../topics/file-drop.js';
 import { TopicsPage } from '../topics/topics-page.js';
 import { Button } from '../ui/controls.js';
 import { Icon } from '../ui/icon.js';
@@ -74,6 +75,7 @@ export function Shell(): JSX.Element {
       </header>
       {/* With another token a page begins anew, and keeps nothing that the last one could see. */}
       <Main key={`${path} ${token}`} Component={page?.Component ?? NotFound} />
+      <FileDrop />
       {showsKeys && <Shortcuts onClose={() => setShowsKeys(false)} />}
     </div>
   );

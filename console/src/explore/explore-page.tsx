@@ -64,10 +64,10 @@ function Welcome(): JSX.Element {
       <p>Fill the node with the logs of a made-up shop, and they appear here:</p>
       <CodeBlock code="logboom demo" />
       <p>
-        In a checkout, that is <code>npx logboom demo</code>. Or begin with logs of your own.
+        In a checkout, that is <code>npx logboom demo</code>. Or drop a log file on this page.
       </p>
       <a class="button primary" href={hrefOf(['topics'])}>
-        Send a line or drop a file
+        Send logs of your own
       </a>
     </Empty>
   );

@@ -3,6 +3,8 @@
 const [lineFeed, carriageReturn] = [0x0a, 0x0d];
 /** A line is held until its end is read. No node takes one of this size. */
 const lineBytesMax = 64 * 2 ** 20;
+/** The encoding and the line ends are told from so much of a file. */
+const headBytes = 64 * 2 ** 10;
 
 export interface Piece {
   readonly body: Blob;
@@ -11,20 +13,22 @@ export interface Piece {
 }
 
 /**
- * Whole lines, without a byte order mark or the CR of CRLF, and in UTF-8 if the file is UTF-16. Other bytes stay as they are.
+ * Whole lines that end in LF, without a byte order mark, and in UTF-8 if the file is UTF-16. Other bytes stay as they are.
  * A compressed file is one piece, which the node unpacks.
  */
 export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGenerator<Piece> {
   const read = async (start: number, end: number): Promise<Uint8Array<ArrayBuffer>> =>
     new Uint8Array(await file.slice(start, end).arrayBuffer());
-  const head = await read(0, 4);
+  const head = await read(0, headBytes);
   const beginsWith = (...bytes: number[]): boolean => bytes.every((byte, at) => head[at] === byte);
   if (beginsWith(0x1f, 0x8b) || beginsWith(0x28, 0xb5, 0x2f, 0xfd)) {
     // A slice has no media type, which the node might act on.
     yield { body: file.slice(), readBytes: file.size };
     return;
   }
-  const encoding = beginsWith(0xff, 0xfe) ? 'utf-16le' : beginsWith(0xfe, 0xff) ? 'utf-16be' : undefined;
+  const encoding = beginsWith(0xff, 0xfe) ? 'utf-16le' : beginsWith(0xfe, 0xff) ? 'utf-16be' : unmarkedUtf16(head);
+  const endsLinesWithCr =
+    !head.includes(lineFeed) && head.filter((byte) => byte === carriageReturn).length > 1 && !encoding;
   const decoder = encoding && new TextDecoder(encoding);
   let rest = new Uint8Array();
   for (let at = beginsWith(0xef, 0xbb, 0xbf) ? 3 : 0; at < file.size; at += pieceBytes) {
@@ -33,12 +37,20 @@ export async function* piecesOf(file: Blob, pieceBytes = 4 * 2 ** 20): AsyncGene
     const more = decoder ? new TextEncoder().encode(decoder.decode(raw, { stream: !isLast })) : raw;
     const bytes = new Uint8Array(rest.length + more.length);
     bytes.set(rest);
-    bytes.set(more, rest.length);
+    bytes.set(endsLinesWithCr ? more.map((byte) => (byte === carriageReturn ? lineFeed : byte)) : more, rest.length);
     const end = isLast ? bytes.length : bytes.lastIndexOf(lineFeed) + 1;
     rest = bytes.slice(end);
     if (rest.length > lineBytesMax) throw new Error('A line is longer than 64 MiB. Is this a text file?');
     if (end > 0) yield { body: new Blob([withoutCrlf(bytes, end)]), readBytes: Math.min(file.size, at + pieceBytes) };
   }
+}
+
+/** Logs are mostly ASCII, of which every other byte is zero in UTF-16. */
+function unmarkedUtf16(head: Uint8Array): string | undefined {
+  const zerosAt = (parity: number): number => head.filter((byte, at) => byte === 0 && at % 2 === parity).length;
+  const [even, odd] = [zerosAt(0), zerosAt(1)];
+  if (Math.abs(even - odd) <= head.length / 3) return undefined;
+  return odd > even ? 'utf-16le' : 'utf-16be';
 }
 
 /** In place. */

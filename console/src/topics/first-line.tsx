@@ -1,33 +1,12 @@
 /** The ways to send logs. */
 import type { JSX } from 'preact';
-import { useEffect, useRef, useState } from 'preact/hooks';
+import { useRef } from 'preact/hooks';
 import { urlOf } from '../lib/api.js';
 import { session } from '../lib/session.js';
 import { Button, CodeBlock } from '../ui/controls.js';
 import { Icon } from '../ui/icon.js';
 
 type OnFiles = (files: readonly File[]) => void;
-
-/** Takes files that are dropped anywhere on the page. Answers whether some are being dragged over it. */
-export function useDroppedFiles(onFiles: OnFiles): boolean {
-  const [isDragging, setDragging] = useState(false);
-  const latest = useRef(onFiles);
-  latest.current = onFiles;
-  useEffect(() => {
-    const controller = new AbortController();
-    const { signal } = controller;
-    const onDrag = (event: DragEvent): void => {
-      if (event.dataTransfer?.types.includes('Files') !== true) return;
-      // Otherwise the browser leaves the page to show the file.
-      event.preventDefault();
-      setDragging(event.type === 'dragover');
-      if (event.type === 'drop') latest.current(Array.from(event.dataTransfer.files));
-    };
-    for (const type of ['dragover', 'dragleave', 'drop'] as const) addEventListener(type, onDrag, { signal });
-    return () => controller.abort();
-  }, []);
-  return isDragging;
-}
 
 export function FirstLine({ onFiles }: { readonly onFiles: OnFiles }): JSX.Element {
   const input = useRef<HTMLInputElement>(null);

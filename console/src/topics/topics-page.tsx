@@ -12,12 +12,12 @@ import { Await } from '../ui/states.js';
 import { none, Table, type Column } from '../ui/table.js';
 import { Text } from '../ui/text.js';
 import { ExportsCard } from './exports-card.js';
-import { FirstLine, useDroppedFiles } from './first-line.js';
+import { offerFiles } from './file-drop.js';
+import { FirstLine } from './first-line.js';
 import { GroupsCard } from './groups-card.js';
 import { Rate } from './rate.js';
 import { TopicPage } from './topic-page.js';
 import { bytesOf, formatRate, lastAppendOf, Rates, recordsOf, refreshMs, retentionOf, type Topic } from './topics.js';
-import { UploadDialog } from './upload-dialog.js';
 
 interface TopicList {
   readonly topics: readonly Topic[];
@@ -26,17 +26,10 @@ interface TopicList {
 
 export function TopicsPage(): JSX.Element {
   const [, name] = useRoute().segments;
-  const [files, setFiles] = useState<readonly File[]>([]);
-  const isDragging = useDroppedFiles((dropped) => files.length === 0 && setFiles(dropped));
-  return (
-    <div class={isDragging ? 'dragging' : undefined}>
-      {name === undefined ? <AllTopics onFiles={setFiles} /> : <TopicPage key={name} name={name} />}
-      {files.length > 0 && <UploadDialog files={files} topic={name} onClose={() => setFiles([])} />}
-    </div>
-  );
+  return name === undefined ? <AllTopics /> : <TopicPage key={name} name={name} />;
 }
 
-function AllTopics({ onFiles }: { readonly onFiles: (files: readonly File[]) => void }): JSX.Element {
+function AllTopics(): JSX.Element {
   const { params } = useRoute();
   const [prefix, pageToken] = [params.get('prefix') ?? '', params.get('page') ?? ''];
   const [showsHelp, setShowsHelp] = useState(false);
@@ -51,7 +44,7 @@ function AllTopics({ onFiles }: { readonly onFiles: (files: readonly File[]) => 
   const isEmpty = isWhole && loaded.data?.topics.every(({ name }) => name.startsWith('logboom.')) === true;
   const takeFiles = (files: readonly File[]): void => {
     setShowsHelp(false);
-    onFiles(files);
+    offerFiles(files);
   };
   const actions = !isEmpty && (
     <>

@@ -76,7 +76,7 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
           <Text value={files.map(({ name }) => name).join(', ')} max={300} />{' '}
           <span class="muted nowrap">{formatBytes(totalBytes)}</span>
         </p>
-        <Field label="Topic" hint="A topic that does not exist is created.">
+        <Field label="Topic" hint="It is created if need be. Each line gets the time of this upload.">
           <input
             required
             autofocus
@@ -96,7 +96,7 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
           </Notice>
         )}
         {isDone && progress !== undefined && (
-          <a class="button primary" href={hrefOf(['explore'], { topic: topic.trim(), from: 'all' })}>
+          <a class="button primary" href={hrefOf(['explore'], { topic: topic.trim(), from: 'all' })} onClick={onClose}>
             Explore them
           </a>
         )}
