@@ -33,7 +33,9 @@ export function parserOf({ parser, sample }: Draft): string {
   const line = sample.trimStart().slice(0, 1000);
   if (line.startsWith('{')) return 'json';
   if (/^\S+ \S+ \S+ \[\d\d\/\w+\/.*?\] "/.test(line)) return 'nginx';
-  return /^[\w.]+=.* [\w.]+=/.test(line) ? 'logfmt' : 'none';
+  if (/^[\w.]+=.* [\w.]+=/.test(line)) return 'logfmt';
+  // A header of three or more names, with one delimiter.
+  return /^"?\p{L}[\p{L}\w .-]*"?([,;\t])("?\p{L}[\p{L}\w .-]*"?(\1|\r?\n)){2,}(?<=\n)/u.test(line) ? 'csv' : 'none';
 }
 
 function writtenParser(draft: Draft): unknown {

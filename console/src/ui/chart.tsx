@@ -109,12 +109,15 @@ export function Chart(props: ChartProps): JSX.Element {
         {shown !== undefined && (
           <>
             <div class="chart-band" style={{ left: `${left}px`, width: `${Math.max(1, right - left)}px` }} />
-            <div
-              class="chart-tooltip"
-              style={x < width / 2 ? { left: `${x + 16}px` } : { right: `${width - x + 16}px` }}
-            >
-              <Tooltip {...props} at={shown.at} />
-            </div>
+            {/* During a drag it would hide what is selected. */}
+            {first === last && (
+              <div
+                class="chart-tooltip"
+                style={x < width / 2 ? { left: `${x + 16}px` } : { right: `${width - x + 16}px` }}
+              >
+                <Tooltip {...props} at={shown.at} />
+              </div>
+            )}
           </>
         )}
       </div>
@@ -189,7 +192,7 @@ const timeTicks = [
   [86_400_000, '{MMM} {D}', null, null, null, null, null, null, 0],
   [60_000, '{HH}:{mm}', null, null, '{MMM} {D} {HH}:{mm}', null, null, null, 0],
   [1000, '{HH}:{mm}:{ss}', null, null, null, null, null, null, 0],
-  [1, '{mm}:{ss}.{fff}', null, null, null, null, null, null, 0],
+  [1, '{HH}:{mm}:{ss}.{fff}', null, null, null, null, null, null, 0],
 ];
 
 /** Without uPlot's 2.5, which no count has. */
@@ -208,6 +211,8 @@ function optionsOf(current: () => ChartProps): Omit<uPlot.Options, 'width' | 'he
     ? { incrs: [1, 2, 5, 10, 20, 50, 100, 500], values: (_, places) => places.map(nameAt) }
     : {
         values: timeTicks,
+        // Ticks with milliseconds are wider.
+        space: ({ width }, _, from, to) => (to - from < width * 20 ? 100 : 60),
         // The text of a tick at the right edge would be cut off.
         filter: (plot, times) =>
           times.filter((time) => plot.valToPos(time, 'x') < plot.bbox.width / uPlot.pxRatio - 28),

@@ -1,6 +1,7 @@
-/** The parts of Topics and Cluster that need no browser. */
+/** The parts of Topics, Cluster and Agents that need no browser. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { blankDraft, parserOf } from '../../../console/src/agents/draft.js';
 import { lsnScale } from '../../../console/src/cluster/lsn-scale.js';
 import { piecesOf } from '../../../console/src/topics/file-pieces.js';
 
@@ -26,9 +27,25 @@ test('a file gives the same whole lines however it was saved and wherever it is 
   );
 });
 
+test('so does UTF-16 without a byte order mark, and a file whose lines end in CR alone', async () => {
+  const clean = '[error] Größe\n[info] done\n';
+  const utf16 = Buffer.from(clean, 'utf16le');
+  for (const file of [utf16, Buffer.from(utf16).swap16(), Buffer.from(clean.replaceAll('\n', '\r'))])
+    expect(Buffer.concat(await bodiesOf(file, 5)).toString()).toBe(clean);
+});
+
 test('bytes that are not UTF-8, and a CR within a line, stay', async () => {
   const file = Buffer.from('caf\xe9\rx\n', 'latin1');
   expect(await bodiesOf(file, 4)).toEqual([file]);
+});
+
+test.each([
+  ['csv', 'time,level,message\n2026-01-02,info,a'],
+  ['csv', '\uFEFF"Zeit";"Größe";"Host name"\r\n1;2;3'],
+  ['none', 'Started, listening, ready\nStopped'],
+  ['none', '2026-01-02 10:00:00,123 INFO a,b\n'],
+])('the wizard guesses the parser %s for %j', (parser, sample) => {
+  expect(parserOf({ ...blankDraft, sample })).toBe(parser);
 });
 
 test('the picture of a long log keeps the order of LSNs, and shows a small lag', () => {
