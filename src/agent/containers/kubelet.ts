@@ -4,7 +4,7 @@ import path from 'node:path';
 import { isAbsence } from '../../tailer/paths.js';
 import type { DirectoryWatcher, Watch } from '../files/watcher.js';
 import type { Container, ContainerEvents, Runtime } from './container.js';
-import { Pods } from './pods.js';
+import { podIdOf, Pods } from './pods.js';
 import type { ApiServer, Pod } from './pods.js';
 
 export const podKeyPrefix = 'pod:';
@@ -129,7 +129,7 @@ export class Kubelet implements Runtime {
       if (found.announced) events.removed(key);
       else events.missed(container, container.recordLabels);
     }
-    this.#pods?.prune(new Set([...this.#found.values()].map(({ uid }) => uid)));
+    this.#pods?.prune(new Set([...this.#found.values()].map(podIdOf)));
     events.listed(podKeyPrefix, keys);
     if ([...this.#found.values()].some((found) => this.#isOverdue(found))) this.#pods?.listAgain();
   }
@@ -141,7 +141,7 @@ export class Kubelet implements Runtime {
   #announce(): void {
     if (this.#isClosed) return;
     for (const [key, found] of this.#found) {
-      const known = this.#pods?.get(found.uid);
+      const known = this.#pods?.get(podIdOf(found));
       const pod = known?.containers.has(found.name) ? known : undefined;
       const mayCome = this.#pods && this.#pods.listedAtMs < found.foundAtMs + this.#options.metadataWaitMs;
       if (found.announced ? found.announced.pod === pod : !pod && mayCome) continue;

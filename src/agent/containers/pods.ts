@@ -49,6 +49,7 @@ type ContainerStatuses = readonly {
 
 interface PodObject {
   readonly metadata: {
+    readonly namespace: string;
     readonly uid: string;
     readonly resourceVersion: string;
     readonly labels?: Readonly<Record<string, string>>;
@@ -76,6 +77,9 @@ const watchMs = 5 * 60_000;
 const keptAfterDeletionMs = 5 * 60_000;
 const gone = 410;
 
+/** Whoever creates a pod can give it the annotation of a mirror pod, and so any uid. It must not stand for a pod of another namespace. */
+export const podIdOf = ({ namespace, uid }: { namespace: string; uid: string }): string => `${namespace}/${uid}`;
+
 export class Pods {
   problem: string | undefined;
   /** When the last list that succeeded was asked for, on the monotonic clock. */
@@ -86,7 +90,7 @@ export class Pods {
   readonly #onChange: () => void;
   readonly #onProblem: (problem: string) => void;
   readonly #closing = new AbortController();
-  /** By the uid in the name of the log directory. */
+  /** By `podIdOf` the name of the log directory. */
   readonly #pods = new Map<string, Pod>();
   /** Where the watch goes on. Undefined when a list is due. */
   #version: string | undefined;
@@ -119,8 +123,8 @@ export class Pods {
     });
   }
 
-  get(uid: string): Pod | undefined {
-    return this.#pods.get(uid);
+  get(id: string): Pod | undefined {
+    return this.#pods.get(id);
   }
 
   /** Asks for a new list, which alone can show that a pod does not exist. */
@@ -130,9 +134,9 @@ export class Pods {
   }
 
   /** Forgets deleted pods, but not while they have logs, or might still get some. */
-  prune(uidsWithLogs: ReadonlySet<string>): void {
-    for (const [uid, { deletedAtMs = Infinity }] of this.#pods)
-      if (!uidsWithLogs.has(uid) && performance.now() - deletedAtMs > keptAfterDeletionMs) this.#pods.delete(uid);
+  prune(idsWithLogs: ReadonlySet<string>): void {
+    for (const [id, { deletedAtMs = Infinity }] of this.#pods)
+      if (!idsWithLogs.has(id) && performance.now() - deletedAtMs > keptAfterDeletionMs) this.#pods.delete(id);
   }
 
   async close(): Promise<void> {
@@ -172,8 +176,9 @@ export class Pods {
   #put(object: PodObject, isDeleted = false): string {
     // A static pod's directory is named after the hash of its file, not after its mirror in the API server.
     const uid = object.metadata.annotations?.['kubernetes.io/config.mirror'] ?? object.metadata.uid;
-    this.#pods.set(uid, { ...podOf(object, uid), ...(isDeleted ? { deletedAtMs: performance.now() } : {}) });
-    return uid;
+    const id = podIdOf({ namespace: object.metadata.namespace, uid });
+    this.#pods.set(id, { ...podOf(object, uid), ...(isDeleted ? { deletedAtMs: performance.now() } : {}) });
+    return id;
   }
 
   #fail(error: Error): void {

@@ -82,6 +82,15 @@ describe("pods' output", () => {
     expect(agent.registry.records.filter(({ topic }) => topic === 'nginx')).toMatchObject([{ labels }, { labels }]);
   });
 
+  test('keeps its metadata when a pod of another namespace claims to be its mirror', async () => {
+    const { api, agent, write } = await withNode();
+    api.put(podOf('a', nginxEnv));
+    api.put(podOf('b', {}, { namespace: 'other', annotations: { 'kubernetes.io/config.mirror': 'a' } }));
+    await agent.start(await pipelineTo('nginx', byEnv), await pipelineTo('rest'));
+    write('a', '0.log', cri('line'));
+    await expect.poll(agent.routed).toEqual(['nginx line']);
+  });
+
   test('is found after the token has changed, the watch has expired and the server has refused', async () => {
     const { api, agent, write } = await withNode();
     await agent.start(await pipelineTo('nginx', byEnv));

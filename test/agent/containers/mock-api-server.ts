@@ -9,7 +9,12 @@ import path from 'node:path';
 import { TestAuthority } from '../../support/certificates.js';
 
 export interface MockPod {
-  readonly metadata: { readonly uid: string; readonly labels?: object; readonly annotations?: object };
+  readonly metadata: {
+    readonly uid: string;
+    readonly namespace?: string;
+    readonly labels?: object;
+    readonly annotations?: object;
+  };
   readonly spec: object;
   readonly status?: object;
 }
@@ -67,7 +72,8 @@ export class MockApiServer {
   }
 
   put(pod: MockPod, type = 'ADDED'): void {
-    const object = { ...pod, metadata: { ...pod.metadata, resourceVersion: String(this.#events.length + 1) } };
+    const metadata = { namespace: 'shop', ...pod.metadata, resourceVersion: String(this.#events.length + 1) };
+    const object = { ...pod, metadata };
     if (type === 'DELETED') this.#pods.delete(pod.metadata.uid);
     else this.#pods.set(pod.metadata.uid, object);
     const line = `${JSON.stringify({ type, object })}\n`;
