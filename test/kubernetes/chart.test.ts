@@ -126,6 +126,15 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(web).toMatchObject({ name: 'web', sha256: extra.sha256 });
   });
 
+  test("by default the agent's token may append only to the topics of its pipelines", async () => {
+    const pipelines = [{ name: 'web', topic: 'web', containers: 'all' }];
+    const chart = await renderChart({ ...ownTls, agent: { pipelines }, operator: { enabled: true } });
+    const [, agent] = parseTokensFile('tokens.yaml', secretOf(chart, 'logboom-tokens', 'tokens.yaml'));
+    expect(agent?.grants).toEqual([
+      { streams: ['pods', 'k8s.*', 'logboom.losses', 'logboom.agents', 'web'], rights: ['append'] },
+    ]);
+  });
+
   test("no Secret of the agent's pod holds a key or another's token", async () => {
     const { volumes = [] } = objectOf<Workload>(await byDefault(), 'DaemonSet', 'logboom-agent').spec.template.spec;
     const secrets = volumes.flatMap(({ projected }) => projected?.sources.map(({ secret }) => secret?.name) ?? []);

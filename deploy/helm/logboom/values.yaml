@@ -110,8 +110,8 @@ agent:
   group: kubernetes
   # What central pipelines may read.
   allowedPaths: ['container:stdout']
-  # The topics that the agents' token may append to, beside `topic` and those of LogPipelines.
-  allowedTopics: ['*']
+  # The agents' token may append to `topic` and to the topics of `pipelines` and LogPipelines. Add those of other central pipelines.
+  allowedTopics: []
   # Other keys of the agent's configuration file. They win over the chart's own.
   config: {}
   # On the node.

@@ -5,7 +5,11 @@
 {{- $rights := dict "admin" (dict "grants" (list (dict "streams" "*" "rights" (list "append" "read" "admin"))) "cluster" (list "admin" "pipelines")) }}
 {{- $ofPods := list .Values.agent.topic (.Values.operator.enabled | ternary "k8s.*" "") | compact }}
 {{- if .Values.agent.enabled }}
-{{- $topics := concat .Values.agent.allowedTopics $ofPods (list "logboom.losses" "logboom.agents") | uniq }}
+{{- $topics := concat .Values.agent.allowedTopics $ofPods (list "logboom.losses" "logboom.agents") }}
+{{- range (include "logboom.agentSettings" . | fromYaml).pipelines }}
+{{- $topics = append $topics .topic }}
+{{- end }}
+{{- $topics = $topics | compact | uniq }}
 {{- $_ := set $rights "agent" (dict "grants" (list (dict "streams" $topics "rights" (list "append"))) "agentGroups" (list .Values.agent.group)) }}
 {{- end }}
 {{- if .Values.operator.enabled }}
