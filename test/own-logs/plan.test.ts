@@ -26,6 +26,13 @@ test('every node of three holds all records, and the repository one copy', async
   expect(text).toMatch(new RegExp(`^data +${data.volume_bytes / gib}Gi +for each node$`, 'm'));
 });
 
+test('the search index of a short retention has room for segments that are partly deleted', async () => {
+  // The workload of the long test, in which the index has taken 10.6 MB.
+  const { parts } = (await plan('--rate 2MB/s --retention 1min --compression 6.7 --partitions 2')).data;
+  expect(parts['search_index']).toBeGreaterThan(10.6e6);
+  expect(parts['search_index']).toBeLessThan(2 * 10.6e6);
+});
+
 test.each([
   ['--nodes 6', { records: kept / 2 }],
   ['--nodes 5', { records: (kept * 5) / 8 }],

@@ -38,6 +38,8 @@ const gib = 2 ** 30;
 const minuteMs = 60_000;
 /** The limit of its filters. Typical logs take a quarter. */
 const searchIndexShare = 0.35;
+/** Of each shard: the oldest segment stays until its last record is deleted, and merged ones stay for searches that read them. */
+const spareIndexBlocks = 2 * 32;
 /** Blob files are compacted when a quarter of them is garbage. */
 const garbageShare = 1 / 3;
 /** A state store carries out deletions when they have this size or age. */
@@ -63,6 +65,8 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   const nodeRate = Math.min(clusterRate, partitionRate * replicasPerNode);
   const keptMs = workload.retentionMs + configuration.retention.checkIntervalMs;
   const records = nodeRate * keptMs;
+  const shardsPerNode = (shards * nodeRate) / clusterRate;
+  const spareIndexed = (shardsPerNode * spareIndexBlocks * configuration.query.blockBytes) / workload.compression;
 
   const snapshotEveryMs =
     scheduleJitter * Math.min((snapshots.logBytes * partitions) / clusterRate, snapshots.maxAgeMs);
@@ -80,7 +84,7 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   return {
     data: volumeOf({
       records,
-      searchIndex: records * searchIndexShare,
+      searchIndex: (records + Math.min(records, spareIndexed)) * searchIndexShare,
       deleted: records * garbageShare + replicasPerNode * Math.min(sweep.bytes, partitionRate * sweep.ageMs),
       wal: entryBytes + (2 + wal.spareSegments) * wal.segmentBytes,
       outage: isArchived ? nodeRate * outageMs : 0,
