@@ -112,6 +112,14 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(certificate.checkHost('other.logs.svc.cluster.local')).toBeUndefined();
   });
 
+  test('an IP address among the extra names is in the certificate as an address', async () => {
+    const chart = await renderChart({ tls: { extraNames: ['192.0.2.5', 'logs.example', '2001:db8::5'] } });
+    const certificate = new X509Certificate(secretOf(chart, 'logboom-tls', 'tls.crt'));
+    expect(certificate.checkIP('192.0.2.5')).toBeDefined();
+    expect(certificate.checkIP('2001:db8::5')).toBeDefined();
+    expect(certificate.checkHost('logs.example')).toBeDefined();
+  });
+
   test('the tokens file knows each token, and the agent may only append', async () => {
     const extra = { name: 'web', sha256: '1'.repeat(64), grants: [{ streams: 'web-*', rights: ['read'] }] };
     const chart = await renderChart({ ...ownTls, tokens: { extra: [extra] }, agent: { allowedTopics: ['apps-*'] } });
@@ -238,6 +246,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
 
   test.each([
     [{ server: { replicas: 2 } }, '/server/replicas'],
+    [{ server: null }, "missing property 'server'"],
     [{ server: { replica: 3 } }, "'replica' not allowed"],
     [{ server: { data: { size: '50GB' } } }, '/server/data/size'],
     [{ server: { config: { nodeId: 4 } } }, 'nodeId'],

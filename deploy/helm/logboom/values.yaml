@@ -21,7 +21,7 @@ tls:
   existingSecret: ''
   # A Secret with only ca.crt, for the agents and the operator. Empty: they get ca.crt from the servers' Secret.
   existingCaSecret: ''
-  # More host names for the certificate, such as that of a load balancer.
+  # More host names or IP addresses for the certificate, such as that of a load balancer.
   extraNames: []
   certManager:
     enabled: false

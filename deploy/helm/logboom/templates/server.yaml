@@ -7,6 +7,16 @@
 {{- range $id := untilStep 1 (min $server.replicas 7 | add1 | int) 1 }}
 {{- $nodes = append $nodes (printf "%d@%s-%d.%s:7402" $id $name $id (include "logboom.peersHost" $)) }}
 {{- end }}
+{{- /* The API server would refuse other claims too, but only after the hook has drained nodes and the other objects have changed. */}}
+{{- $claims := list (printf "data: %s %s" $server.data.size $server.data.storageClass | trim) }}
+{{- if eq $server.logs.claim "perPod" }}
+{{- $claims = append $claims (printf "logs: %s %s" $server.logs.size $server.logs.storageClass | trim) }}
+{{- end }}
+{{- $claims = join ", " $claims }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "metadata" "annotations" "logboom.io/claims" $claims }}
+{{- if ne $installed $claims }}
+{{- fail (printf "an upgrade cannot change each pod's claims from (%s) to (%s). Keep the values of server.data and server.logs, or first run: kubectl -n %s delete statefulset %s --cascade=orphan" $installed $claims .Release.Namespace $name) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -54,6 +64,8 @@ apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- include "logboom.metadata" (list . "server" "") | nindent 2 }}
+  annotations:
+    logboom.io/claims: {{ quote $claims }}
 spec:
   replicas: {{ $server.replicas }}
   # A pod's number is its node id.

@@ -7,6 +7,14 @@
 {{- $service := list $name (printf "%s.%s" $name .Release.Namespace) (printf "%s.%s.svc" $name .Release.Namespace) (include "logboom.serviceHost" .) }}
 {{- /* Peers know each other by $peers. localhost is for `kubectl exec` and `kubectl port-forward`. */}}
 {{- $hosts := concat $service (list $peers (printf "*.%s" $peers) "localhost") .Values.tls.extraNames | uniq }}
+{{- /* Clients do not look for an IP address among a certificate's DNS names. */}}
+{{- $addresses := list }}
+{{- range $hosts }}
+{{- if regexMatch "^[0-9.]+$|:" . }}
+{{- $addresses = append $addresses . }}
+{{- $hosts = without $hosts . }}
+{{- end }}
+{{- end }}
 
 {{- if .Values.tls.certManager.enabled }}
 {{- if not .Values.tls.certManager.issuerRef }}
@@ -48,6 +56,9 @@ spec:
   secretName: {{ include "logboom.tlsSecret" . }}
   commonName: {{ $name }}
   dnsNames: {{ toJson $hosts }}
+  {{- with $addresses }}
+  ipAddresses: {{ toJson . }}
+  {{- end }}
   usages: [digital signature, server auth, client auth]
   privateKey: { algorithm: ECDSA, size: 256 }
   issuerRef: {{ .Values.tls.certManager.issuerRef | default (dict "kind" "Issuer" "name" $name) | toJson }}
@@ -62,13 +73,13 @@ spec:
 {{- $authority = genCA (printf "%s CA" $name) $days }}
 {{- end }}
 {{- /* The certificate is kept as long as its names and its CA are the same. */}}
-{{- $issuedFor := list $hosts $authority.Cert | toJson | sha256sum }}
+{{- $issuedFor := list $hosts $addresses $authority.Cert | toJson | sha256sum }}
 {{- $stored := lookup "v1" "Secret" .Release.Namespace (include "logboom.tlsSecret" .) }}
 {{- $certificate := "" }}
 {{- if eq (dig "metadata" "annotations" "checksum/issued-for" "" $stored) $issuedFor }}
 {{- $certificate = buildCustomCert (get $stored.data "tls.crt") (get $stored.data "tls.key") }}
 {{- else }}
-{{- $certificate = genSignedCert $name nil $hosts $days $authority }}
+{{- $certificate = genSignedCert $name $addresses $hosts $days $authority }}
 {{- end }}
 ---
 # No pod mounts this one.
