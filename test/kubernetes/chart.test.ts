@@ -246,6 +246,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
 
   test.each([
     [{ server: { replicas: 2 } }, '/server/replicas'],
+    [{ agent: { pipelines: [{ name: 'web', containers: 'all' }] } }, "missing property 'topic'"],
     [{ server: null }, "missing property 'server'"],
     [{ server: { replica: 3 } }, "'replica' not allowed"],
     [{ server: { data: { size: '50GB' } } }, '/server/data/size'],
