@@ -37,6 +37,15 @@ describe('with records', () => {
     );
   });
 
+  test('says which parts of a link it cannot use', async () => {
+    const page = await open(explore('topic=orders&from=yesterday&where=host&where=host=web-1'));
+    const notices = (): Promise<string[]> => page.locator('.notice.warn').allTextContents();
+    await expect.poll(notices).toEqual([expect.stringContaining('"host"'), expect.stringContaining('time range')]);
+    await button(page, 'Search all time').click();
+    await expectTotal(page, '400 records');
+    expect(await notices()).toEqual([]);
+  });
+
   test('finds old records by words and by LogQL, and shows errors in the words of the API', async () => {
     const page = await open(explore('topic=orders'));
     await button(page, 'Search all time').click();

@@ -6,16 +6,18 @@ import { hrefOf } from '../lib/router.js';
 import { session } from '../lib/session.js';
 import { useLoad } from '../lib/use-load.js';
 import { CodeBlock } from '../ui/controls.js';
-import { Empty } from '../ui/states.js';
+import { Empty, Notice } from '../ui/states.js';
+import { Text } from '../ui/text.js';
 import { modeOf } from './logql.js';
 import { LogsView } from './logs-view.js';
 import { MetricView } from './metric-view.js';
 import { SqlView } from './sql-view.js';
 import { Toolbar } from './toolbar.js';
-import { adjust, useView } from './view.js';
+import { adjust, useLinkProblems, useView } from './view.js';
 
 export function ExplorePage(): JSX.Element {
   const view = useView();
+  const linkProblems = useLinkProblems();
   const [round, setRound] = useState(0);
   const [hasNoTopics, setHasNoTopics] = useState(false);
   const topics = useLoad(
@@ -52,6 +54,11 @@ export function ExplorePage(): JSX.Element {
   return (
     <div class="explore">
       <Toolbar view={view} topics={names} onRefresh={() => setRound(round + 1)} />
+      {linkProblems.map((problem) => (
+        <Notice key={problem} tone="warn">
+          <Text value={problem} />
+        </Notice>
+      ))}
       {hasNoTopics && topic === '' ? <Welcome /> : <Answer key={key} view={view} />}
     </div>
   );

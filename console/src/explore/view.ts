@@ -41,6 +41,22 @@ export function useView(): View {
   };
 }
 
+/** What the URL asks for and the view leaves out, each as a sentence. */
+export function useLinkProblems(): string[] {
+  const { params } = useRoute();
+  const range = { from: params.get('from') ?? '', to: params.get('to') ?? '' };
+  const problems = params
+    .getAll('where')
+    .filter((filter) => parseFilter(filter) === undefined)
+    .map((filter) => `The link's filter "${filter}" is left out. Write NAME=VALUE or NAME!=VALUE.`);
+  if ((range.from !== '' || range.to !== '') && !isValidRange(range)) {
+    problems.push(
+      "The link's time range is not valid, so this is the last hour. Give from=15m, or from and to as times such as 2026-01-31T12:00:00Z.",
+    );
+  }
+  return problems;
+}
+
 export function hrefOfView(view: View): string {
   return hrefOf(['explore'], {
     tab: view.tab === 'sql' ? 'sql' : undefined,
