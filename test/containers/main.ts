@@ -20,6 +20,8 @@ import type { LogFiles } from './log-files.js';
 
 /** Of what the image adds to its base: the program and its packages, and no tools. */
 const imageAddsBytesMax = 60_000_000;
+/** Beside that: DuckDB's library, for one platform. */
+const duckDbBytesMax = 100_000_000;
 
 async function buildImage(): Promise<void> {
   await step('the image is built', async () => {
@@ -27,7 +29,11 @@ async function buildImage(): Promise<void> {
     const layers = await text(['docker', 'history', '--format', '{{.Size}} {{.CreatedBy}}', '--human=false', image]);
     const added = layers.split('\n').filter((line) => /COPY|RUN|\/bin\/sh/.test(line));
     const bytes = added.reduce((sum, line) => sum + Number.parseInt(line, 10), 0);
-    assert.ok(bytes > 1_000_000 && bytes < imageAddsBytesMax, `it adds ${bytes} bytes to its base`);
+    const du = ['--entrypoint', 'du', image, '-sb', '/opt/logboom/node_modules/@duckdb'];
+    const duckDbBytes = Number.parseInt(await text(['docker', 'run', '--rm', '--network', 'none', ...du]), 10);
+    assert.ok(duckDbBytes < duckDbBytesMax, `DuckDB takes ${duckDbBytes} bytes`);
+    const rest = bytes - duckDbBytes;
+    assert.ok(rest > 1_000_000 && rest < imageAddsBytesMax, `beside DuckDB it adds ${rest} bytes to its base`);
     return `${(bytes / 1e6).toFixed(0)} MB on top of its base`;
   });
   await step('it runs as a user without rights, and knows its health', async () => {
@@ -88,6 +94,12 @@ async function tryOut(cluster: ComposeCluster, { directory: logs, files }: LogFi
       return `${appended}; the cut-off node: ${reason.slice(0, 80)}`;
     });
     await step('connected again, it answers all of it, byte for byte', () => expectAll('n3'));
+    await step('SQL runs, and the console is served', async () => {
+      const statement = `SELECT min(seq) AS first FROM "hub/${files[0]?.name}"`;
+      assert.equal(String(await cluster.client(['sql', statement, '--output', 'json'])).trim(), '{"first":0}');
+      const get = "fetch('http://127.0.0.1:7403/').then((answer) => answer.text()).then(console.log)";
+      assert.match(await text(['docker', 'exec', cluster.id('n1'), 'node', '-e', get]), /<title>Logboom/);
+    });
     await step('kill -9 of a node: it is started again and catches up', async () => {
       await run(['docker', 'kill', '--signal', 'KILL', cluster.id('n2')]);
       const { Status, ExitCode } = await until(
