@@ -49,6 +49,9 @@ server:
   replicas: 3
   # Settings of docs/configuration.md. They win over the chart's own.
   config:
+    cluster:
+      # Pods share their processors with others. With the server's default, a pause of half a second costs a leader its place.
+      electionTimeoutMs: 2s
     newTopics:
       # The agents' token may only append, and their topics do not exist at first.
       right: append
