@@ -183,7 +183,7 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(serversOf(changed).spec.template).not.toEqual(serversOf(one).spec.template);
   });
 
-  test('a scale-down may delete only the data claims of pods that go', async () => {
+  test('a scale-down may touch only the pods that go, and their data claims', async () => {
     const rulesOf = async (replicas: number): Promise<{ resourceNames: string[] }[]> => {
       const chart = await renderChart({ ...ownTls, server: { replicas } });
       return objectOf<{ rules: { resourceNames: string[] }[] }>(chart, 'Role', 'logboom-scale-down').rules;
@@ -192,6 +192,8 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
       'logboom',
       'data-logboom-15',
       'data-logboom-16',
+      'logboom-15',
+      'logboom-16',
     ]);
     expect(await rulesOf(16)).toMatchObject([{ verbs: ['get'] }]);
   });

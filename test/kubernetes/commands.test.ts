@@ -50,11 +50,11 @@ describe('scale-down', () => {
     ['keeps its size', { spec: { replicas: 3 } }],
     ['grows', { spec: { replicas: 1 } }],
   ])('needs neither servers nor secrets when the StatefulSet %s', async (_, set) => {
-    const { url, deleted } = await apiServerWith({ '/apis/apps/v1/namespaces/logs/statefulsets/logboom': set });
+    const { url, changes } = await apiServerWith({ '/apis/apps/v1/namespaces/logs/statefulsets/logboom': set });
     const flags = ['--namespace=logs', '--stateful-set=logboom', '--replicas=3', `--api-server=${url}`];
     const missing = `--token-file=${path.join(await temporaryDirectory(), 'token')}`;
     const result = await runHere(['kubernetes', 'scale-down', ...flags, `--address=${new URL(url).host}`, missing]);
-    expect([result.code, result.text, deleted]).toEqual([0, 'no node has to leave\n', []]);
+    expect([result.code, result.text, changes]).toEqual([0, 'no node has to leave\n', []]);
   });
 
   /** Nodes 1 to 3 are active. Each further one is given as its state and its number of replicas. */

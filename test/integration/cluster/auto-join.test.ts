@@ -30,7 +30,13 @@ test('a node alone is joined by one that the list does not have, and by one whos
   await expect.poll(voters).toEqual([1, 2, 3]);
 
   const api = await apiServerWith({ '/apis/apps/v1/namespaces/logs/statefulsets/logboom': { spec: { replicas: 3 } } });
-  const flags = ['--namespace=logs', '--stateful-set=logboom', '--replicas=1', `--api-server=${api.url}`];
+  const flags = [
+    '--namespace=logs',
+    '--stateful-set=logboom',
+    '--replicas=1',
+    '--service-delay=0s',
+    `--api-server=${api.url}`,
+  ];
   const scaleDown = (): Promise<CommandResult> =>
     runHere(['kubernetes', 'scale-down', ...flags, `--address=${cluster.node(1).address}`]);
   const states = async (): Promise<string[]> => (await client.cluster.membership()).members.map(({ state }) => state);
@@ -38,12 +44,15 @@ test('a node alone is joined by one that the list does not have, and by one whos
     code: 1,
     errors: expect.stringContaining('replication factor is 3') as string,
   });
-  expect([await states(), api.deleted]).toEqual([['active', 'active', 'active'], []]);
+  expect([await states(), api.changes]).toEqual([['active', 'active', 'active'], []]);
 
   await client.cluster.setSetting('replication-factor', '1');
   expect(await scaleDown()).toMatchObject({ code: 0, errors: '' });
   expect([await states(), await voters()]).toEqual([['active', 'removed', 'removed'], [1]]);
-  expect(api.deleted).toEqual([2, 3].map((id) => `/api/v1/namespaces/logs/persistentvolumeclaims/data-logboom-${id}`));
+  expect([...new Set(api.changes)]).toEqual([
+    ...[2, 3].map((id) => `PATCH /api/v1/namespaces/logs/pods/logboom-${id}`),
+    ...[2, 3].map((id) => `DELETE /api/v1/namespaces/logs/persistentvolumeclaims/data-logboom-${id}`),
+  ]);
   expect(await scaleDown()).toMatchObject({ code: 0, errors: '' });
   expect(await client.append('events', ['still served'])).toMatchObject({ firstSeq: 0 });
 });

@@ -33,6 +33,13 @@ rules:
       - data-{{ $name }}-{{ . }}
       {{- end }}
     verbs: [delete]
+  - apiGroups: [""]
+    resources: [pods]
+    resourceNames:
+      {{- range . }}
+      - {{ $name }}-{{ . }}
+      {{- end }}
+    verbs: [patch]
   {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -78,7 +78,7 @@ spec:
       {{- include "logboom.selector" (list . "server") | nindent 6 }}
   template:
     metadata:
-      labels: {{ merge (include "logboom.selector" (list . "server") | fromYaml) $server.podLabels | toJson }}
+      labels: {{ merge (include "logboom.selector" (list . "server") | fromYaml) (dict "logboom.io/serves-clients" "true") $server.podLabels | toJson }}
       annotations: {{ merge (dict "checksum/settings" (sha256sum $settings) "kubectl.kubernetes.io/default-container" "server") $server.podAnnotations | toJson }}
     spec:
       {{- include "logboom.pod" (list . $server) | nindent 6 }}

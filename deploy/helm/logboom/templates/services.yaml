@@ -9,6 +9,8 @@ spec:
   type: {{ .Values.server.service.type }}
   selector:
     {{- include "logboom.selector" (list . "server") | nindent 4 }}
+    # A scale-down sets it to false before it removes the pod's node.
+    logboom.io/serves-clients: "true"
   ports:
     # A service mesh would take a port named grpc for one without TLS.
     - { name: grpc, port: 7400, targetPort: grpc, appProtocol: tcp }

@@ -1,6 +1,7 @@
 /** `logboom kubernetes`: what the pods of the Helm chart have to decide. */
+import { Option } from 'commander';
 import type { Command } from 'commander';
-import { positiveArgument, withCommonOptions } from '../../common/context.js';
+import { durationArgument, positiveArgument, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
 
 const examples = `
@@ -20,9 +21,10 @@ Examples:
 `;
 
 const scaleDownExamples = `
-Prepares a StatefulSet for fewer replicas: drains and removes the nodes with
-higher ids, and deletes their data claims. It does not scale the StatefulSet,
-and does nothing unless that has more replicas now. It is safe to repeat.
+Prepares a StatefulSet for fewer replicas: drains the nodes with higher ids,
+takes their pods out of the Service, removes them, and deletes their data
+claims. It does not scale the StatefulSet, and does nothing unless that has more
+replicas now. It is safe to repeat.
 
 Examples:
   logboom kubernetes scale-down --namespace logs --stateful-set logboom --replicas 3
@@ -51,6 +53,11 @@ export function addKubernetesCommands(program: Command, io: CommandIo): void {
     .requiredOption('--namespace <name>', 'namespace of the StatefulSet')
     .requiredOption('--stateful-set <name>', 'name of the StatefulSet')
     .requiredOption('--replicas <n>', 'the number of nodes that stay', positiveArgument)
+    .addOption(
+      new Option('--service-delay <duration>', 'wait between taking a pod out of the Service and removing its node')
+        .argParser(durationArgument)
+        .default(5000, '5s'),
+    )
     .action(async (_: unknown, command: Command) => (await import('./scale-down.js')).scaleDown(io, command.opts()));
   withCommonOptions(scaleDown, io, ['text']);
 }

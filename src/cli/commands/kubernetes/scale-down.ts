@@ -15,8 +15,11 @@ interface ScaleDownOptions extends CommonOptions, ApiOptions {
   readonly namespace: string;
   readonly statefulSet: string;
   readonly replicas: number;
+  readonly serviceDelay: number;
 }
 
+/** The chart's Service for clients selects the pods on which it is true. */
+const servesLabel = 'logboom.io/serves-clients';
 const pollMs = 500;
 /** Longer than elections take, and than a Service takes to forget a pod. */
 const failingMsMax = 120_000;
@@ -32,7 +35,16 @@ export async function scaleDown(io: CommandIo, options: ScaleDownOptions): Promi
   // Without asking the servers: an upgrade may be what they need to start.
   if (set === undefined || set.spec.replicas <= replicas) return say('no node has to leave');
 
-  const removed = await withMetadata(options, (client) => removeAbove(client, replicas, say, io.interrupted));
+  // A removed node exits at once, and the Service would send clients to it until its pod is seen to be unready.
+  const leaveService = async (id: number): Promise<void> => {
+    const patch = { metadata: { labels: { [servesLabel]: 'false' } } };
+    const podPath = `/api/v1/namespaces/${namespace}/pods/${name}-${id}`;
+    await askApiServer(io, options, (api) => api.patch(podPath, patch, io.interrupted));
+    await sleep(options.serviceDelay, undefined, { signal: io.interrupted });
+  };
+  const removed = await withMetadata(options, (client) =>
+    removeAbove(client, replicas, leaveService, say, io.interrupted),
+  );
   // A removed node's directory can never join again. Kubernetes keeps a deleted claim until its pod is gone.
   for (const id of removed.filter((one) => one <= set.spec.replicas)) {
     const claim = `data-${name}-${id}`;
@@ -76,6 +88,7 @@ export function nextStep({ members, placements, settings }: Membership, replicas
 async function removeAbove(
   { cluster }: LogboomClient,
   replicas: number,
+  leaveService: (id: number) => Promise<void>,
   say: (text: string) => void,
   signal: AbortSignal,
 ): Promise<readonly number[]> {
@@ -87,7 +100,10 @@ async function removeAbove(
       const step = nextStep(await cluster.membership({ signal }), replicas);
       if (step.type === 'done') return step.removed;
       if (step.type === 'drain') await cluster.drainNode(step.node, { signal });
-      if (step.type === 'remove') await cluster.removeNode(step.node, { signal });
+      if (step.type === 'remove') {
+        await leaveService(step.node);
+        await cluster.removeNode(step.node, { signal });
+      }
       text = step.type === 'wait' ? step.because : `${step.type} node ${step.node}`;
       succeededMs = performance.now();
     } catch (error) {
