@@ -25,8 +25,11 @@ test('with 100,000 rows loaded the document stays small, and every place has its
       n,
     );
     await expect.poll(() => linesOf(page)).toContain(lineOf(n));
-    const first = Number(await rowsOf(page).first().getAttribute('aria-posinset')) - 1;
-    const lines = await linesOf(page);
+    // In one call: the list may still render the last scroll between two.
+    const { first, lines } = await rowsOf(page).evaluateAll((rows) => ({
+      first: Number(rows[0]!.getAttribute('aria-posinset')) - 1,
+      lines: rows.map((row) => row.querySelector('.line')!.textContent),
+    }));
     expect(lines).toEqual(lines.map((_, at) => lineOf(first + at)));
     expect(await page.locator('*').count()).toBeLessThan(1500);
   }

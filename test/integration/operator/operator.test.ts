@@ -114,7 +114,7 @@ test('a refused resource says why, creates nothing, and holds up no other', asyn
     [{ labels: { log_pipeline: 'a/b' } }, /spec\.labels\.log_pipeline: is set for you/],
     [{ labels: { big: 'x'.repeat(20_000) } }, /spec: has more than 15360 bytes/],
     [{ retention: { age: 'long' } }, /spec\.retention\.age: "long"/],
-    [{ shards: 17 }, /spec\.shards: 17 is above 16/],
+    [{ shards: 17 }, /spec\.shards: 17 is above the maximum of 16/],
     [{ parser: { module: '/x.mjs' } }, /spec\.parser: a module can be named only/],
     [{ parser: { regex: '(' } }, /spec\.parser\.regex: /],
   ];
