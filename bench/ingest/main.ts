@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { freePorts } from '../../test/integration/support/free-ports.js';
 import { ClusterProcesses } from '../support/cluster-process.js';
-import { cpuSecondsOf, peakResidentBytesOf, anonymousBytesOf } from '../support/proc.js';
+import { anonymousBytesOf, peakResidentBytesOf, watchCpu } from '../support/proc.js';
 import { loadOf, protocols, send } from './requests.js';
 import { countRecords, logboomUrl, startLogboom, startVictoriaLogs, topic } from './servers.js';
 import type { Load, Protocol } from './requests.js';
@@ -43,16 +43,18 @@ async function measure(name: string, server: Server, load: Load): Promise<number
   let anonymousBytes = 0;
   const sampler = setInterval(() => (anonymousBytes = Math.max(anonymousBytes, anonymousBytesOf(server.pid))), 50);
   try {
-    const [startedMs, cpuBefore] = [performance.now(), cpuSecondsOf(server.pid)];
+    const [startedMs, cpuSince] = [performance.now(), watchCpu(server.pid)];
     await send(load, [server.urlOf(load.protocol)]);
     await server.settle();
     const megabytes = load.textBytes / 1e6;
-    const perCpuSecond = megabytes / (cpuSecondsOf(server.pid) - cpuBefore);
+    const cpu = cpuSince();
+    const perCpuSecond = megabytes / cpu.seconds;
     const perSecond = (1000 * megabytes) / (performance.now() - startedMs);
     const memory = [anonymousBytes, peakResidentBytesOf(server.pid)].map((bytes) => (bytes / 1e6).toFixed(0));
     requireAll(await server.countRecords(), load);
     console.log(
       `  ${name.padEnd(13)} ${perCpuSecond.toFixed(1)} MB a CPU second, ${perSecond.toFixed(1)} MB/s, ` +
+        `${((100 * cpu.mainThreadSeconds) / cpu.seconds).toFixed(0)} % of the CPU on the main thread, ` +
         `at most ${memory[0]} MB anonymous and ${memory[1]} MB resident`,
     );
     return perCpuSecond;

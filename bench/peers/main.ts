@@ -200,7 +200,6 @@ function finish(results: Results, { systems, out }: Options): void {
     writeFileSync(path.join(out, 'peers.md'), `${text}\n`);
     writeFileSync(path.join(out, 'peers.svg'), chart(results, systems, workloads));
   }
-  // A measurement that failed is a failure of the run; a target that is missed is a finding.
   if (results.failures.length > 0) process.exitCode = 1;
 }
 

@@ -1,7 +1,7 @@
 /** The command line: no I/O. */
 import { parseArgs } from 'node:util';
 import type { Sizes } from './load/job.js';
-import { defaultSystems, systems } from './systems/catalogue.js';
+import { systems } from './systems/catalogue.js';
 import type { System } from './systems/system.js';
 import { workloads } from './workloads.js';
 import type { Workload } from './workloads.js';
@@ -68,7 +68,7 @@ const smokeWorkloads = [
 export const usage = `npm run bench:peers -- [OPTION...]
 
   --systems A,B,...     ${systems.map(({ name }) => name).join(', ')}
-                        (default: ${defaultSystems.join(',')})
+                        (all by default)
   --workloads A,B,...   names or beginnings of names, see --list; all by default
   --rounds N            how often all of it is repeated, the systems in turn (3)
   --minutes M           about how long it is to take: sets --seconds
@@ -102,7 +102,7 @@ export function parseOptions(args: readonly string[]): Options {
     if (!Number.isFinite(value) || value <= 0) throw new UsageError(`--${name} is a number above 0, not "${text}"`);
     return value;
   };
-  const systemNames = list(values.systems) ?? defaultSystems;
+  const systemNames = list(values.systems) ?? systems.map(({ name }) => name);
   const workloadNames = list(values.workloads) ?? (isSmoke ? smokeWorkloads : undefined);
   const rounds = number('rounds', values.rounds, isSmoke ? 1 : 3);
   if (!Number.isInteger(rounds)) throw new UsageError(`--rounds is a whole number, not "${values.rounds}"`);

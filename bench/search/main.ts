@@ -6,6 +6,7 @@ import { LogboomClient } from '../../src/client/index.js';
 import { loadOf, send } from '../ingest/requests.js';
 import { apiPortOf, awaitIndex, logboomUrl, startVictoriaLogs, topic } from '../ingest/servers.js';
 import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
+import { watchCpu } from '../support/proc.js';
 import { workloadsOf, type Answer, type Question, type Workload } from './questions.js';
 
 const usage = `usage: npm run bench:search -- CORPUS [--copies N] [--no-peer] [--directory DIR] [--profile DIR]
@@ -107,10 +108,14 @@ async function measure(stored: number, peer: Ask | undefined): Promise<void> {
 
 async function timeWorkloads(stored: number, peer: Ask | undefined): Promise<void> {
   for (const workload of workloads) {
+    const cpuSince = watchCpu(node.pid);
     const own = await timesOf(askLogboom(node), workload, (question) => expectedAt(stored, question));
+    const cpu = cpuSince();
+    const cpuMs = ((1000 * cpu.seconds) / workload.questions.length).toFixed(0);
+    const cost = `${cpuMs} ms of CPU, ${((100 * cpu.mainThreadSeconds) / cpu.seconds).toFixed(0)} % on the main thread`;
     const other = peer && (await timesOf(peer, workload, (question) => question.expectedOfPeer ?? question.expected));
     const beside = other ? `, VictoriaLogs ${other.text}, ratio ${(own.medianMs / other.medianMs).toFixed(3)}` : '';
-    console.log(`  ${workload.name.padEnd(28)} ${own.text}${beside}`);
+    console.log(`  ${workload.name.padEnd(28)} ${own.text}, ${cost}${beside}`);
   }
 }
 

@@ -1,4 +1,4 @@
-import { anonymousBytesOf, cpuSecondsOf } from '../../support/proc.js';
+import { anonymousBytesOf, watchCpu, type CpuTime } from '../../support/proc.js';
 import { nowMs } from './job.js';
 
 const sampleMs = 250;
@@ -6,7 +6,7 @@ const sampleMs = 250;
 /** What the three servers and this process take, from `begin` to `end`. */
 export class Consumption {
   readonly #pids: readonly number[];
-  #serverCpuSeconds = 0;
+  #serverCpu: readonly (() => CpuTime)[] = [];
   #clientCpu = process.cpuUsage();
   #memoryBytesMax = 0;
   #fromUnixMs = 0;
@@ -18,7 +18,7 @@ export class Consumption {
 
   begin(): void {
     this.#fromUnixMs = nowMs();
-    this.#serverCpuSeconds = this.#sum(cpuSecondsOf);
+    this.#serverCpu = this.#pids.map(watchCpu);
     this.#clientCpu = process.cpuUsage();
     this.#sampler = setInterval(() => this.#sample(), sampleMs);
   }
@@ -29,8 +29,12 @@ export class Consumption {
     this.#sample();
     const mb = bytes / 1e6;
     const { user, system } = process.cpuUsage(this.#clientCpu);
+    const taken = this.#serverCpu.map((since) => since());
+    const busiest = taken.reduce((one, other) => (other.mainThreadSeconds > one.mainThreadSeconds ? other : one));
     return {
-      serverCpuMsPerMb: ((this.#sum(cpuSecondsOf) - this.#serverCpuSeconds) * 1000) / mb,
+      serverCpuMsPerMb: (taken.reduce((total, { seconds }) => total + seconds, 0) * 1000) / mb,
+      mainThreadCpuMsPerMb: (busiest.mainThreadSeconds * 1000) / mb,
+      mainThreadShare: busiest.seconds === 0 ? 0 : busiest.mainThreadSeconds / busiest.seconds,
       clientCpuMsPerMb: (user + system) / 1000 / mb,
       serverMemoryMb: this.#memoryBytesMax / 1e6,
       fromUnixMs: this.#fromUnixMs,
@@ -39,10 +43,7 @@ export class Consumption {
   }
 
   #sample(): void {
-    this.#memoryBytesMax = Math.max(this.#memoryBytesMax, this.#sum(anonymousBytesOf));
-  }
-
-  #sum(of: (pid: number) => number): number {
-    return this.#pids.reduce((total, pid) => total + of(pid), 0);
+    const bytes = this.#pids.reduce((total, pid) => total + anonymousBytesOf(pid), 0);
+    this.#memoryBytesMax = Math.max(this.#memoryBytesMax, bytes);
   }
 }

@@ -1,10 +1,9 @@
 /** The results as Markdown tables: no I/O. */
 import type { System, SystemName } from '../systems/system.js';
 import type { Workload } from '../workloads.js';
-import { best, spread, timesAsGood } from './results.js';
+import { best, leadOverBest, spread } from './results.js';
 import type { Best, Results } from './results.js';
 import { activityNames } from './shares.js';
-import { judge } from './targets.js';
 
 export function digits(value: number): string {
   if (!Number.isFinite(value)) return '-';
@@ -24,19 +23,20 @@ function spreadText({ median, min, max, rounds }: Best): string {
   return rounds > 1 ? `${digits(median)} (${digits(min)}..${digits(max)})` : digits(median);
 }
 
-/** A line a workload; each system with its best codec, and how many times as good Logboom is. */
+/** A line a workload: each system with its best codec, and Logboom's ratio to the best peer. */
 export function comparison(results: Results, systems: readonly System[], workloads: readonly Workload[]): string {
-  const head = ['', 'unit', ...systems.map(({ title }) => title)];
+  const head = ['', 'unit', ...systems.map(({ title }) => title), 'to the best peer', 'to the best that syncs'];
+  const syncing = systems.filter(({ syncs }) => syncs);
   const lines = workloads.map((workload) => {
-    const own = best(results, 'logboom', workload);
     const cells = systems.map((system) => {
       const found = best(results, system.name, workload);
-      if (found === undefined) return absence(results, system.name, workload);
-      const text = `${spreadText(found)}${codecText(found)}`;
-      if (system.name === 'logboom' || own === undefined) return text;
-      return `${text}; **${digits(timesAsGood(own.median, found.median, workload.headline.better))}x**`;
+      return found === undefined ? absence(results, system.name, workload) : `${spreadText(found)}${codecText(found)}`;
     });
-    return [workload.description, workload.headline.unit, ...cells];
+    const ratios = [systems, syncing].map((peers) => {
+      const lead = leadOverBest(results, peers, workload);
+      return lead === undefined ? '-' : `**${digits(lead.ratio)}** (${lead.peer.name})`;
+    });
+    return [workload.description, workload.headline.unit, ...cells, ...ratios];
   });
   return table(head, lines);
 }
@@ -52,6 +52,8 @@ const costs = [
   ['p50Ms', 'p50 ms'],
   ['p99Ms', 'p99 ms'],
   ['serverCpuMsPerMb', 'CPU ms/MB, servers'],
+  ['mainThreadCpuMsPerMb', 'CPU ms/MB, busiest main thread'],
+  ['mainThreadShare', "main thread's share of that server"],
   ['clientCpuMsPerMb', 'CPU ms/MB, client'],
   ['diskBytesPerByte', 'disk bytes/byte'],
   ['serverMemoryMb', 'memory MB, servers'],
@@ -95,14 +97,6 @@ function profiles({ rows }: Results): readonly string[] {
   return lines.length === 0 ? [] : [caveat, table(['% of all cores', 'codec', ...activityNames], lines)];
 }
 
-export function verdicts(results: Results): string {
-  const lines = judge(results).map(({ target, measured, verdict }) => {
-    const value = measured === undefined ? '' : `${digits(measured)}${target.unit === 'ms' ? ' ms' : ''}`;
-    return [target.text, value, verdict === 'missed' ? '**missed**' : verdict];
-  });
-  return table(['target', 'measured', ''], lines);
-}
-
 export function fairness(systems: readonly System[]): string {
   return table(
     ['', 'an acknowledgement means', 'many small appends'],
@@ -126,13 +120,12 @@ export function report(results: Results, { systems, workloads, chart }: ReportOp
   );
   return [
     `Three nodes and the client on one machine: ${results.machine}; Logboom at ${results.commit}, ${results.startedAt}. Log text: ${results.textSource}.`,
-    'Medians over the rounds, with the least and the most; each system with its best codec. **2x**: Logboom is twice as good.',
+    'Medians over the rounds, with the least and the most; each system with its best codec. A ratio of **2** means that Logboom is twice as good.',
     ...(chart === undefined ? [] : [`![${'What Logboom and its peers reach, workload by workload'}](${chart})`]),
     comparison(results, systems, measured),
     fairness(systems),
     details(results, systems, measured),
     ...profiles(results),
-    verdicts(results),
     ...(missing.length + failed.length === 0 ? [] : [[...missing, ...failed].join('\n')]),
   ].join('\n\n');
 }

@@ -2,7 +2,7 @@
 import { spreadOf } from '../../support/statistics.js';
 import type { Spread } from '../../support/statistics.js';
 import type { Figures } from '../../support/workload.js';
-import type { SystemName } from '../systems/system.js';
+import type { System, SystemName } from '../systems/system.js';
 import type { Workload } from '../workloads.js';
 
 export interface Row {
@@ -78,4 +78,23 @@ export function bestOf({ rows }: Results, { system, workload, figure, better }: 
 /** How many times as good the first is: above 1 it is the better one. */
 export function timesAsGood(one: number, other: number, better: 'more' | 'less'): number {
   return better === 'more' ? one / other : other / one;
+}
+
+export interface Lead {
+  readonly peer: System;
+  /** Above 1, Logboom is the better one. */
+  readonly ratio: number;
+}
+
+/** Logboom's median against that of the best of these systems. The bare relay is an upper bound, and nobody's peer. */
+export function leadOverBest(results: Results, systems: readonly System[], workload: Workload): Lead | undefined {
+  const own = best(results, 'logboom', workload);
+  if (own === undefined) return undefined;
+  const leads = systems.flatMap((peer): Lead[] => {
+    const found = peer.name === 'logboom' || peer.name === 'bare' ? undefined : best(results, peer.name, workload);
+    return found === undefined
+      ? []
+      : [{ peer, ratio: timesAsGood(own.median, found.median, workload.headline.better) }];
+  });
+  return leads.sort((one, other) => one.ratio - other.ratio)[0];
 }

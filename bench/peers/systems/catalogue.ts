@@ -12,9 +12,6 @@ import type { Connect, System, SystemName } from './system.js';
 
 export const systems: readonly System[] = [logboom, ...jetStreams, etcd, ...kafkas, bare];
 
-/** Without the variants. */
-export const defaultSystems: readonly SystemName[] = ['logboom', 'jetstream', 'etcd', 'kafka', 'bare'];
-
 export const connectTo: Readonly<Record<SystemName, Connect>> = {
   logboom: connectLogboom,
   jetstream: connectJetStream,

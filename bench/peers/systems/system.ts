@@ -36,6 +36,8 @@ export interface System {
   readonly title: string;
   /** What has happened when an append is acknowledged. */
   readonly acknowledged: string;
+  /** Whether that includes a sync to disk on a quorum. */
+  readonly syncs: boolean;
   /** What its client makes of many small appends in flight. */
   readonly batching: string;
   /** Compression that its client, or else its server, offers; `none` is the first. */

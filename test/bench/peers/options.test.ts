@@ -4,9 +4,18 @@ import { workloads } from '../../../bench/peers/workloads.js';
 
 const names = (items: readonly { readonly name: string }[]): readonly string[] => items.map(({ name }) => name);
 
-test('without options everything is measured, against the peers without their variants', () => {
+test('without options everything is measured, against every mode of each peer', () => {
   const options = parseOptions([]);
-  expect(names(options.systems)).toEqual(['logboom', 'jetstream', 'etcd', 'kafka', 'bare']);
+  expect(names(options.systems)).toEqual([
+    'logboom',
+    'jetstream',
+    'jetstream-sync',
+    'jetstream-batch',
+    'etcd',
+    'kafka',
+    'kafka-sync',
+    'bare',
+  ]);
   expect(options.workloads).toEqual(workloads);
   expect(options).toMatchObject({ rounds: 3, minutes: undefined, together: false, everyCodec: true });
 });

@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { chart } from '../../../bench/peers/report/chart.js';
-import { comparison, details, digits, report, verdicts } from '../../../bench/peers/report/markdown.js';
-import { best, bestOf, merge, timesAsGood } from '../../../bench/peers/report/results.js';
+import { comparison, details, digits, report } from '../../../bench/peers/report/markdown.js';
+import { best, bestOf, leadOverBest, merge, timesAsGood } from '../../../bench/peers/report/results.js';
 import type { Results, Row } from '../../../bench/peers/report/results.js';
-import { judge } from '../../../bench/peers/report/targets.js';
 import { systems } from '../../../bench/peers/systems/catalogue.js';
 import { workloads } from '../../../bench/peers/workloads.js';
 
@@ -91,34 +90,34 @@ describe('results', () => {
   });
 });
 
-describe('targets', () => {
-  const verdict = (of: Results, text: string) => judge(of).find(({ target }) => target.text.includes(text));
+describe('the lead over the best peer', () => {
+  const leadOf = (rows: readonly Row[], name: string) => {
+    const lead = leadOverBest(results(rows), systems, workload(name));
+    return lead && [lead.peer.name, lead.ratio];
+  };
 
-  test('met, missed and not measured are told apart', () => {
-    expect(verdict(appends, 'append 4 KiB of log text')).toMatchObject({ measured: 4.5, verdict: 'met' });
-    const slower = results([...appends.rows, row('jetstream', 'append-4k-text', 's2', 1, { recordsPerSecond: 4_000 })]);
-    expect(verdict(slower, 'append 4 KiB of log text')).toMatchObject({ measured: 2.25, verdict: 'missed' });
-    expect(verdict(appends, 'append 64 KiB of log text')).toMatchObject({ verdict: 'not measured' });
+  test("is over the peer's best mode and codec, and never over the bare relay", () => {
+    const rate = (system: Row['system'], codec: string, mbPerSecond: number) =>
+      row(system, 'append-4k-text', codec, 1, { mbPerSecond });
+    const rows = [...appends.rows, rate('jetstream-batch', 'none', 30), rate('bare', 'zstd', 200)];
+    expect(leadOf(rows, 'append-4k-text')).toEqual(['jetstream-batch', 3]);
+    expect(leadOf([...rows, rate('kafka', 'none', 10), rate('kafka', 'lz4', 180)], 'append-4k-text')).toEqual([
+      'kafka',
+      0.5,
+    ]);
   });
 
-  test('latencies have to be low', () => {
-    const at = (p50Ms: number) =>
-      results([
-        row('logboom', 'append-100b-one', 'none', 1, { p50Ms }),
-        row('jetstream', 'append-100b-one', 'none', 1, { p50Ms: 1 }),
-      ]);
-    expect(verdict(at(0.9), 'one at a time')?.verdict).toBe('met');
-    expect(verdict(at(1.1), 'one at a time')?.verdict).toBe('missed');
+  test('is below 1 for a longer latency', () => {
+    const p50 = (system: Row['system'], p50Ms: number) => row(system, 'append-100b-one', 'none', 1, { p50Ms });
+    expect(leadOf([p50('logboom', 2), p50('etcd', 4), p50('jetstream', 1)], 'append-100b-one')).toEqual([
+      'jetstream',
+      0.5,
+    ]);
   });
 
-  test('a share of its own rate', () => {
-    const at = (rate: number) =>
-      results([
-        row('logboom', 'partitions-8', 'zstd', 1, { recordsPerSecond: 1000 }),
-        row('logboom', 'partitions-64', 'zstd', 1, { recordsPerSecond: rate }),
-      ]);
-    expect(verdict(at(810), '64 partitions')?.verdict).toBe('met');
-    expect(verdict(at(790), '64 partitions')?.verdict).toBe('missed');
+  test('is undefined without Logboom or without a peer', () => {
+    expect(leadOf(appends.rows.slice(0, 4), 'append-4k-text')).toBeUndefined();
+    expect(leadOf(appends.rows.slice(4), 'append-4k-text')).toBeUndefined();
   });
 });
 
@@ -135,12 +134,15 @@ describe('report', () => {
     expect(digits(Number.NaN)).toBe('-');
   });
 
-  test('a line a workload: medians, spread, codec, and how many times as good Logboom is', () => {
+  test('a line a workload: medians, spread, codec, and the ratios to the best peer and to the best that syncs', () => {
+    const withEtcd = results([...appends.rows, row('etcd', 'append-4k-text', 'none', 1, { mbPerSecond: 10 })]);
     expect(
-      comparison(appends, shown, [workload('append-4k-text')])
+      comparison(withEtcd, shown, [workload('append-4k-text')])
         .split('\n')
         .at(-1),
-    ).toBe('| append 4 KiB, 512 in flight, log text | MB/s | 90, zstd | 20; **4.5x** | - |');
+    ).toBe(
+      '| append 4 KiB, 512 in flight, log text | MB/s | 90, zstd | 20 | 10 | **4.5** (jetstream) | **9** (etcd) |',
+    );
   });
 
   test('what is not here, cannot be, or failed is said, and never an empty cell', () => {
@@ -168,15 +170,10 @@ describe('report', () => {
       .split('\n')
       .slice(2);
     expect(lines).toEqual([
-      '| append-4k-text | Logboom | none | 3 | 6,000 | 60 |  |  |  |  |  |  |  |',
-      '| append-4k-text | Logboom | zstd | 1 | 9,000 | 90 |  |  |  |  |  |  |  |',
-      '| append-4k-text | NATS JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |',
+      '| append-4k-text | Logboom | none | 3 | 6,000 | 60 |  |  |  |  |  |  |  |  |  |',
+      '| append-4k-text | Logboom | zstd | 1 | 9,000 | 90 |  |  |  |  |  |  |  |  |  |',
+      '| append-4k-text | NATS JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |  |  |',
     ]);
-  });
-
-  test('the table of targets shows each of them', () => {
-    expect(verdicts(appends).split('\n')).toHaveLength(2 + judge(appends).length);
-    expect(verdicts(appends)).toContain("| append 4 KiB of log text: at least 3 times JetStream's rate | 4.5 | met |");
   });
 });
 

@@ -7,6 +7,7 @@ export const bare: System = {
   name: 'bare',
   title: 'bare Node relay',
   acknowledged: 'it is durable on the first node and on one of the two others, in a file that is soon overwritten',
+  syncs: true,
   batching: 'the records of a stream that wait are one batch, the batches that wait one message; four in flight',
   codecs: ['none', 'zstd'],
   recommendedCodec: 'zstd',

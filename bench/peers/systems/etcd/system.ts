@@ -7,6 +7,7 @@ export const etcd: System = {
   name: 'etcd',
   title: 'etcd',
   acknowledged: 'fdatasync has returned on two of three members, and it is applied',
+  syncs: true,
   batching: 'none: a put a record, under keys in ascending order; the server syncs the puts that wait together',
   codecs: ['none'],
   recommendedCodec: 'none',

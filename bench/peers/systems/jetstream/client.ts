@@ -53,8 +53,12 @@ export const connectJetStream: Connect = async (settings) => {
       if (!shape.existing)
         for (let index = 0; index < streamCount; index += 1) await create(manager, nameOf(index), settings.codec);
       await moveToLeader();
-      const make = streamMaker(settings.system, client);
-      return Array.from({ length: shape.streams }, (_, index) => make(`${nameOf(index % streamCount)}.${index}`));
+      const publishers = Array.from({ length: streamCount }, () => publisherOf(settings.system, client));
+      return Array.from({ length: shape.streams }, (_, index): PeerStream => {
+        const publish = publishers[index % streamCount] as Publish;
+        const subject = `${nameOf(index % streamCount)}.${index}`;
+        return { append: (value) => publish(subject, value) };
+      });
     },
     storedRecords: async () => {
       const infos = await Promise.all(
@@ -103,27 +107,29 @@ async function create(manager: JetStreamManager, name: string, codec: string): P
   }
 }
 
-type MakeStream = (subject: string) => PeerStream;
+type Publish = (subject: string, value: Buffer) => Promise<unknown>;
 
-function streamMaker(system: SystemName, client: JetStreamClient): MakeStream {
-  if (system === 'jetstream-batch') return (subject) => batching(client, subject);
-  return (subject) => ({ append: (value) => client.publish(subject, value) });
+interface Message {
+  readonly subject: string;
+  readonly value: Buffer;
 }
 
-function batching(client: JetStreamClient, subject: string): PeerStream {
-  const accumulator = new Accumulator<Buffer>({
-    bytesOf: ({ length }) => length,
+/** One for each stream. Its subjects share their batches, because a server allows a stream only 50 batches in flight. */
+function publisherOf(system: SystemName, client: JetStreamClient): Publish {
+  if (system !== 'jetstream-batch') return (subject, value) => client.publish(subject, value);
+  const accumulator = new Accumulator<Message>({
+    bytesOf: ({ value }) => value.length,
     inFlightMax: batchesInFlightMax,
     recordsMax: batchRecordsMax,
     bytesMax: batchBytesMax,
-    send: async (values) => {
-      const [first, ...rest] = values as readonly [Buffer, ...Buffer[]];
+    send: async (messages) => {
+      const [first, ...rest] = messages as readonly [Message, ...Message[]];
       const last = rest.pop();
-      if (last === undefined) return client.publish(subject, first);
-      const batch = await client.startBatch(subject, first);
-      for (const value of rest) batch.add(subject, value);
-      return batch.commit(subject, last, { timeout: publishTimeoutMs });
+      if (last === undefined) return client.publish(first.subject, first.value);
+      const batch = await client.startBatch(first.subject, first.value);
+      for (const { subject, value } of rest) batch.add(subject, value);
+      return batch.commit(last.subject, last.value, { timeout: publishTimeoutMs });
     },
   });
-  return { append: (value) => accumulator.add(value) };
+  return (subject, value) => accumulator.add({ subject, value });
 }

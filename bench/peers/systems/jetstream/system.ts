@@ -20,6 +20,7 @@ function jetStream(name: JetStreamName, { title, batching, syncAlways }: Variant
     name,
     title,
     acknowledged: syncAlways ? 'fsync on a quorum (sync_interval: always)' : beforeSync,
+    syncs: syncAlways,
     batching,
     codecs: ['none', 's2'],
     // Its servers compress, for their files alone: the default is without.
@@ -71,7 +72,8 @@ export const jetStreams: readonly System[] = [
   }),
   jetStream('jetstream-batch', {
     title: 'NATS JetStream, atomic batches',
-    batching: 'records that wait go into one atomic batch of at most 1,000 messages; four batches in flight',
+    batching:
+      'the records that wait for a stream go into one atomic batch of at most 1,000 messages; four batches in flight',
     syncAlways: false,
   }),
 ];

@@ -13,6 +13,7 @@ function kafkaSystem(name: 'kafka' | 'kafka-sync', title: string, acknowledged: 
     name,
     title,
     acknowledged,
+    syncs: name === 'kafka-sync',
     batching:
       "the records that wait for a broker go into one request of at most 1 MiB, five requests in flight: what the Java producer's accumulator does with linger.ms=0",
     codecs: ['none', 'lz4'],

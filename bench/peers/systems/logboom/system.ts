@@ -8,6 +8,7 @@ export const logboom: System = {
   name: 'logboom',
   title: 'Logboom',
   acknowledged: 'fdatasync has returned on two of three nodes, and the leader has applied it',
+  syncs: true,
   batching:
     'the client puts the records of one stream that wait into one append; four appends of at most 1 MiB in flight, 4 MiB before compression',
   codecs: ['none', 'zstd'],
