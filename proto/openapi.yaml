@@ -4,8 +4,8 @@ info:
   version: '1'
   license: { name: Apache-2.0, identifier: Apache-2.0 }
   description: >-
-    Records, search, SQL, topics, groups, exports, agents and the status of a Logboom cluster. Any node takes any request. Later versions
-    may add fields to answers. The same port serves OTLP and Loki's API, which their own specifications describe.
+    Records, search, SQL, topics, groups, exports, agents and the status of a Logboom cluster. Any node serves any request. Later versions
+    may add fields to responses. The same port serves OTLP and Loki's API, which their own specifications describe.
 servers:
   - url: /
 security:
@@ -19,7 +19,7 @@ paths:
     post:
       operationId: appendRecords
       summary: Append plain lines or JSON Lines
-      description: Answers when the accepted records are durable on a quorum. Creates a missing topic if the token may.
+      description: Responds when the accepted records are durable on a quorum. Creates a missing topic if the token allows it.
       parameters:
         - name: format
           in: query
@@ -29,19 +29,19 @@ paths:
           in: query
           description: >-
             The field that becomes the value; the other fields become attributes. Without it the object is stored whole. Nested
-            fields are named with dots. Of several, with commas between, the first that a record has.
+            fields are named with dots. Given a comma-separated list, the first field that a record has is used.
           schema: { type: string }
         - name: time_field
           in: query
-          description: The field that becomes the timestamp. Of several, the first that a record has.
+          description: The field that becomes the timestamp. Given a list, the first field that a record has is used.
           schema: { type: string }
         - name: label_fields
           in: query
-          description: The fields that become labels, with commas between.
+          description: Comma-separated fields that become labels.
           schema: { type: string }
         - name: key_field
           in: query
-          description: The field whose value chooses the shard. Of several, the first that a record has.
+          description: The field whose value chooses the shard. Given a list, the first field that a record has is used.
           schema: { type: string }
         - name: label
           in: query
@@ -61,7 +61,7 @@ paths:
           schema: { type: integer, minimum: 0, default: 0 }
         - name: record_number
           in: query
-          description: The producer's number of the first record; 0 at first, then `next_record_number` of the last answer.
+          description: The producer's sequence number of the first record. Start at 0, then use `next_record_number` of the last response.
           schema: { type: integer, minimum: 0 }
       requestBody:
         description: May be compressed with gzip, deflate or zstd (Content-Encoding).
@@ -102,33 +102,33 @@ paths:
       operationId: readRecords
       summary: Read a page of records, or follow the topic
       description: >-
-        The shards are merged by append time. At most one of since, since_unix_ms, last, from_seq and page_token says where to begin.
-        Without any, a page begins at the oldest record (with reverse, at the newest), and following with what is appended from now on.
+        The shards are merged by append time. At most one of since, since_unix_ms, last, from_seq and page_token sets the start.
+        By default a page starts at the oldest record (with reverse, at the newest), and follow returns only new records.
       parameters:
         - name: since
           in: query
           description: A time with a zone (`2026-01-31T12:00:00Z`), or how long ago (`10m`). It is compared with the append time.
           schema: { type: string }
         - { name: since_unix_ms, in: query, schema: { type: integer, format: int64, minimum: 0 } }
-        - { name: last, in: query, description: The newest so many records., schema: { type: integer, minimum: 0 } }
+        - { name: last, in: query, description: Start at the last N records., schema: { type: integer, minimum: 0 } }
         - name: from_seq
           in: query
-          description: This record first. A topic of several shards needs `shard` for it.
+          description: Start at this seq. Requires `shard` if the topic has several.
           schema: { type: integer, format: int64, minimum: 0 }
-        - { name: page_token, in: query, description: Of HTTP or of gRPC., schema: { type: string } }
+        - { name: page_token, in: query, description: From an earlier HTTP or gRPC response., schema: { type: string } }
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 10000, default: 1000 } }
         - { name: reverse, in: query, description: Newest first., schema: { type: boolean, default: false } }
         - name: follow
           in: query
-          description: 'Goes on with new records, as `Accept: text/event-stream` does. Not with limit or reverse.'
+          description: 'Streams new records, like `Accept: text/event-stream`. Cannot be combined with limit or reverse.'
           schema: { type: boolean, default: false }
         - name: Last-Event-ID
           in: header
-          description: When following, the id of the last event. It wins over the parameters that say where to begin.
+          description: When following, the id of the last event. It overrides the start parameters.
           schema: { type: string }
         - name: archive
           in: query
-          description: Reads the files of this export, with the same page tokens. Not with follow or stale.
+          description: Reads the files of this export, with the same page tokens. Cannot be combined with follow or stale.
           schema: { type: string }
         - $ref: '#/components/parameters/shard'
         - $ref: '#/components/parameters/readFormat'
@@ -143,9 +143,13 @@ paths:
                 required: [records, next_page_token, more]
                 properties:
                   records: { type: array, items: { $ref: '#/components/schemas/Record' } }
-                  next_page_token: { type: string, description: At the end it goes on with what is appended later. }
+                  next_page_token: { type: string, description: On the last page it continues with later appends. }
                   more: { type: boolean, description: False when every shard was read to its end. }
-                  filtered: { type: boolean, description: 'With archive: the export has only what passed its filter.' }
+                  filtered:
+                    {
+                      type: boolean,
+                      description: 'With archive: the export holds only the records that matched its filter.',
+                    }
             text/plain:
               schema:
                 type: string
@@ -172,14 +176,14 @@ paths:
         - { name: after, in: query, schema: { type: integer, minimum: 0, maximum: 5000, default: 10 } }
         - name: same_producer
           in: query
-          description: Only records of the producer of this one.
+          description: Return only records from the same producer.
           schema: { type: boolean, default: false }
         - $ref: '#/components/parameters/shard'
         - $ref: '#/components/parameters/readFormat'
         - $ref: '#/components/parameters/stale'
       responses:
         '200':
-          description: The records, oldest first; the one that was named is among them.
+          description: The records, oldest first, including the requested one.
           content:
             application/json:
               schema:
@@ -203,10 +207,10 @@ paths:
       operationId: query
       summary: Run a LogQL query, or follow one
       description: >-
-        A log query finds hits from since up to, but without, until; they are ordered by event time, topic, shard and seq. A metric
+        A log query finds hits from since (inclusive) to until (exclusive), ordered by event time, topic, shard and seq. A metric
         query is evaluated at until, or with a step at since, since + step and so on.
       parameters: &queryParameters
-        - { name: query, in: query, description: 'LogQL; always needed.', schema: { type: string } }
+        - { name: query, in: query, description: 'The LogQL query. Required.', schema: { type: string } }
         - $ref: '#/components/parameters/topics'
         - $ref: '#/components/parameters/since'
         - $ref: '#/components/parameters/sinceUnixNanos'
@@ -216,22 +220,22 @@ paths:
         - { name: step, in: query, description: 'A duration such as `30s`. It needs since.', schema: { type: string } }
         - name: limit
           in: query
-          description: Hits of the page, up to the setting query.hits.
+          description: Maximum hits per page, up to the setting query.hits.
           schema: { type: integer, minimum: 1, default: 100 }
         - { name: reverse, in: query, description: Newest first., schema: { type: boolean, default: false } }
         - name: page_token
           in: query
-          description: With the same query, topics, times and reverse as before.
+          description: Continues a query. Send the same query, topics, times and reverse as before.
           schema: { type: string }
         - name: follow
           in: query
-          description: 'Hits among new records, as `Accept: text/event-stream` gives. Only with query, topic, format and tail_token.'
+          description: 'Streams hits in new records, like `Accept: text/event-stream`. Only query, topic, format and tail_token apply.'
           schema: { type: boolean, default: false }
         - name: tail_token
           in: query
-          description: Where following begins; of a page, or the id of an event. By default with what is appended from now on.
+          description: Where follow starts, as a page's tail_token or an event's id. By default it returns only new records.
           schema: { type: string }
-        - { name: Last-Event-ID, in: header, description: It wins over tail_token., schema: { type: string } }
+        - { name: Last-Event-ID, in: header, description: Overrides tail_token., schema: { type: string } }
         - $ref: '#/components/parameters/readFormat'
       responses:
         '200': { $ref: '#/components/responses/QueryResult' }
@@ -240,7 +244,7 @@ paths:
         4XX: { $ref: '#/components/responses/Refusal' }
     post:
       operationId: postQuery
-      summary: The same, for long queries and tokens
+      summary: Run a LogQL query that is too long for a URL
       parameters: *queryParameters
       requestBody:
         description: Any of the parameters, in place of the URL. At most 256 KiB.
@@ -268,11 +272,11 @@ paths:
         - $ref: '#/components/parameters/allowPartial'
         - name: by
           in: query
-          description: Labels, with commas between. Sources that agree in these are counted as one.
+          description: Comma-separated labels to group the sources by.
           schema: { type: string }
         - name: names_only
           in: query
-          description: Answers label_names in place of sources.
+          description: Return label_names instead of sources.
           schema: { type: boolean, default: false }
         - name: limit
           in: query
@@ -280,7 +284,7 @@ paths:
           schema: { type: integer, minimum: 1 }
       responses:
         '200':
-          description: Ascending.
+          description: The sources, in ascending order.
           content:
             application/json:
               schema:
@@ -306,7 +310,7 @@ paths:
   /v1/query/context:
     get:
       operationId: getSourceContext
-      summary: Read the lines around a hit that have its source
+      summary: Read the lines around a hit from the same source
       description: The source of a record is its label set; among records without labels, its producer.
       parameters:
         - { name: topic, in: query, required: true, schema: { type: string } }
@@ -317,7 +321,7 @@ paths:
         - $ref: '#/components/parameters/readFormat'
       responses:
         '200':
-          description: Ascending by seq, with the record that was named.
+          description: Ascending by seq, including the requested record.
           content:
             application/json:
               schema:
@@ -353,7 +357,7 @@ paths:
           schema: { type: boolean, default: false }
       requestBody:
         required: true
-        description: The statement as it is, or a JSON object, whatever Content-Type says. At most 256 KiB.
+        description: The statement as plain text or in a JSON object, regardless of Content-Type. At most 256 KiB.
         content:
           text/plain:
             schema: { type: string }
@@ -385,7 +389,7 @@ paths:
                       properties:
                         name: { type: string }
                         type: { type: string, description: As DuckDB names it. }
-                  rows: { type: array, items: { type: object, description: By the names of the columns. } }
+                  rows: { type: array, items: { type: object, description: Keyed by column name. } }
                   gaps: { $ref: '#/components/schemas/Gaps' }
                   stats:
                     type: object
@@ -407,7 +411,7 @@ paths:
   /v1/topics:
     get:
       operationId: listTopics
-      summary: List the topics on which the token has a right, by name
+      summary: List the topics that the token may access, by name
       parameters:
         - { name: prefix, in: query, schema: { type: string } }
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
@@ -440,11 +444,11 @@ paths:
                 shards: { type: integer, minimum: 1, maximum: 256, default: 1 }
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
-                index_disabled: { type: boolean, description: Search keeps no block index. Needs feature level 2. }
+                index_disabled: { type: boolean, description: Build no search index. Needs feature level 2. }
                 if_not_exists:
-                  { type: boolean, description: Answers an existing topic even if it is configured otherwise. }
+                  { type: boolean, description: Return an existing topic even if its configuration differs. }
       responses:
-        '200': { $ref: '#/components/responses/Topic', description: The topic was there already. }
+        '200': { $ref: '#/components/responses/Topic', description: The topic already existed. }
         '201': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
         4XX: { $ref: '#/components/responses/Refusal' }
@@ -469,10 +473,10 @@ paths:
             schema:
               type: object
               properties:
-                shards: { type: integer, minimum: 1, maximum: 256, description: Not fewer than the topic has. }
+                shards: { type: integer, minimum: 1, maximum: 256, description: Cannot be reduced. }
                 retention_age_ms: { type: integer, minimum: 0 }
                 retention_bytes: { type: integer, minimum: 0 }
-                index_disabled: { type: boolean, description: Search keeps no block index. Needs feature level 2. }
+                index_disabled: { type: boolean, description: Build no search index. Needs feature level 2. }
       responses:
         '200': { $ref: '#/components/responses/Topic' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -483,7 +487,7 @@ paths:
       parameters:
         - name: expected_epoch
           in: query
-          description: Only if this is the epoch of the first shard.
+          description: Delete only if the first shard has this epoch.
           schema: { type: integer }
       responses:
         '204': { description: The topic is deleted. }
@@ -494,11 +498,11 @@ paths:
       operationId: listGroups
       summary: List the consumer groups of the topics that the token may see, by name
       parameters:
-        - { name: topic, in: query, description: Only those of this topic., schema: { type: string } }
+        - { name: topic, in: query, description: Filter by topic., schema: { type: string } }
         - {
             name: with_lag,
             in: query,
-            description: Asks the shards for their ends.,
+            description: Also compute each group's lag.,
             schema: { type: boolean, default: false },
           }
         - { name: limit, in: query, schema: { type: integer, minimum: 1, maximum: 1000, default: 100 } }
@@ -535,7 +539,7 @@ paths:
       operationId: listExports
       summary: List the exports, by name
       parameters:
-        - { name: topic, in: query, description: Only those of this topic., schema: { type: string } }
+        - { name: topic, in: query, description: Filter by topic., schema: { type: string } }
       responses:
         '200':
           description: The exports of the topics that the token may see.
@@ -600,7 +604,7 @@ paths:
       - $ref: '#/components/parameters/export'
     post:
       operationId: pauseExport
-      summary: Begin no further files
+      summary: Pause an export
       responses:
         '200': { $ref: '#/components/responses/Export' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -610,7 +614,7 @@ paths:
       - $ref: '#/components/parameters/export'
     post:
       operationId: resumeExport
-      summary: Go on after a pause
+      summary: Resume a paused export
       responses:
         '200': { $ref: '#/components/responses/Export' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -620,7 +624,7 @@ paths:
       - $ref: '#/components/parameters/export'
     post:
       operationId: flushExport
-      summary: Write all records now, and answer when that is done
+      summary: Export all pending records, and wait until they are written
       responses:
         '200': { $ref: '#/components/responses/Export' }
         '503': { $ref: '#/components/responses/Retry' }
@@ -628,9 +632,9 @@ paths:
   /v1/agents:
     get:
       operationId: listAgents
-      summary: List the agents that name a group, by group and id
+      summary: List the centrally managed agents, by group and id
       parameters:
-        - { name: group, in: query, description: Only those of this group., schema: { type: string } }
+        - { name: group, in: query, description: Filter by agent group., schema: { type: string } }
         - { name: page_token, in: query, schema: { type: string } }
       responses:
         '200':
@@ -650,7 +654,7 @@ paths:
       operationId: listPipelines
       summary: List the newest version of each central pipeline, by name
       parameters:
-        - { name: group, in: query, description: Only those of this group of agents., schema: { type: string } }
+        - { name: group, in: query, description: Filter by agent group., schema: { type: string } }
       responses:
         '200':
           description: The pipelines that are not deleted.
@@ -687,7 +691,7 @@ paths:
                       name: { type: string }
                       topic: { type: string }
                       groups: { type: array, items: { type: string } }
-                dry_run: { type: boolean, default: false, description: 'Checks and answers, but stores nothing.' }
+                dry_run: { type: boolean, default: false, description: 'Validate without storing.' }
       responses:
         '200':
           description: The newest version of each, in the order of the request.
@@ -708,7 +712,7 @@ paths:
       summary: List the versions of a pipeline
       responses:
         '200':
-          description: Those that are kept, the newest first.
+          description: The retained versions, newest first.
           content:
             application/json:
               schema:
@@ -772,7 +776,7 @@ paths:
       summary: Nodes, partitions, and what is wrong with them
       responses:
         '200':
-          description: Also when the cluster has problems; they are in `findings`.
+          description: Returned even when the cluster has problems, which `findings` lists.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Cluster' }
@@ -781,7 +785,7 @@ paths:
   /v1/openapi.json:
     get:
       operationId: getOpenApi
-      summary: This description
+      summary: Get this OpenAPI document
       security: []
       responses:
         '200':
@@ -814,7 +818,7 @@ components:
     stale:
       name: stale
       in: query
-      description: Any replica answers with what it has, also while there is no leader.
+      description: Read from any replica, even without a leader. The newest records may be missing.
       schema: { type: boolean, default: false }
     topics:
       name: topic
@@ -826,9 +830,9 @@ components:
       in: query
       description: A time (`2026-01-31T12:00:00.5Z`), or how long ago (`10m`). It is compared with the event time.
       schema: { type: string }
-    sinceUnixNanos: { name: since_unix_nanos, in: query, description: In place of since., schema: { type: string } }
-    until: { name: until, in: query, description: Written as since is., schema: { type: string } }
-    untilUnixNanos: { name: until_unix_nanos, in: query, description: In place of until., schema: { type: string } }
+    sinceUnixNanos: { name: since_unix_nanos, in: query, description: Alternative to since., schema: { type: string } }
+    until: { name: until, in: query, description: Same format as since., schema: { type: string } }
+    untilUnixNanos: { name: until_unix_nanos, in: query, description: Alternative to until., schema: { type: string } }
     allowPartial:
       name: allow_partial
       in: query
@@ -847,7 +851,8 @@ components:
               hits: { type: array, items: { $ref: '#/components/schemas/Hit' } }
               series: { type: array, items: { $ref: '#/components/schemas/Series' } }
               next_page_token: { type: string, description: Empty after the last page. }
-              tail_token: { type: string, description: Follows exactly the records that the query did not see. }
+              tail_token:
+                { type: string, description: Start follow here to get exactly the records appended after the query. }
               gaps: { $ref: '#/components/schemas/Gaps' }
               stats: { $ref: '#/components/schemas/QueryStats' }
         text/plain:
@@ -907,8 +912,8 @@ components:
         shard: { type: integer }
         seq: { type: integer, format: int64 }
         time: { type: string, description: 'The append time, in RFC 3339.' }
-        value: { type: string, description: When it is UTF-8. }
-        value_base64: { type: string, description: When it is not. }
+        value: { type: string, description: Present for valid UTF-8. }
+        value_base64: { type: string, description: Present for other bytes. }
         timestamp_unix_nanos: { type: string, description: "The sender's own time, as a decimal number." }
         labels: { $ref: '#/components/schemas/Attributes' }
         attributes: { $ref: '#/components/schemas/Attributes' }
@@ -935,14 +940,14 @@ components:
         seq: { type: integer, format: int64 }
         time: { type: string, description: 'The event time, in RFC 3339 with nanoseconds.' }
         time_unix_nanos: { type: string }
-        line: { type: string, description: When it is UTF-8. }
-        line_base64: { type: string, description: When it is not. }
+        line: { type: string, description: Present for valid UTF-8. }
+        line_base64: { type: string, description: Present for other bytes. }
         labels: { $ref: '#/components/schemas/Labels' }
         attributes: { $ref: '#/components/schemas/Labels' }
         parsed: { $ref: '#/components/schemas/Labels' }
     Labels:
       type: object
-      description: By their names in LogQL.
+      description: Keyed by their LogQL names.
       additionalProperties: { type: string }
     Series:
       type: object
@@ -993,7 +998,7 @@ components:
         rejected: { type: integer }
         problems:
           type: array
-          description: Of the first ten rejected records.
+          description: Details of the first ten rejected records.
           items: { $ref: '#/components/schemas/Problem' }
         repeated:
           { type: integer, description: 'With a producer: how many of the accepted records were stored before.' }
@@ -1016,12 +1021,12 @@ components:
         deleting: { type: boolean }
     Config:
       type: object
-      description: Of each shard. A retention of 0 keeps the records.
+      description: Applies to each shard. A retention of 0 means no limit.
       required: [retention_age_ms, retention_bytes]
       properties:
         retention_age_ms: { type: integer }
         retention_bytes: { type: integer }
-        index_disabled: { type: boolean, description: Search keeps no block index. }
+        index_disabled: { type: boolean, description: Build no search index. }
     Shard:
       type: object
       description: The message Stream of streams.proto.
@@ -1070,7 +1075,7 @@ components:
         lost_records: { type: integer, format: int64 }
         error: { type: string }
         shards:
-          { type: array, description: Only of describeExport., items: { $ref: '#/components/schemas/ExportShard' } }
+          { type: array, description: Only from describeExport., items: { $ref: '#/components/schemas/ExportShard' } }
     ExportShard:
       type: object
       description: The message ExportShard of exports.proto.
@@ -1261,7 +1266,7 @@ components:
                         details: { type: object, additionalProperties: { type: string } }
                   behind:
                     type: array
-                    description: Replicas whose own log begins before the group's trim point.
+                    description: Replicas that have not yet trimmed up to the group's trim point.
                     items:
                       type: object
                       properties:
