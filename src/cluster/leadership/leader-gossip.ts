@@ -157,7 +157,7 @@ export class LeaderGossip {
       // Not waited for: a node that does not answer must not keep the others from hearing of the next change.
       call(nodeId, request).catch((error: unknown) => {
         this.#told.delete(nodeId);
-        if (!isLogboomError(error)) environment.logger.error('leader announcement failed', { node: nodeId, error });
+        if (!isLogboomError(error)) environment.logger.error('leader announcement failed', { peer: nodeId, error });
       });
     }
   }

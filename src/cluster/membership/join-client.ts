@@ -48,7 +48,7 @@ export async function joinCluster(parts: JoinClientParts): Promise<FormationReco
     const outcome = await askAny(parts, clock.monotonicMs() - startedMs);
     if (typeof outcome !== 'string') {
       await writeFormationRecord(environment, directory, outcome);
-      logger.info('the node has joined the cluster', { clusterId: outcome.clusterId, node: self.id });
+      logger.info('the node has joined the cluster', { clusterId: outcome.clusterId, nodeId: self.id });
       return outcome;
     }
     if (clock.monotonicMs() - loggedMs >= waitingLogMs) {

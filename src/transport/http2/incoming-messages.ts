@@ -121,7 +121,7 @@ export class IncomingMessages {
       if (!(error instanceof LinkFormatError)) throw error;
       const { logger, crc32 } = this.#parts.environment;
       const { nodeId } = this.#hello;
-      logger.warn('received malformed bytes from a node', { node: nodeId, fault: error.fault, detail: error.message });
+      logger.warn('received malformed bytes from a node', { peer: nodeId, fault: error.fault, detail: error.message });
       this.#isBroken = true;
       this.#pending = [];
       if (this.#stream.closed || this.#stream.destroyed) return;

@@ -218,7 +218,7 @@ export class PeerLink {
     this.#state = 'connected';
     this.#hello = hello;
     this.#openedMs = environment.clock.monotonicMs();
-    environment.logger.info('peer connected', { node: this.nodeId, address: formatAddress(this.#address) });
+    environment.logger.info('peer connected', { peer: this.nodeId, address: formatAddress(this.#address) });
     this.#tellWaiting(undefined);
     this.sampleMetrics();
   }
@@ -267,7 +267,7 @@ export class PeerLink {
     const heldBack = rate.take(clock.monotonicMs());
     if (heldBack === undefined) return;
     const { reason, message: detail } = error;
-    logger.warn(message, { node: this.nodeId, address: formatAddress(this.#address), reason, detail, heldBack });
+    logger.warn(message, { peer: this.nodeId, address: formatAddress(this.#address), reason, detail, heldBack });
   }
 
   async #counted<T>(
