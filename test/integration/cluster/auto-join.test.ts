@@ -17,7 +17,7 @@ async function grownCluster(): Promise<{ cluster: ClusterHosts; client: LogboomC
   await cluster.place({ cluster: { autoJoin: true, nodes: [first] } });
   await cluster.start();
   const client = cluster.client({ retry: { attemptsMax: 400, delayMsMax: 100 } });
-  await client.streams.create('events');
+  await client.streams.create('events', { ifNotExists: true });
 
   const port = await freePorts(3);
   const nodes = [first, `2@127.0.0.1:${cluster.node(2).port + 2}`, `3@127.0.0.1:${port + 2}`];

@@ -64,7 +64,8 @@ class LoadedCluster {
     await cluster.start();
     const client = cluster.client(patient);
     const partitionOf = new Map<string, number>();
-    for (const name of streams) partitionOf.set(name, (await client.streams.create(name)).partition);
+    for (const name of streams)
+      partitionOf.set(name, (await client.streams.create(name, { ifNotExists: true })).partition);
     return new LoadedCluster(cluster, client, partitionOf, seed);
   }
 
@@ -159,7 +160,7 @@ test(`${leaderKills} leaders killed under load: nothing acknowledged is lost, no
   // A stream of its own in the same partition: the checkers know every record of the others.
   const probes = new Map<number, string>();
   for (let number = 0; probes.size < new Set(partitionOf.values()).size; number++) {
-    const { name, partition } = await client.streams.create(`probe-${number}`);
+    const { name, partition } = await client.streams.create(`probe-${number}`, { ifNotExists: true });
     if ([...partitionOf.values()].includes(partition)) probes.set(partition, name);
   }
   const times: number[] = [];

@@ -78,7 +78,7 @@ test('a cluster is formed only when all listed nodes are there, and any node ser
     expect(described.clusterId).toBe(records[0]?.clusterId);
     expect(described.answeredBy).toBe(index + 1);
     await expectAllOk(client);
-    await client.streams.create(`from-${index + 1}`);
+    await client.streams.create(`from-${index + 1}`, { ifNotExists: true });
   }
   // Two of three appends of each stream go through nodes that do not lead it.
   for (const [index, client] of clients.entries()) {
@@ -179,7 +179,7 @@ test('a listed node that never comes: an operator forms the cluster without it, 
   await cluster.ready([two, three]);
   const { clusterId = '' } = recordOf(two) ?? {};
   const client = cluster.client({}, 2);
-  await client.streams.create('without-one');
+  await client.streams.create('without-one', { ifNotExists: true });
   await client.append('without-one', [Buffer.from('a')]);
   const again = await init(cluster, '--yes');
   expect(again).toMatchObject({
@@ -222,7 +222,7 @@ test('killed at any moment of the formation, nodes form one cluster or none', as
     await cluster.start();
     look();
     expect(seen.size, `clusters of round ${round}, seed ${random.seed}`).toBe(1);
-    await cluster.client().streams.create('works');
+    await cluster.client().streams.create('works', { ifNotExists: true });
     await cluster.killAll();
   }
   console.log(
@@ -234,7 +234,7 @@ test('who is not let in: a wiped disk, and another cluster is not formed', async
   const cluster = await ClusterHosts.make(settings);
   await cluster.start();
   const client = cluster.client({}, 1);
-  await client.streams.create('kept');
+  await client.streams.create('kept', { ifNotExists: true });
   await client.append('kept', [Buffer.from('a')]);
 
   // A wiped disk with an old node id, also the founder's: with a quorum that knows better, it says what to do and stays out.
@@ -283,7 +283,7 @@ test('a copy of a data directory that is started beside the original is refused,
   const refused = await copy.spawn().logged('peer connection rejected');
   expect(refused['reason']).toBe('NODE_RUNS_TWICE');
   await cluster.ready();
-  await cluster.client().streams.create('goes-on');
+  await cluster.client().streams.create('goes-on', { ifNotExists: true });
   expect(three.process.log).not.toContain('NODE_RUNS_TWICE');
 });
 
@@ -291,7 +291,7 @@ test('links to a node of another cluster are refused, and carry nothing', async 
   const [first, second] = [await ClusterHosts.make(settings), await ClusterHosts.make(settings)];
   await first.start();
   await second.start();
-  await second.client().streams.create('of-the-second');
+  await second.client().streams.create('of-the-second', { ifNotExists: true });
   // Node 3 of the second cluster is pointed at nodes 1 and 2 of the first.
   const stray = second.node(3);
   await stray.process.kill();
@@ -304,6 +304,6 @@ test('links to a node of another cluster are refused, and carry nothing', async 
   await pause(1500);
   await expect.poll(() => readinessOf(stray)).not.toContain('the node is starting');
   expect(await readinessOf(stray)).toContain('partition 0 has no leader');
-  await first.client().streams.create('of-the-first');
+  await first.client().streams.create('of-the-first', { ifNotExists: true });
   expect(await namesOf(first.client())).toEqual(['of-the-first']);
 });

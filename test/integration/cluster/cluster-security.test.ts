@@ -116,7 +116,7 @@ test('a cluster with TLS, mutual TLS on links and tokens works, on every node an
   const { cluster, client, channelCredentials } = await start();
   const owner = client('owner');
   const streams = ['web-1', 'web-2', 'web-3', 'app-1'];
-  for (const stream of streams) await owner.streams.create(stream);
+  for (const stream of streams) await owner.streams.create(stream, { ifNotExists: true });
   const { nodes } = await owner.cluster.describe();
   expect(nodes.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok']);
   for (const { replicas } of await owner.cluster.partitions())
@@ -188,7 +188,7 @@ test('a fourth node whose certificate carries the name of all nodes is let in by
 test('strangers on links: without a certificate, of another authority, or not one of a node', async () => {
   const { cluster, client, caFile } = await start();
   const owner = client('owner');
-  await owner.streams.create('kept');
+  await owner.streams.create('kept', { ifNotExists: true });
   await owner.append('kept', ['a']);
   const described = await owner.cluster.describe();
   const two = described.nodes.find(({ id }) => id === 2);

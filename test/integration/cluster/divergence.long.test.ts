@@ -47,7 +47,7 @@ test.each(['at a snapshot', 'without a repository, when states are compared'])(
     await client.cluster.setSetting('leader-return-delay-ms', '3600000');
     const streamOf = new Map<number, string>();
     for (let number = 0; streamOf.size < 2; number += 1) {
-      const { name, partition } = await client.streams.create(`stream-${number}`);
+      const { name, partition } = await client.streams.create(`stream-${number}`, { ifNotExists: true });
       if (!streamOf.has(partition)) streamOf.set(partition, name);
     }
     for (const stream of streamOf.values()) await client.append(stream, [Buffer.from('before')]);

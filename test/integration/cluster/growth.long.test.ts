@@ -63,7 +63,7 @@ async function begin(cluster: ClusterHosts) {
   await cluster.start();
   const first = cluster.node(1);
   const client = first.client(patient);
-  for (const name of streams) await client.streams.create(name);
+  for (const name of streams) await client.streams.create(name, { ifNotExists: true });
   const writers = writersOf(() => first.client(patient));
   for (const writer of writers) writer.run();
   return { first, client, writers };
@@ -149,7 +149,7 @@ test.runIf(isSoak)('three nodes become two, and one, that leads whatever the oth
   const cluster = await ClusterHosts.make(settings);
   await cluster.start();
   const client = cluster.client(patient, 2);
-  for (const name of streams) await client.streams.create(name);
+  for (const name of streams) await client.streams.create(name, { ifNotExists: true });
   const writers = writersOf(() => cluster.client(patient, 2));
   for (const writer of writers) writer.run();
 

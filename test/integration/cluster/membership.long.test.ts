@@ -46,7 +46,7 @@ class Loaded {
     const cluster = await ClusterHosts.make({ ...settings, ...more }, nodeCount);
     await cluster.start();
     const client = cluster.client(patient);
-    for (const name of streams) await client.streams.create(name);
+    for (const name of streams) await client.streams.create(name, { ifNotExists: true });
     return new Loaded(cluster, testSeed());
   }
 

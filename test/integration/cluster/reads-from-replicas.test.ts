@@ -20,7 +20,7 @@ test('replicas answer reads with a bound, also while nobody leads', async () => 
   // Each knows one node only, and so has its reads answered there.
   const clients = cluster.hosts.map((host) => host.client());
   const [writer] = clients as [LogboomClient];
-  const { partition } = await writer.streams.create(stream);
+  const { partition } = await writer.streams.create(stream, { ifNotExists: true });
   const written: string[] = [];
   let minLsn = 0;
   for (let at = 0; at < records; at += 1) {

@@ -67,7 +67,7 @@ test('no call fails while all nodes are restarted one after another', async () =
   const cluster = await ClusterHosts.make(settings);
   await cluster.start();
   const client = cluster.client();
-  for (const stream of streams) await client.streams.create(stream);
+  for (const stream of streams) await client.streams.create(stream, { ifNotExists: true });
   const running = callers(cluster);
   const seen: number[] = [];
   const tail = (async () => {

@@ -77,7 +77,7 @@ test('a build with one more command takes over node by node, and uses it when al
   const cluster = await ClusterHosts.make(settings);
   await cluster.start();
   const client = cluster.client();
-  for (const stream of streams) await client.streams.create(stream);
+  for (const stream of streams) await client.streams.create(stream, { ifNotExists: true });
 
   const appended = new Map(streams.map((stream) => [stream, 0]));
   let isOver = false;

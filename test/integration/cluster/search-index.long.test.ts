@@ -71,7 +71,7 @@ test(
     };
 
     await runWith(release.server);
-    await client.streams.create('s');
+    await client.streams.create('s', { ifNotExists: true });
     await client.cluster.setSetting('feature-level-max', '1');
     await append('7c1e04b9a2d35f68');
     await runWith(today);

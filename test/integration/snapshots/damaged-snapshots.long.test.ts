@@ -56,7 +56,7 @@ test('a node on a new disk, and damage wherever it looks', async () => {
   await cluster.start();
   const client = cluster.client({ ...patient, codec: 'none' });
   const { clusterId } = await client.cluster.describe();
-  await client.streams.create('a');
+  await client.streams.create('a', { ifNotExists: true });
   await append(client, 0, 100);
   const older = await client.cluster.createSnapshot(1);
   await append(client, 100, 110);

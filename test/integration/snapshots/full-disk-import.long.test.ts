@@ -24,7 +24,7 @@ test('a disk that is full in the middle of an import: the node says so, and goes
   });
   await cluster.start();
   const client = cluster.client({ ...patient, codec: 'none' });
-  await client.streams.create('a');
+  await client.streams.create('a', { ifNotExists: true });
   const texts: string[] = [];
   while (texts.length < 240) {
     const batch = [randomBytes(60_000).toString('hex')];

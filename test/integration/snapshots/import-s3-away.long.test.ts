@@ -21,7 +21,7 @@ test.runIf(isSoak && s3ServerBinary !== undefined)(
     const cluster = await ClusterHosts.make({ ...settings, partitions: 1 });
     await cluster.start();
     const client = cluster.client({ ...patient, codec: 'none' });
-    await client.streams.create('a');
+    await client.streams.create('a', { ifNotExists: true });
     const texts: string[] = [];
     const append = async (): Promise<void> => {
       texts.push(randomBytes(60_000).toString('hex'));

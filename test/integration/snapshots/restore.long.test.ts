@@ -82,7 +82,7 @@ test('all nodes are lost: a new cluster comes back as of the newest snapshots, a
   const cluster = await ClusterHosts.make(settingsWith(repository));
   await cluster.start();
   const client = cluster.client(patient);
-  for (const name of streams) await client.streams.create(name);
+  for (const name of streams) await client.streams.create(name, { ifNotExists: true });
   await appendMany(client, 0, 50);
   // The metadata too: it says how many partitions there were.
   const archived = new Map<number, number>();
@@ -207,7 +207,7 @@ test.runIf(isSoak)('a node alone comes back, without what is damaged, and again 
   const host = await ServerHost.make({ ...settingsWith(repository), partitions: 1 });
   await host.start();
   const client = host.client(patient);
-  await client.streams.create('a');
+  await client.streams.create('a', { ifNotExists: true });
   const archived: number[] = [];
   for (let round = 0; round < 3; round++) {
     for (let at = 0; at < 10; at++) await client.append('a', [textOf('a', round * 10 + at)]);

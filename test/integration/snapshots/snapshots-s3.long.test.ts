@@ -48,7 +48,7 @@ test.skipIf(s3ServerBinary === undefined)(
     const cluster = await ClusterHosts.make(settingsWith(server.repositoryUrl('logs')));
     await cluster.start();
     const client = cluster.client(patient);
-    await client.streams.create('a');
+    await client.streams.create('a', { ifNotExists: true });
     let next = 0;
     const append = async (records: number): Promise<void> => {
       for (let at = 0; at < records; at++)
@@ -108,7 +108,7 @@ test.runIf(isSoak && s3ServerBinary !== undefined)('two clusters on one bucket a
   for (const [at, host] of hosts.entries()) {
     await host.start();
     const client = host.client(patient);
-    await client.streams.create('a');
+    await client.streams.create('a', { ifNotExists: true });
     await client.append('a', [`of ${at}`]);
     await client.cluster.createSnapshot(1);
   }

@@ -101,7 +101,7 @@ test('three nodes with a directory each take snapshots, trim nothing, and say wh
   for (const host of cluster.hosts) host.settings = { ...host.settings, ...settingsWith(temporaryDirectory()) };
   await cluster.start();
   const client = cluster.client(patient);
-  await client.streams.create('a');
+  await client.streams.create('a', { ifNotExists: true });
   await client.append('a', ['one']);
   for (const id of [1, 2]) expect((await client.cluster.createSnapshot(id)).archivedLsn).toBeGreaterThan(0);
   const unproven = /^replicas \d, \d: the node has not proved that it sees this leader's snapshot repository$/;

@@ -95,7 +95,7 @@ export class WrittenCluster {
     for (const [at, host] of cluster.hosts.entries()) host.program = programOf?.(at + 1) ?? host.program;
     await cluster.start();
     const client = cluster.client(patient);
-    for (const name of streams) await client.streams.create(name);
+    for (const name of streams) await client.streams.create(name, { ifNotExists: true });
     return new WrittenCluster(cluster, client, seed, pauseTimes);
   }
 
