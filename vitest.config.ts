@@ -51,10 +51,12 @@ const onlyInSoak = [
   'test/integration/cluster/cluster-formation.long.test.ts',
   'test/integration/cluster/cluster-local.long.test.ts',
   'test/integration/cluster/groups.long.test.ts',
+  'test/integration/cluster/http-search.long.test.ts',
   'test/integration/cluster/kafka-groups.long.test.ts',
   'test/integration/cluster/kafka-records.long.test.ts',
   'test/integration/cluster/rolling-restart.long.test.ts',
   'test/integration/cluster/rolling-upgrade.long.test.ts',
+  'test/integration/cluster/search-command.long.test.ts',
   'test/integration/cluster/search-index.long.test.ts',
   'test/integration/cluster/sql.long.test.ts',
   'test/integration/own-logs/plan.long.test.ts',
@@ -62,6 +64,7 @@ const onlyInSoak = [
   'test/integration/snapshots/damaged-snapshots.long.test.ts',
   'test/integration/snapshots/full-disk-import.long.test.ts',
   'test/integration/snapshots/peer-snapshots.long.test.ts',
+  'test/integration/snapshots/restore.long.test.ts',
   'test/integration/snapshots/snapshots-s3.long.test.ts',
 ];
 
