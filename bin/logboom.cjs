@@ -37,6 +37,8 @@ process.setSourceMapsEnabled(!isAgent);
 
 // Words for developers: grpc-js names the host in the TLS handshake also where it is an IP address (DEP0123).
 process.noDeprecation = true;
+// So is the AWS SDK's notice of the Node.js that its later versions need, which puts eight lines of text into a JSON log.
+process.env.AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED = 'true';
 
 import(require('node:url').pathToFileURL(main).href).catch(function (error) {
   console.error(error);

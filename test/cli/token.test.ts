@@ -147,7 +147,9 @@ test('commands talk to a secured node with --tls-ca and a token of a file or of 
   // Who may append and not create appends to what is there.
   const append = (stream: string): ReturnType<typeof runHere> =>
     run(['append', stream, ...tls, '--token-file', tokenFile], {}, 'one\ntwo\n');
-  expect((await append('web')).errors).toContain('does not have the admin right on stream web');
+  const uncreated = await append('web');
+  expect(uncreated.errors).toContain('does not have the admin right on stream web');
+  expect(uncreated.errors).toContain('web does not exist yet. Run `logboom topic create web`');
   expect(await run(['stream', 'create', 'web', ...tls], { LOGBOOM_TOKEN: owner })).toMatchObject({ code: 0 });
   expect((await append('web')).text).toContain('appended 2 records');
   expect((await append('app')).errors).toContain('PERMISSION_DENIED');

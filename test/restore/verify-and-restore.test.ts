@@ -1,5 +1,5 @@
 /** `snapshot verify` says beforehand what `snapshot restore` does with a repository. */
-import { rm } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { formatTime } from '../../src/cli/common/format.js';
 import { runHere, type CommandResult } from '../cli/command-runner.js';
@@ -66,4 +66,22 @@ test('verify fails as long as restore does, and restore says what is lost', asyn
   expect(await verify()).toMatchObject({ code: 0, errors: '' });
   await rm(`${repository}/${plan!.source_cluster_id}/2`, { recursive: true });
   await expectMissing('2', await verify());
+});
+
+test('restore says how to choose among clusters, and what to do with a directory in use', async () => {
+  const directory = await temporaryDirectory();
+  const flags = ['--partitions=1', `--snapshots-repository=${directory}/repository`];
+  const snapshotNewCluster = async (): Promise<void> => {
+    const { node } = await startTestNode({ flags });
+    expect(await runHere(['snapshot', 'create', '--all', '--address', node.addresses.grpc])).toMatchObject({ code: 0 });
+  };
+  const restore = (...args: string[]): Promise<CommandResult> => runHere(['snapshot', 'restore', ...flags, ...args]);
+
+  await snapshotNewCluster();
+  await writeFile(`${directory}/node.json`, '{}');
+  expect((await restore(`--data-dir=${directory}`)).errors).toMatch(
+    /\(DATA_DIRECTORY_MISMATCH\)\n.*move its directory/,
+  );
+  await snapshotNewCluster();
+  expect((await restore('--dry-run')).errors).toMatch(/choose one with --cluster .*\n.*--cluster ID --dry-run/);
 });

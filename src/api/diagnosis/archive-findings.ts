@@ -13,7 +13,7 @@ export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
   const failures = ofLeaders(partitions, ({ snapshotFailure: cause }) => {
     if (cause === '') return [];
     const action =
-      'Fix the cause. The snapshot is retried automatically; `logboom snapshot create` retries now. The Raft logs of all ' +
+      'Fix the cause. The snapshot is retried automatically; `logboom snapshot create --all` retries now. The Raft logs of all ' +
       'nodes grow until one succeeds.';
     const what = `the last snapshot failed: ${cause}`;
     return [finding({ code: 'SNAPSHOT_FAILED', severity: 'degraded', what, action, details: { cause } })];

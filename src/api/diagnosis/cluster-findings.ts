@@ -37,7 +37,10 @@ function nodeFindings(node: Node): Finding[] {
   const about = { what: `node ${id} (${name}): ${problem.message}`, nodes: [id] };
   if (problem.code === 'UNREACHABLE') {
     const address = advertisedAddresses[0] ?? 'its address';
-    const action = `Start the node if it is down. Otherwise check that the other nodes can reach ${address}, and see its log.`;
+    const action = /certificate/i.test(problem.message)
+      ? `Check that its certificate is valid for ${address}, and that tls.nodeCaFile on every other node has the CA that signed it.`
+      : `Start the node if it is down. Otherwise check that the other nodes can reach ${address}, and see its log. ` +
+        'If its disk is lost, see "A node is lost" in docs/recovery.md.';
     const details = { cause: problem.message };
     return [finding({ ...about, code: 'NODE_UNREACHABLE', severity: 'degraded', action, details })];
   }

@@ -25,7 +25,7 @@ const waits: readonly {
   {
     code: 'UNREACHABLE',
     what: 'the new replica does not answer',
-    action: 'Start its node. If the node is permanently lost, drain and remove it.',
+    action: 'Start its node, or wait if it is starting. If the node is permanently lost, drain and remove it.',
     isLong: true,
   },
   {

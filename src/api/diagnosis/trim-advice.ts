@@ -20,12 +20,12 @@ const actions: ReadonlyMap<string, string> = new Map(
       'Set snapshots.repository on every node to one location that all nodes can access, such as s3://BUCKET/PREFIX or a shared ' +
       'directory, and restart them one after another; see docs/snapshots.md.',
     NO_SNAPSHOT:
-      'Take a snapshot with `logboom snapshot create`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
+      'Take a snapshot with `logboom snapshot create --all`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
     SNAPSHOT_UNDER_WAY: 'Nothing to do: trimming resumes when the snapshot is archived.',
-    SNAPSHOT_FAILED: `Fix the cause. The snapshot is retried automatically; \`logboom snapshot create\` retries now. ${untilThen}`,
+    SNAPSHOT_FAILED: `Fix the cause. The snapshot is retried automatically; \`logboom snapshot create --all\` retries now. ${untilThen}`,
     SNAPSHOT_NOT_READABLE:
       'Trimming resumes when the repository is readable again. If objects were lost, take another snapshot with ' +
-      '`logboom snapshot create`: the Raft log still has the entries that it needs.',
+      '`logboom snapshot create --all`: the Raft log still has the entries that it needs.',
     NOT_COMMITTED:
       'The commit is retried automatically. If this persists, see `logboom cluster status` for what blocks appends.',
     REPOSITORY_NOT_PROVED:

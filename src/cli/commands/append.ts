@@ -11,7 +11,7 @@ import { longLinePolicies, parseEncoding } from '../input/content.js';
 import type { LongLinePolicy } from '../input/content.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
+import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
@@ -167,7 +167,11 @@ async function createIfMissing(client: LogboomClient, stream: string, signal: Ab
     await client.streams.get(stream, { signal });
   } catch (error) {
     if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-    await client.streams.create(stream, { ifNotExists: true, signal });
+    await client.streams.create(stream, { ifNotExists: true, signal }).catch((refusal: unknown) => {
+      const hint = `${stream} does not exist yet. Run \`logboom topic create ${stream}\` with a token that has the admin right.`;
+      if (isLogboomError(refusal, 'PERMISSION_DENIED')) setHint(refusal, hint);
+      throw refusal;
+    });
   }
 }
 

@@ -98,7 +98,7 @@ export function addMemberCommands(cluster: Command, io: CommandIo): void {
         io,
         options,
         (client) => client.cluster.replaceNode(id),
-        ({ name }) => `${name} is replaced; its replicas will be rebuilt`,
+        ({ name }) => `${name} is replaced; \`logboom cluster status\` shows its replicas being rebuilt`,
       ),
   );
   const set = cluster

@@ -318,6 +318,10 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
     const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_');
     const hint = 'See "All nodes are lost" in docs/recovery.md.';
     if (isOfSnapshots) throw new CommandError(error.reason, error.message, hint);
+    if (isLogboomError(error, 'INVALID_ARGUMENT') && 'clusters' in error.facts)
+      setHint(error, 'Compare times and sizes with --cluster ID --dry-run: the newest cluster may be an empty one.');
+    if (isLogboomError(error, 'DATA_DIRECTORY_MISMATCH'))
+      setHint(error, 'Check that this is the node that you mean to restore, and move its directory aside.');
     rethrowWithoutNodeAdvice(error);
   });
 }

@@ -105,8 +105,8 @@ const hints: Readonly<Record<string, string>> = {
     'A majority of the replicas must have applied the LSN of the snapshot: see `logboom cluster status`, and try again.',
   SNAPSHOT_EXPIRED:
     'Run the command again; data that was already uploaded is reused. See snapshots.bytesPerSecond and snapshots.collectGraceMs.',
-  SNAPSHOT_NOT_FOUND: 'See `logboom snapshot list`, or take one with `logboom snapshot create`.',
-  SNAPSHOT_CORRUPT: 'Take a new snapshot with `logboom snapshot create`; see docs/recovery.md.',
+  SNAPSHOT_NOT_FOUND: 'See `logboom snapshot list`, or take one with `logboom snapshot create --all`.',
+  SNAPSHOT_CORRUPT: 'Take a new snapshot with `logboom snapshot create --all`; see docs/recovery.md.',
   STATE_DIVERGED:
     'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/recovery.md for possible causes.',
   STATE_DISPUTED: 'Keep all data directories, and see docs/recovery.md.',
@@ -116,7 +116,8 @@ const hints: Readonly<Record<string, string>> = {
   PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
   UNREACHABLE:
-    'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. With TLS: --tls-ca.',
+    'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. If the node runs, give ' +
+    '--tls-ca FILE if it uses TLS, and see its log: it does not answer while it waits for the other nodes of its cluster.',
   CERTIFICATE:
     'Check --tls-ca FILE, and that the certificate covers the host of --address. If the server does not use TLS, leave out the --tls options. See docs/security.md.',
   CONNECTION_LOST: 'Run the command again; an append with --producer resumes where it stopped.',

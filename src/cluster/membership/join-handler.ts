@@ -180,7 +180,7 @@ export class JoinHandler {
       kind === 'add'
         ? `no node ${nodeId} is waiting to join: start it with an empty data directory and cluster.join`
         : `no replacement for node ${nodeId} is waiting: start one with an empty data directory, the same node id ` +
-          'and cluster.join. If the node is running with its old data directory, there is nothing to replace';
+          'and cluster.nodes or cluster.join. If the node is running with its old data directory, there is nothing to replace';
     throw new LogboomError('NODE_NOT_FOUND', what, { facts: { node: nodeId } });
   }
 

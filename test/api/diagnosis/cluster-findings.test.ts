@@ -80,6 +80,13 @@ describe('what a cluster lacks', () => {
 
   test('nothing', () => expect(diagnose([node(1), node(2), node(3)], [whole])).toEqual([]));
 
+  test('trust in the certificate of a node that runs', () => {
+    const message = 'it does not answer at n3:7400: unable to verify the first certificate';
+    const [found] = diagnose([node(1), node(2), node(3, { ...unreachable, message })], [whole]);
+    expect(found).toMatchObject({ code: 'NODE_UNREACHABLE', nodes: [3] });
+    expect(found?.action).toMatch(/^Check that its certificate .* tls\.nodeCaFile /);
+  });
+
   test('a node, with nothing left in reserve', () => {
     const nodes = [node(1), node(2), node(3, unreachable)];
     const some = partition(2, replica(1, 'leader'), replica(2, 'follower'), silent(3));
