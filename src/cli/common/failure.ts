@@ -116,8 +116,8 @@ const hints: Readonly<Record<string, string>> = {
   PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
   UNREACHABLE:
-    'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. If the node runs, give ' +
-    '--tls-ca FILE if it uses TLS, and see its log: it does not answer while it waits for the other nodes of its cluster.',
+    'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. A node with TLS needs ' +
+    '--tls-ca FILE. A node that is starting, or waiting for its cluster, does not answer yet: see its log.',
   CERTIFICATE:
     'Check --tls-ca FILE, and that the certificate covers the host of --address. If the server does not use TLS, leave out the --tls options. See docs/security.md.',
   CONNECTION_LOST: 'Run the command again; an append with --producer resumes where it stopped.',
