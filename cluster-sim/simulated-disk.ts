@@ -26,6 +26,7 @@ export type DiskOperationKind =
   | 'write'
   | 'datasync'
   | 'truncate'
+  | 'reserve'
   | 'size'
   | 'readFile'
   | 'list'
@@ -72,6 +73,8 @@ export interface SimulatedDiskOptions {
   readonly sectorBytes: number;
   /** Of 1,000 sectors that a power loss meets in flight, how many are written in part. */
   readonly tornSectorsPerMille: number;
+  /** Of 1,000 reservations of space, how many are refused. */
+  readonly refusedReservationsPerMille: number;
   readonly operationMsMax: number;
   readonly syncMsMax: number;
   /** Told of every sector that is written in part. */
@@ -83,6 +86,7 @@ export interface SimulatedDiskOptions {
 export const defaultSimulatedDiskOptions: SimulatedDiskOptions = {
   sectorBytes: 512,
   tornSectorsPerMille: 100,
+  refusedReservationsPerMille: 250,
   operationMsMax: 0.2,
   syncMsMax: 2,
 };
@@ -310,6 +314,11 @@ export class SimulatedDisk {
           inode.truncate(sizeBytes);
           inode.modifiedUnixMs = this.#clock.wallMs();
         }),
+      reserve: (sizeBytes) =>
+        this.#change(life, 'reserve', path, () => {
+          check(true);
+          return this.#reserve(inode, sizeBytes);
+        }),
       sizeBytes: () =>
         this.#operation(life, { kind: 'size', path }, () => {
           check(false);
@@ -360,6 +369,15 @@ export class SimulatedDisk {
         },
       },
     );
+  }
+
+  /** One that is refused may keep a part of the space, as on ext4. */
+  #reserve(inode: Inode, sizeBytes: number): boolean {
+    const growth = Math.max(0, sizeBytes - inode.size);
+    const possible = Math.min(growth, Math.max(0, this.capacityBytes - this.usedBytes));
+    const isRefused = possible < growth || nextInteger(this.#random, 1000) < this.options.refusedReservationsPerMille;
+    inode.reserve(inode.size + (isRefused ? nextInteger(this.#random, possible + 1) : growth));
+    return !isRefused;
   }
 
   #sync(life: number, path: string, check: () => void, { inode, range }: Written): Promise<void> {

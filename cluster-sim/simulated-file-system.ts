@@ -59,6 +59,8 @@ export class Inode {
   readonly #seen = new Content();
   readonly #durable = new Content();
   #unsynced: Change[] = [];
+  /** The size that a reservation gave the file, until a sync of the whole file; the sync of a range does nothing for it. */
+  #unsyncedReservation = 0;
 
   constructor(modifiedUnixMs: number) {
     this.modifiedUnixMs = modifiedUnixMs;
@@ -95,6 +97,13 @@ export class Inode {
   truncate(size: number): void {
     this.#seen.resize(size);
     this.#unsynced.push({ kind: 'truncate', size });
+    this.#unsyncedReservation = Math.min(this.#unsyncedReservation, size);
+  }
+
+  reserve(size: number): void {
+    if (size <= this.size) return;
+    this.#seen.resize(size);
+    this.#unsyncedReservation = size;
   }
 
   /** @param range all when undefined */
@@ -103,15 +112,18 @@ export class Inode {
       if (change.kind === 'write') this.#durable.write(change.bytes, change.position);
       else this.#durable.resize(change.size);
     }
+    if (range === undefined) this.#keepReservation(this.#unsyncedReservation);
   }
 
   /** Some of what was to be synced is, the rest is forgotten: still seen, but never written. */
   failSync(random: Random, options: SectorOptions, range?: ByteRange): void {
     this.#persistSome(this.#takeUnsynced(range), random, options);
+    if (range === undefined) this.#keepSomeReservation(random);
   }
 
   powerLoss(random: Random, options: SectorOptions): void {
     this.#persistSome(this.#takeUnsynced(), random, options);
+    this.#keepSomeReservation(random);
     this.#seen.resize(0);
     this.#seen.write(this.#durable.view(), 0);
   }
@@ -121,6 +133,15 @@ export class Inode {
       const view = content.view();
       if (offset < view.length) view[offset] = (view[offset] as number) ^ (1 << bit);
     }
+  }
+
+  #keepReservation(size: number): void {
+    if (size > this.#durable.size) this.#durable.resize(size);
+    this.#unsyncedReservation = 0;
+  }
+
+  #keepSomeReservation(random: Random): void {
+    if (this.#unsyncedReservation > 0) this.#keepReservation(nextInteger(random, this.#unsyncedReservation + 1));
   }
 
   /** What is unsynced within a range; the rest stays so. */

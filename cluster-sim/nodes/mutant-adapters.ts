@@ -96,6 +96,7 @@ function withSync(file: DiskFile, sync: () => Promise<void>): DiskFile {
     },
     datasync: sync,
     truncate: (sizeBytes) => file.truncate(sizeBytes),
+    reserve: (sizeBytes) => file.reserve(sizeBytes),
     sizeBytes: () => file.sizeBytes(),
     close: () => file.close(),
   };

@@ -28,6 +28,7 @@ export function sizedOptions({ lazySyncMs }: Plan, settings: NodeSettings): Size
       minFreeBytes: segmentBytes,
       lazySyncDelayMs: lazySyncMs,
       zeroFillBytesPerSecond: 64 * segmentBytes,
+      zeroedGroupBytes: segmentBytes / 64,
       spareSegments: 1,
     },
     storeSizes: {

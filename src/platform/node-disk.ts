@@ -12,6 +12,7 @@ import {
   type WriteOptions,
 } from '../base/ports/disk.js';
 import { BlockSizes } from './block-size.js';
+import { reserveSpace } from './reserve-space.js';
 import { reopen, SecondDescriptor } from './second-descriptor.js';
 import { openUncached, wholeBlocks, writeBlocks } from './uncached-writes.js';
 
@@ -247,6 +248,12 @@ class NodeDiskFile implements DiskFile {
     await this.run<void>('truncate', (callback) => {
       fs.ftruncate(this.descriptor, sizeBytes, callback);
     });
+  }
+
+  async reserve(sizeBytes: number): Promise<boolean> {
+    if (this.closed) throw this.closedError('reserve');
+    if (!this.isWritable) throw new DiskError('EOTHER', this.path, 'reserve on a file that is open for reading only');
+    return reserveSpace(this.descriptor, sizeBytes);
   }
 
   async sizeBytes(): Promise<number> {

@@ -16,6 +16,7 @@ import type { Operation, PartitionTarget, Piece } from './pending.js';
 import { withCommit } from './replay.js';
 import type { OpenSegments, Segment } from './segment.js';
 import { headerBlockBytes, trailerBytes } from './segment-format.js';
+import { ZerosAhead } from './zeros-ahead.js';
 
 export interface GroupCommitHost {
   readonly environment: Environment;
@@ -59,12 +60,14 @@ export class GroupCommit {
   /** When the write under way began. */
   private writingSinceMs: number | undefined;
   private arena = Buffer.allocUnsafeSlow(64 * 1024);
+  private readonly zerosAhead: ZerosAhead;
   /** Whether the newest group holds nothing that could be missed. */
   private tailGuarded: boolean;
 
   /** @param tailGuarded whether the last group of `segment` is an empty one, for which alone a segment keeps room */
   constructor(host: GroupCommitHost, segment: Segment | undefined, tailGuarded: boolean) {
     this.host = host;
+    this.zerosAhead = new ZerosAhead(host.options);
     this.segment = segment;
     this.tailGuarded = tailGuarded;
   }
@@ -236,6 +239,7 @@ export class GroupCommit {
     const encoder = this.encode(segment, number, pieces, roll);
     const { parts, bytes } = encoder.end();
     const offset = segment.endOffset;
+    const zeros = this.zerosAhead.after(segment, bytes);
     const { environment, metrics, openSegments } = this.host;
     const { clock } = environment;
     this.writingSinceMs = clock.monotonicMs();
@@ -247,7 +251,7 @@ export class GroupCommit {
       if (bytes < uncachedBytesMin) {
         // In one step: what a small group costs is the ways to the thread pool and back. Nothing that was written before
         // relies on the sync of a group.
-        await file.writeDurably(parts, offset);
+        await file.writeDurably(zeros === undefined ? parts : [...parts, zeros], offset);
       } else {
         await file.write(parts, offset, uncached);
         writtenMs = clock.monotonicMs();

@@ -27,6 +27,11 @@ export interface WalOptions {
    * commit groups for the disk, and with the flushes of the state stores: a fast one delays both.
    */
   readonly zeroFillBytesPerSecond: number;
+  /**
+   * Groups below this size should find blocks that were written before: the first write to a reserved block makes its sync commit
+   * file system metadata as well. For larger ones, that costs less than zeros do.
+   */
+  readonly zeroedGroupBytes: number;
   /** Segment files that stay open for reading. */
   readonly openFilesMax: number;
 }
@@ -45,6 +50,7 @@ export const defaultWalOptions: WalOptions = {
   spaceRetryMs: 1000,
   lazySyncDelayMs: 50,
   zeroFillBytesPerSecond: 16 * mebibyte,
+  zeroedGroupBytes: 64 * 1024,
   openFilesMax: 64,
 };
 

@@ -19,6 +19,8 @@ export interface SupplyHost {
   readonly openSegments: OpenSegments;
   /** How much of the segment being written is used, from 0 to 1: paces the filling of the next. */
   usedFraction(): number;
+  /** Of the segment being written; 0 when there is none. */
+  meanGroupBytes(): number;
   /** The space state changed. */
   onSpace(space: 'ok' | 'low'): void;
   /** Anything but a full disk; final. */
@@ -163,10 +165,9 @@ export class SegmentSupply {
     const path = `${directory}/${fileNames.segment(sequence)}`;
     const spare = this.spares.pop();
     const staging = spare ?? fileNames.filling(sequence);
-    const id = newSegmentId(environment);
+    const segment = new Segment(path, sequence, newSegmentId(environment), this.host.options.segmentBytes);
     try {
-      const filled = await this.fill(`${directory}/${staging}`, spare !== undefined, { sequence, id });
-      if (!filled) return undefined;
+      if (!(await this.fill(`${directory}/${staging}`, spare !== undefined, segment))) return undefined;
     } catch (error) {
       if (spare !== undefined) this.spares.push(spare);
       throw error;
@@ -181,22 +182,24 @@ export class SegmentSupply {
       }
       await environment.disk.syncDirectory(directory);
     });
-    const segment = new Segment(path, sequence, id, this.host.options.segmentBytes);
     await openSegments.with(segment, () => Promise.resolve());
     metrics.segmentsMade.add(1, { from: spare === undefined ? 'new' : 'recycled' });
     return segment;
   }
 
-  /** Makes the content of a segment under its staging name: zeros, unless it is a spare, and the header, synced. */
-  private async fill(path: string, isSpare: boolean, header: Pick<Segment, 'sequence' | 'id'>): Promise<boolean> {
-    const { environment, options, directory } = this.host;
-    const { segmentBytes } = options;
+  /** Makes the content of a segment under its staging name: its space, unless it is a spare, and the header, synced. */
+  private async fill(path: string, isSpare: boolean, segment: Segment): Promise<boolean> {
+    const { environment, directory } = this.host;
+    const { sizeBytes: segmentBytes, sequence, id } = segment;
     if (!isSpare) await this.checkFreeBytes();
     const file = await environment.disk.open(path, isSpare ? 'read-write' : 'create');
     let isWhole = isSpare;
     try {
-      if (!isSpare && !(await this.fillWithZeros(file))) return false;
-      await writeHeader(environment, file, { segmentBytes, ...header });
+      const writtenBytes = isSpare ? segmentBytes : await this.allocate(file);
+      if (writtenBytes === undefined) return false;
+      segment.reservedFrom = writtenBytes;
+      // Its sync makes a reservation durable as well.
+      await writeHeader(environment, file, { segmentBytes, sequence, id });
       isWhole = true;
       return true;
     } finally {
@@ -218,17 +221,26 @@ export class SegmentSupply {
   }
 
   /**
-   * Zeros that are really written: blocks that were only reserved turn into written ones at the first write, which
-   * makes every fdatasync of an append commit file system metadata as well (measured: 3,800/s against 2,300/s).
+   * Takes the space of a new segment; answers how much of it was filled with zeros, or undefined when stopped meanwhile.
+   *
+   * Zeros make small groups faster (`zeroedGroupBytes`), but take as much of the disk's bandwidth as the log does. So as soon
+   * as groups are large, the rest is only reserved, where the disk can do that.
    */
-  private async fillWithZeros(file: DiskFile): Promise<boolean> {
+  private async allocate(file: DiskFile): Promise<number | undefined> {
     const { clock } = this.host.environment;
-    const { segmentBytes, zeroFillBytesPerSecond } = this.host.options;
+    const { segmentBytes, zeroFillBytesPerSecond, zeroedGroupBytes } = this.host.options;
     const zeros = Buffer.alloc(Math.min(fillChunkBytes, segmentBytes));
     const startMs = clock.monotonicMs();
     let unsynced = 0;
     let isHurried = false;
+    let mayReserve = true;
     for (let at = 0; at < segmentBytes;) {
+      if (mayReserve && this.host.meanGroupBytes() >= zeroedGroupBytes) {
+        mayReserve = false;
+        const isReserved = await file.reserve(segmentBytes);
+        this.stepped();
+        if (isReserved) return at;
+      }
       const chunk = zeros.subarray(0, Math.min(zeros.length, segmentBytes - at));
       // Groups that come so fast are large, and go past the page cache as well; small ones find their pages in it.
       await file.write([chunk], at, { uncached: isHurried });
@@ -240,11 +252,11 @@ export class SegmentSupply {
         this.stepped();
         unsynced = 0;
       }
-      if (this.stopping.signal.aborted) return false;
+      if (this.stopping.signal.aborted) return undefined;
       if (at === segmentBytes) break;
       isHurried = await this.pauseFill(startMs + (1000 * at) / zeroFillBytesPerSecond, at / segmentBytes);
     }
-    return true;
+    return segmentBytes;
   }
 
   /**

@@ -15,7 +15,7 @@ export const fileNames = {
   segment: (sequence: number): string => `${String(sequence).padStart(12, '0')}.wal`,
   /** A dropped segment that waits for its next use; named after its last one. */
   spare: (sequence: number): string => `spare-${String(sequence).padStart(12, '0')}.wal`,
-  /** A new file that is not filled with zeros yet. */
+  /** A new file that is not whole yet. */
   filling: (sequence: number): string => `filling-${String(sequence).padStart(12, '0')}.tmp`,
   sequenceOfSegment: (name: string): number | undefined => numberIn(segmentName, name),
   isSpare: (name: string): boolean => spareName.test(name),
@@ -52,6 +52,8 @@ export class Segment {
   endOffset = headerBlockBytes;
   /** Number of the last synced group; 0 when there is none, and then the segment is not in use yet. */
   lastGroup = 0;
+  /** From here on the file's blocks may be reserved only, and never written. Nothing but speed depends on it. */
+  reservedFrom = 0;
   index: SegmentIndex = new Map();
   /** Bytes of the sections of `index`. */
   indexBytes = 0;

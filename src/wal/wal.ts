@@ -16,7 +16,7 @@ import { CreateOperation, RemoveOperation, type Operation } from './pending.js';
 import { recover, type Recovered } from './recovery.js';
 import { initialState } from './replay.js';
 import { OpenSegments, type Segment } from './segment.js';
-import { encodeFooter } from './segment-format.js';
+import { encodeFooter, headerBlockBytes } from './segment-format.js';
 import { PositionMemory } from './segment-index.js';
 import { SegmentSupply } from './segment-supply.js';
 import type { PartitionLog, WalStats, WriteAheadLog } from './types.js';
@@ -112,6 +112,7 @@ export class Wal implements WriteAheadLog {
         ...shared,
         directory,
         usedFraction: () => this.usedFraction(),
+        meanGroupBytes: () => this.meanGroupBytes(),
         onSpace: (space) => this.onSpace(space),
         onFailure: (error) => this.fail(error),
       },
@@ -365,6 +366,11 @@ export class Wal implements WriteAheadLog {
   private usedFraction(): number {
     const { current } = this.groupCommit;
     return current === undefined ? 0 : current.endOffset / current.sizeBytes;
+  }
+
+  private meanGroupBytes(): number {
+    const { current } = this.groupCommit;
+    return current === undefined ? 0 : (current.endOffset - headerBlockBytes) / current.lastGroup;
   }
 
   private reportSegments(): void {

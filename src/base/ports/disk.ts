@@ -51,6 +51,11 @@ export interface DiskFile {
   /** fdatasync: data, and the size when it grew. */
   datasync(): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;
+  /**
+   * Grows the file to `sizeBytes` without writing: the new part reads as zeros, and a write to it does not fail for lack of space.
+   * Durable after `datasync`. Answers false when that cannot be had, for whatever reason; the file may have grown all the same.
+   */
+  reserve(sizeBytes: number): Promise<boolean>;
   sizeBytes(): Promise<number>;
   close(): Promise<void>;
 }

@@ -226,6 +226,7 @@ test('a first start that is cut off anywhere is simply repeated', async () => {
           writeDurably: (buffers, position) => cut(() => file.writeDurably(buffers, position)),
           datasync: () => cut(() => file.datasync()),
           truncate: (sizeBytes) => file.truncate(sizeBytes),
+          reserve: (sizeBytes) => file.reserve(sizeBytes),
           sizeBytes: () => file.sizeBytes(),
           close: () => file.close(),
         };

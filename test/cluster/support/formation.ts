@@ -61,6 +61,7 @@ function mortalDisk(next: () => void): Disk {
           await opened.datasync();
         },
         truncate: (bytes) => opened.truncate(bytes),
+        reserve: (sizeBytes) => opened.reserve(sizeBytes),
         sizeBytes: () => opened.sizeBytes(),
         close: () => opened.close(),
       };

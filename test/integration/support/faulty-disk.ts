@@ -35,6 +35,7 @@ export class FaultyDisk implements Disk {
         await file.datasync();
       },
       truncate: (sizeBytes) => file.truncate(sizeBytes),
+      reserve: (sizeBytes) => file.reserve(sizeBytes),
       sizeBytes: () => file.sizeBytes(),
       close: () => file.close(),
     };

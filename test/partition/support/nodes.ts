@@ -267,6 +267,7 @@ export class TestNode {
         writeDurably: (buffers, position) => file.writeDurably(buffers, position),
         datasync: () => file.datasync(),
         truncate: (sizeBytes) => file.truncate(sizeBytes),
+        reserve: (sizeBytes) => file.reserve(sizeBytes),
         sizeBytes: () => file.sizeBytes(),
         close: async () => {
           if (isOpen) this.openFiles -= 1;

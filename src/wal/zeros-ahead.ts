@@ -1,0 +1,31 @@
+/**
+ * Keeps small groups fast in a segment whose space is only reserved, as heavy load leaves it. The first write to a reserved block
+ * makes its sync commit file system metadata, so one group takes zeros along and pays that for many.
+ *
+ * The zeros are part of the group's own write, behind its end: they cannot overtake a later group, and cover nothing that counts.
+ */
+import type { WalOptions } from './options.js';
+import type { Segment } from './segment.js';
+
+/** Heavy load has small groups between its large ones, which need no zeros. */
+const smallInRowMin = 16;
+
+export class ZerosAhead {
+  private readonly smallBytes: number;
+  private readonly zeros: Buffer;
+  private smallInRow = 0;
+
+  constructor({ zeroedGroupBytes }: WalOptions) {
+    this.smallBytes = zeroedGroupBytes;
+    this.zeros = Buffer.alloc(4 * zeroedGroupBytes);
+  }
+
+  /** What to write behind the next group of `segment`, if anything. Call for every group. */
+  after(segment: Segment, groupBytes: number): Uint8Array | undefined {
+    this.smallInRow = groupBytes < this.smallBytes ? this.smallInRow + 1 : 0;
+    const end = segment.endOffset + groupBytes;
+    if (end <= segment.reservedFrom || this.smallInRow < smallInRowMin) return undefined;
+    segment.reservedFrom = Math.min(end + this.zeros.length, segment.sizeBytes);
+    return this.zeros.subarray(0, segment.reservedFrom - end);
+  }
+}
