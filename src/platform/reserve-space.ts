@@ -1,6 +1,7 @@
 /** Disk space for a file without writing it. Node has no fallocate(2), so the program of util-linux or BusyBox makes the call. */
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
+import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
 
 /**
@@ -9,15 +10,21 @@ import { promisify } from 'node:util';
  */
 const trustedFileSystems: readonly number[] = [0xef53, 0x5846_5342, 0x0102_1994];
 const statBlockBytes = 512;
+/** A shell inherits the files that LevelDB has open, and their space is not freed before it ends. */
+const shellLifeMs = 60_000;
+
+let shell: FallocateShell | undefined;
 
 /**
  * Answers whether the file now has `sizeBytes`, and blocks for all of them. Why not is of no interest: the caller then writes the
- * bytes, and that write reports a full or broken disk.
+ * bytes, and that write reports a full or broken disk. The descriptor must stay open until then.
  */
 export async function reserveSpace(descriptor: number, sizeBytes: number): Promise<boolean> {
   try {
-    const { type } = await fs.promises.statfs(`/proc/self/fd/${descriptor}`);
-    if (!trustedFileSystems.includes(type) || !(await runFallocate(descriptor, sizeBytes))) return false;
+    // Not the file's path: the program may outlive a killed node, and the path belong to another file by then.
+    const path = `/proc/${await fs.promises.readlink('/proc/self')}/fd/${descriptor}`;
+    if (!trustedFileSystems.includes((await fs.promises.statfs(path)).type)) return false;
+    if (!(await currentShell().run(path, sizeBytes))) return false;
     const { size, blocks } = await promisify(fs.fstat)(descriptor);
     return size >= sizeBytes && blocks * statBlockBytes >= sizeBytes;
   } catch {
@@ -25,14 +32,54 @@ export async function reserveSpace(descriptor: number, sizeBytes: number): Promi
   }
 }
 
-/** The program gets the descriptor, not the path: it may outlive a killed node, and the path belong to another file by then. */
-function runFallocate(descriptor: number, sizeBytes: number): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    spawn('fallocate', ['-l', String(sizeBytes), '/proc/self/fd/3'], {
-      stdio: ['ignore', 'ignore', 'ignore', descriptor],
-      env: { PATH: process.env['PATH'] },
-    })
-      .on('error', reject)
-      .on('exit', (code) => resolve(code === 0));
-  });
+function currentShell(): FallocateShell {
+  if (shell !== undefined) return shell;
+  const started = new FallocateShell();
+  setTimeout(() => {
+    shell = undefined;
+    started.end();
+  }, shellLifeMs).unref();
+  return (shell = started);
+}
+
+/** Answers each line with one character. */
+const script = 'while read -r size path; do if fallocate -l "$size" "$path"; then printf y; else printf n; fi; done';
+
+/**
+ * Starts the program for this process, whose own fork is too dear for every file: with 300 MB of memory it stops the thread for
+ * 10 ms, and the page faults that follow take up to 60 ms. It ends with its input, so also when this process is killed.
+ */
+class FallocateShell {
+  readonly #input: Socket;
+  readonly #output: Socket;
+  readonly #waiting: ((isDone: boolean) => void)[] = [];
+
+  constructor() {
+    const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin' };
+    const child = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'], env });
+    // Whatever goes wrong, the output closes.
+    child.on('error', () => {}).unref();
+    this.#input = (child.stdin as Socket).on('error', () => {}).unref();
+    this.#output = (child.stdout as Socket).on('error', () => {});
+    this.#output.setEncoding('latin1').on('data', (answers: string) => {
+      for (const answer of answers) this.#waiting.shift()?.(answer === 'y');
+      if (this.#waiting.length === 0) this.#output.unref();
+    });
+    // Not before a program that the shell started has ended as well: it has the same output.
+    this.#output.on('close', () => {
+      for (const answer of this.#waiting.splice(0)) answer(false);
+    });
+  }
+
+  run(path: string, sizeBytes: number): Promise<boolean> {
+    if (this.#output.destroyed) return Promise.resolve(false);
+    this.#output.ref();
+    this.#input.write(`${sizeBytes} ${path}\n`);
+    return new Promise((resolve) => this.#waiting.push(resolve));
+  }
+
+  /** What was asked for is still answered. */
+  end(): void {
+    this.#input.end();
+  }
 }

@@ -29,7 +29,7 @@ export interface WalOptions {
   readonly zeroFillBytesPerSecond: number;
   /**
    * Groups below this size should find blocks that were written before: the first write to a reserved block makes its sync commit
-   * file system metadata as well. For larger ones, that costs less than zeros do.
+   * file system metadata as well. Larger ones take so long that it hardly shows.
    */
   readonly zeroedGroupBytes: number;
   /** Segment files that stay open for reading. */
@@ -50,7 +50,7 @@ export const defaultWalOptions: WalOptions = {
   spaceRetryMs: 1000,
   lazySyncDelayMs: 50,
   zeroFillBytesPerSecond: 16 * mebibyte,
-  zeroedGroupBytes: 64 * 1024,
+  zeroedGroupBytes: 256 * 1024,
   openFilesMax: 64,
 };
 

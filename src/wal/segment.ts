@@ -52,7 +52,7 @@ export class Segment {
   endOffset = headerBlockBytes;
   /** Number of the last synced group; 0 when there is none, and then the segment is not in use yet. */
   lastGroup = 0;
-  /** From here on the file's blocks may be reserved only, and never written. Nothing but speed depends on it. */
+  /** From here on the file's blocks may be reserved only; a start cannot tell, and takes all for that. Only speed depends on it. */
   reservedFrom = 0;
   index: SegmentIndex = new Map();
   /** Bytes of the sections of `index`. */

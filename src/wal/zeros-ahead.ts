@@ -1,5 +1,5 @@
 /**
- * Keeps small groups fast in a segment whose space is only reserved, as heavy load leaves it. The first write to a reserved block
+ * Keeps small groups fast in a segment whose space is only reserved, as large groups leave it. The first write to a reserved block
  * makes its sync commit file system metadata, so one group takes zeros along and pays that for many.
  *
  * The zeros are part of the group's own write, behind its end: they cannot overtake a later group, and cover nothing that counts.

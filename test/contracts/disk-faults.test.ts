@@ -52,6 +52,22 @@ test('writes are pending until the sync of their own file has ended', async () =
 });
 
 describe('power loss', () => {
+  test('keeps a reservation only after a sync of the whole file', async () => {
+    const sizesAfter = (sync: 'range' | 'file'): Promise<number[]> =>
+      outcomes(async (disk) => {
+        const file = await disk.mount().open(path, 'create');
+        await disk.mount().syncDirectory('/data');
+        while (!(await file.reserve(4096)));
+        await (sync === 'file' ? file.datasync() : file.writeDurably([new Uint8Array(512)], 0));
+        disk.powerLoss();
+        return disk.contents(path).length;
+      });
+    expect(new Set(await sizesAfter('file'))).toEqual(new Set([4096]));
+    const sizes = await sizesAfter('range');
+    expect(Math.min(...sizes)).toBe(512);
+    expect(kinds(sizes)).toBeGreaterThan(10);
+  });
+
   test('keeps what was synced, loses any sectors of what was not, and no others', async () => {
     const list = await outcomes(async (disk) => {
       const file = await disk.mount().open(path, 'create');

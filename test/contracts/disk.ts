@@ -62,6 +62,16 @@ export function diskContract(name: string, { run }: DiskHarness): void {
       expect(text(await disk.readFile(`${directory}/file`))).toBe('01abcd6789\0\0tail');
     });
 
+    testDisk('a reservation keeps what is there, and adds zeros', async (disk, directory) => {
+      const file = await disk.open(`${directory}/file`, 'create');
+      await file.write([bytes('abc')], 0);
+      const isReserved = await file.reserve(10_000);
+      await file.close();
+      const content = text(await disk.readFile(`${directory}/file`));
+      expect(content).toBe('abc'.padEnd(isReserved ? 10_000 : content.length, '\0'));
+      await expect(file.reserve(20_000)).rejects.toSatisfy((error) => isDiskError(error));
+    });
+
     testDisk('a write takes more buffers than one system call does', async (disk, directory) => {
       const file = await disk.open(`${directory}/file`, 'create');
       const buffers = Array.from({ length: 5000 }, (_, index) => bytes(String(index % 10)));

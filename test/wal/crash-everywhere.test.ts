@@ -4,6 +4,7 @@ import { settleLater } from '../../cluster-sim/simulated-clock.js';
 import { asLsn } from '../../src/base/ids.js';
 import { sleep } from '../../src/base/ports/clock.js';
 import type { Entry } from '../../src/raft/types.js';
+import type { WalOptions } from '../../src/wal/options.js';
 import { Wal } from '../../src/wal/wal.js';
 import {
   appended,
@@ -18,7 +19,8 @@ import {
 } from './support/simulated.js';
 import { rounds } from '../support/rounds.js';
 
-const options = { ...smallOptions, segmentBytes: 16 * 1024, maxPendingBytes: 8 * 1024, lazySyncDelayMs: 1 };
+const filled = { ...smallOptions, segmentBytes: 16 * 1024, maxPendingBytes: 8 * 1024, lazySyncDelayMs: 1 };
+const segmentKinds = { filled, reserved: { ...filled, zeroedGroupBytes: 500 } };
 const one = partitionId(1);
 const entryBytes = 1200;
 
@@ -51,7 +53,12 @@ function expectEntries(found: readonly Entry[], from: number, to: number): void 
 }
 
 /** Answers the number of operations that the history takes, cut off or not. */
-async function cutOff(seed: number, at: number, kind: 'powerLoss' | 'processCrash'): Promise<number> {
+async function cutOff(
+  seed: number,
+  at: number,
+  kind: 'powerLoss' | 'processCrash',
+  options: Partial<WalOptions>,
+): Promise<number> {
   const sim = simulation(seed);
   return settleLater(sim.world, async () => {
     const progress = { durable: 0, trimmed: 0 };
@@ -91,13 +98,16 @@ async function cutOff(seed: number, at: number, kind: 'powerLoss' | 'processCras
 }
 
 for (const kind of ['powerLoss', 'processCrash'] as const) {
-  test(`${kind} at every disk operation, then power loss`, async () => {
-    const operations = await cutOff(1, 0, kind);
-    expect(operations).toBeGreaterThan(120);
-    for (let at = 1; at <= operations; at += rounds(5, 1)) {
-      // Other luck each time in what the crash leaves; the operations up to it are the same.
-      await cutOff(at, at, kind);
-      await cutOff(at + 1_000_000, at, kind);
-    }
-  });
+  test.each(Object.entries(segmentKinds))(
+    `${kind} at every disk operation, then power loss: %s segments`,
+    async (_name, options) => {
+      const operations = await cutOff(1, 0, kind, options);
+      expect(operations).toBeGreaterThan(120);
+      for (let at = 1; at <= operations; at += rounds(5, 1)) {
+        // Other luck each time in what the crash leaves; the operations up to it are the same.
+        await cutOff(at, at, kind, options);
+        await cutOff(at + 1_000_000, at, kind, options);
+      }
+    },
+  );
 }

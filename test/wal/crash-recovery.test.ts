@@ -49,6 +49,7 @@ interface Totals {
   operations: number;
   segmentsMax: number;
   renames: { new: number; recycled: number; dropped: number };
+  reservations: number;
   fullDisks: number;
   truncations: number;
   resets: number;
@@ -82,6 +83,8 @@ class History {
       maxPendingBytes: 8 * 1024,
       maxGroupBytes: this.random.pick([1000, 4000, 8000]),
       spareSegments: this.random.integer(0, 2),
+      // Nearly all segments reserved, some, or none.
+      zeroedGroupBytes: [200, 1000, 2500, 64 * 1024][seed % 4] as number,
     };
     // Some run into a full disk, where what does not fit stays undone.
     if (seed % 5 === 0) this.sim.disk.capacityBytes = 6.5 * (this.options.segmentBytes ?? 0);
@@ -108,6 +111,7 @@ class History {
       sim.disk.intercept = ({ number, kind, path }) => {
         if (kind === 'rename')
           this.totals.renames[path.includes('spare-') ? 'recycled' : path.includes('filling-') ? 'new' : 'dropped']++;
+        if (kind === 'reserve') this.totals.reservations++;
         if (number < at) return undefined;
         if (power) sim.disk.powerLoss();
         else sim.disk.processCrash();
@@ -321,6 +325,7 @@ test(`what was reported durable survives crashes at any disk operation, seeds ${
     operations: 0,
     segmentsMax: 0,
     renames: { new: 0, recycled: 0, dropped: 0 },
+    reservations: 0,
     fullDisks: 0,
     truncations: 0,
     resets: 0,
@@ -347,6 +352,7 @@ test(`what was reported durable survives crashes at any disk operation, seeds ${
   expect(totals.lostOperations).toBeGreaterThan(seeds);
   expect(totals.renames.dropped).toBeGreaterThan(seeds);
   expect(totals.renames.recycled).toBeGreaterThan(seeds / 2);
+  expect(totals.reservations).toBeGreaterThan(seeds);
   expect(totals.fullDisks).toBeGreaterThan(seeds / 50);
 });
 

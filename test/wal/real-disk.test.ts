@@ -68,6 +68,8 @@ test('large groups go past the page cache, and the segment that they are in a hu
       writes.push({ isFill: path.includes('filling'), isUncached: options?.uncached === true, bytes });
       return write(buffers, position, options);
     };
+    // As on a file system that cannot: only then are zeros written in a hurry.
+    file.reserve = () => Promise.resolve(false);
     const writeDurably = file.writeDurably.bind(file);
     file.writeDurably = (buffers, position) => {
       durably.push(buffers.reduce((total, { length }) => total + length, 0));
