@@ -5,6 +5,7 @@ import type { Batch, Labels, SourceCount } from '../common/records.js';
 import type { BatchReader } from '../records/batch-reader.js';
 import { buildFilter, noFilter, type Filter } from './filter.js';
 import { KeySet, viewOf } from './keys.js';
+import { looksRandom } from './looks-random.js';
 import { addNewGrams, beginBatch } from './repeats.js';
 
 export interface BlockFacts extends Span {
@@ -74,6 +75,8 @@ class Collector {
   #others: Counted | undefined;
   readonly #attributeNames = new Set<string>();
   #hasFoldingLetters = false;
+  /** Every gram of such data is new, so its filter would be the largest and the slowest to build. */
+  #hasRandomData = false;
 
   constructor(contentBytes: number) {
     this.#keys = new KeySet(contentBytes < 2 ** 16 ? 2 ** 10 : 2 ** 16);
@@ -84,6 +87,7 @@ class Collector {
     const { bytes } = reader;
     const view = viewOf(bytes);
     this.#hasFoldingLetters ||= foldingLetters.some((letter) => bytes.includes(letter));
+    this.#hasRandomData ||= looksRandom(bytes);
     beginBatch(bytes.length);
     let labels: Labels | undefined;
     let attributes: Labels | undefined;
@@ -98,7 +102,7 @@ class Collector {
       source.bytes += reader.end - reader.start;
       if (timeNanos < source.minNanos) source.minNanos = timeNanos;
       if (timeNanos > source.maxNanos) source.maxNanos = timeNanos;
-      addNewGrams(this.#keys, view, reader.start, reader.end);
+      if (!this.#hasRandomData) addNewGrams(this.#keys, view, reader.start, reader.end);
       if (reader.attributes() === attributes) continue;
       attributes = reader.attributes();
       this.#addAttributes(attributes);
@@ -106,7 +110,7 @@ class Collector {
   }
 
   finish(storedBytes: number): Omit<BlockContent, 'fromSeq' | 'toSeq' | 'storedBytes' | 'contentBytes'> {
-    const keys = this.#keys.keys();
+    const keys = this.#hasRandomData ? undefined : this.#keys.keys();
     const sources = [...this.#sources.values()];
     return {
       ...timesOf(this.#others ? [...sources, this.#others] : sources),

@@ -227,6 +227,17 @@ describe('the size of a segment', () => {
     expect([undefined, lines.length]).toContain(listed);
   });
 
+  it('has no filter for random bytes, but one for the same bytes as base64 and for text in any script', async () => {
+    const random = many(100, () => ({ value: noise.update(Buffer.alloc(1000)) }));
+    const base64 = random.map(({ value }) => ({ value: Buffer.from(value).toString('base64') }));
+    const letter = (): string => String.fromCodePoint(parseInt(hex(5), 16) >> (parseInt(hex(1), 16) & 0xe));
+    const scripts = many(100, () => ({ value: Array.from({ length: 400 }, letter).join('') }));
+    const { blocks } = await writeSegment(await temporaryDirectory(), [random, base64, scripts]);
+    const absent = containing('a sentence that none of these blocks has in it');
+    expect(blocks.map((block) => block.mayMeet(absent))).toEqual([true, false, false]);
+    expect((await writeSegment(await temporaryDirectory(), [random])).fileBytes).toBeLessThan(1024);
+  });
+
   it('keeps the times of records beyond the listed label sets', async () => {
     const lines = many(1100, (index) => ({ value: '', timeNanos: BigInt(index + 1), labels: { id: `${index}` } }));
     const { blocks } = await writeSegment(await temporaryDirectory(), [lines]);
