@@ -12,6 +12,8 @@ import type { Connection, Duplex } from '../routing/connection.js';
 import { ClientError, decodeResponse } from '../common/errors.js';
 import { Gathering } from './gathering.js';
 import type { GatheringLimits } from './gathering.js';
+import { NodeTurns } from './node-turns.js';
+import type { Crowd } from './node-turns.js';
 import { appendSessionResponse } from '../../proto/hot-messages.js';
 import type { SessionAnswer } from '../../proto/hot-messages.js';
 import type { Route } from '../routing/routes.js';
@@ -46,6 +48,8 @@ export interface Sharing {
 const messageBytesMax = 64 * 1024;
 /** What has been without an answer for longer holds nobody back: it may wait for a leader, or for its own partition's quorum. */
 const gatherMsMax = 1000;
+/** A call with so many appends in one flight, or waiting for it, takes turns with its like; see {@link NodeTurns}. A few streams never wait for others. */
+const crowdAppendsMin = 16;
 /** A call that the peer does not end in return must not keep the process alive. */
 const endMsMax = 1000;
 
@@ -102,6 +106,8 @@ export class SessionCalls {
   readonly connection: Connection;
   /** By address and partition. */
   readonly #shared = new Map<string, SessionCall>();
+  /** By address. */
+  readonly #turns = new Map<string, NodeTurns>();
 
   constructor(connection: Connection) {
     this.connection = connection;
@@ -109,32 +115,42 @@ export class SessionCalls {
 
   /** Opens a call, unless there is one to share. @throws ClientError CLOSED */
   join(route: Route, member: SessionMember, { idempotent, alone }: Sharing): SessionSeat {
+    const turns = this.#turnsAt(route.address);
     // Streams of several partitions would wait for one that has no leader.
     if (alone || !idempotent || route.partition === undefined)
-      return new SessionCall(this.connection, route, idempotent, () => {}).join(member, false);
+      return new SessionCall(this.connection, route, turns, idempotent, () => {}).join(member, false);
     const key = `${route.partition} ${route.address}`;
     let call = this.#shared.get(key);
     // A call has the rights of the token that it was opened with, which may not cover the newcomer's stream.
     if (call === undefined || call.hasOldToken()) {
-      call = new SessionCall(this.connection, route, idempotent, () => {
+      call = new SessionCall(this.connection, route, turns, idempotent, () => {
         if (this.#shared.get(key) === call) this.#shared.delete(key);
       });
       this.#shared.set(key, call);
     }
     return call.join(member, true);
   }
+
+  #turnsAt(address: string): NodeTurns {
+    const { clock, options } = this.connection;
+    const turns = this.#turns.get(address) ?? new NodeTurns(clock, (work) => options.ports.endTurn(work));
+    this.#turns.set(address, turns);
+    return turns;
+  }
 }
 
 /** What left in one turn. */
 interface Flight {
   unanswered: number;
+  readonly isCrowd: boolean;
   readonly hasLarge: boolean;
   readonly leftAtMs: number;
 }
 
-class SessionCall {
+class SessionCall implements Crowd {
   readonly route: Route;
   readonly #connection: Connection;
+  readonly #turns: NodeTurns;
   readonly #isWatched: boolean;
   readonly #onOver: () => void;
   readonly #call: Duplex;
@@ -154,9 +170,10 @@ class SessionCall {
   #appendsMax: number | undefined;
 
   /** @param onOver the call takes no further members */
-  constructor(connection: Connection, route: Route, isWatched: boolean, onOver: () => void) {
+  constructor(connection: Connection, route: Route, turns: NodeTurns, isWatched: boolean, onOver: () => void) {
     this.#connection = connection;
     this.route = route;
+    this.#turns = turns;
     this.#isWatched = isWatched;
     this.#onOver = onOver;
     const call = connection.duplex(methods.AppendSession, route);
@@ -196,11 +213,12 @@ class SessionCall {
     if (hasPass && unsettled === 0) return true;
     // One more in what leaves anyway.
     const inFlight = this.#outgoing.length > 0 ? unsettled : Math.max(unsettled, this.#recentFlights());
-    if (this.#gathering.mayGo(batchBytes, inFlight, limits)) return true;
+    const waitsForTurn = batchBytes < limits.gatherBytes && this.#turns.isWaiting(this);
+    if (!waitsForTurn && this.#gathering.mayGo(batchBytes, inFlight, limits)) return true;
     // Otherwise an answer of its own tells it.
     if (unsettled === 0) {
       this.#waiting.add(seat);
-      this.#waitingTimer ??= this.#connection.clock.setAwaitedTimer(gatherMsMax, () => this.#endWaiting());
+      this.#waitingTimer ??= this.#connection.clock.setAwaitedTimer(gatherMsMax, () => this.#goOutOfTurn());
     }
     return false;
   }
@@ -209,6 +227,17 @@ class SessionCall {
     if (this.#flights.length === 0) return 0;
     const sinceMs = this.#connection.clock.monotonicMs() - gatherMsMax;
     return this.#flights.filter(({ leftAtMs }) => leftAtMs > sinceMs).length;
+  }
+
+  go(): boolean {
+    const hasWaiting = this.#waiting.size > 0;
+    this.#endWaiting();
+    return hasWaiting;
+  }
+
+  #goOutOfTurn(): void {
+    this.#turns.leave(this);
+    this.#endWaiting();
   }
 
   #endWaiting(): void {
@@ -257,6 +286,7 @@ class SessionCall {
     this.#isOver = true;
     this.#outgoing = [];
     this.#waiting.clear();
+    this.#turns.leave(this);
     this.#waitingTimer?.cancel();
     this.#restSilenceWatch();
     this.#onOver();
@@ -269,6 +299,7 @@ class SessionCall {
     this.#outgoing = [];
     this.#flights.push({
       unanswered: outgoing.length,
+      isCrowd: outgoing.length >= crowdAppendsMin,
       hasLarge: outgoing.some(({ isLarge }) => isLarge),
       leftAtMs: this.#connection.clock.monotonicMs(),
     });
@@ -306,11 +337,15 @@ class SessionCall {
     if (flight.unanswered === 0) this.#landed(flight);
   }
 
-  #landed({ hasLarge, leftAtMs }: Flight): void {
+  #landed({ isCrowd, hasLarge, leftAtMs }: Flight): void {
     this.#flights.shift();
     const nowMs = this.#connection.clock.monotonicMs();
-    if (!hasLarge) this.#gathering.answered(nowMs - leftAtMs, nowMs);
-    this.#endWaiting();
+    if (!hasLarge) {
+      this.#gathering.answered(nowMs - leftAtMs, nowMs);
+      this.#turns.answered(nowMs - leftAtMs, nowMs);
+    }
+    if (isCrowd || this.#waiting.size >= crowdAppendsMin) this.#turns.queue(this);
+    else this.#goOutOfTurn();
   }
 
   #restSilenceWatch(): void {

@@ -47,6 +47,23 @@ function hold(): () => void {
   return release;
 }
 
+test('many streams of two partitions, which take turns at their node, store every record in order', async () => {
+  server.appendsMax = 256;
+  server.cluster = () => ({ nodes: [{ id: 1, advertisedAddresses: [server.address] }], slotPartitions: [1, 2] });
+  const names = Array.from({ length: 48 }, (_, index) => `s${index}`);
+  for (const name of names) server.add(name);
+  const all = await Promise.all(names.map((name) => client.appender(name)));
+  const values = ['1', '2', '3', '4'];
+  await Promise.all(
+    all.map(async (appender) => {
+      for (const value of values) await appender.append(value);
+    }),
+  );
+  expect(server.sessions).toBe(2);
+  expect(Math.max(...server.sessionMessages)).toBeGreaterThanOrEqual(16);
+  for (const name of names) expect(server.values(name)).toEqual(values);
+});
+
 describe('streams of one partition', () => {
   test('share a call; once the server has said that it takes them, what leaves in one turn is in as few messages as may be', async () => {
     const all = await appenders();
