@@ -199,6 +199,8 @@ class SessionCall implements Crowd {
   }
 
   send(seat: SessionSeat, request: SessionRequest): void {
+    // Its answer tells it from now on. Left among the waiting, it could win a turn that nobody uses.
+    this.#waiting.delete(seat);
     this.#unanswered.push({ seat, requestId: request.requestId });
     if (this.#isWatched)
       this.#silenceWatch ??= new SilenceWatch(this.#connection, this.route, (error) => this.fail(error));
