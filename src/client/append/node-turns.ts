@@ -53,7 +53,7 @@ export class NodeTurns {
     if (this.#going.delete(crowd) && this.#waiting.size > 0) this.#endTurn(this.#letGo);
   }
 
-  /** At the end of a turn of the event loop, when those who were just answered have said what they have next. */
+  /** At the end of a turn of the event loop, when those who were just answered have asked for room for what they gathered. */
   readonly #letGo = (): void => {
     const limits = { gatherBytes: Infinity, inFlightBatchesMax: this.#waiting.size + this.#going.size };
     for (const crowd of this.#waiting) {
