@@ -1,5 +1,6 @@
 /** Reserving space on the real disk, and what happens where the program for it is missing or does not keep its word. */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
+import type * as ChildProcesses from 'node:child_process';
 import { once } from 'node:events';
 import { statfsSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -7,7 +8,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 vi.mock('node:child_process', async (importOriginal) => {
-  const original = await importOriginal<typeof import('node:child_process')>();
+  const original = await importOriginal<typeof ChildProcesses>();
   return { ...original, spawn: vi.fn(original.spawn) };
 });
 
@@ -75,7 +76,7 @@ describe.runIf(canReserve)('reserving space', () => {
   });
 
   test('is refused when there is no shell', async () => {
-    const original = await vi.importActual<typeof import('node:child_process')>('node:child_process');
+    const original = await vi.importActual<typeof ChildProcesses>('node:child_process');
     const missing = `${await temporaryDirectory()}/sh`;
     vi.mocked(spawn).mockImplementationOnce((_program, list, options) => original.spawn(missing, list, options));
     for (let round = 0; round < 2; round++) expect((await reserve(mib)).isReserved).toBe(false);
