@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { isSoak } from '../support/rounds.js';
 import { linesOf, loadedOf, rowsOf } from './explore-page.js';
 import { useBrowser, useNode } from './support.js';
 
@@ -8,7 +9,7 @@ const open = useBrowser();
 const count = 100_000;
 const lineOf = (n: number): string => `GET /orders/${n} 200`;
 
-test('with 100,000 rows loaded the document stays small, and every place has its rows', async () => {
+test.runIf(isSoak)('with 100,000 rows loaded the document stays small, and every place has its rows', async () => {
   await node.call('/v1/topics/many/records', Array.from({ length: count }, (_, n) => lineOf(n)).join('\n'));
   const page = await open(`${node.url}/#/explore?topic=many&order=oldest`);
   const list = page.locator('.hits');

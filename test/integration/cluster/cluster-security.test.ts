@@ -17,6 +17,7 @@ import { TestAuthority } from '../../support/certificates.js';
 import type { IssuedCertificate } from '../../support/certificates.js';
 import { authorizationOf, RawClient, reasonOfError, tokensFileOf } from '../../support/secured-node.js';
 import type { TestTokens } from '../../support/secured-node.js';
+import { isSoak } from '../../support/rounds.js';
 import { batchOf } from '../../support/test-node.js';
 import { heartbeat } from '../../transport/support/nodes.js';
 import { ClusterHosts, pause } from '../support/cluster-hosts.js';
@@ -178,7 +179,7 @@ test('a fourth node joins over mutual TLS: where certificates carry hosts, only 
   await serves(setup, node);
 });
 
-test('a fourth node whose certificate carries the name of all nodes is let in by itself', async () => {
+test.runIf(isSoak)('a fourth node whose certificate carries the name of all nodes is let in by itself', async () => {
   const setup = await start();
   const node = await fourth(setup);
   await node.process.started();

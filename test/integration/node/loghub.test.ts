@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
-import { sampled } from '../../support/rounds.js';
+import { isSoak, sampled } from '../../support/rounds.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const logs = path.resolve(root, '../shared/data/loghub');
@@ -90,7 +90,7 @@ test.skipIf(files.length === 0)(
   },
 );
 
-test.skipIf(files.length === 0)(
+test.runIf(isSoak && files.length > 0)(
   'an append killed half-way and run again appends the rest, and nothing twice; also when the server is killed',
   async () => {
     const random = new SeededRandom(testSeed());
