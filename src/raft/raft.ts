@@ -29,12 +29,15 @@ const nothing: readonly never[] = [];
 const accepted: RequestResult = { ok: true };
 
 /**
- * One replica of a Raft group (Ongaro's dissertation, chapters 3, 4, 6, 9 and 10), without I/O, clock or randomness of
- * its own. The host feeds it events (`tick`, `step`, `propose`, the `on...` reports) and after each, or after a few,
- * takes the output until there is none; {@link RaftOutput} says what has to happen in which order. Nothing here waits.
+ * One replica of a Raft group (Ongaro's dissertation, chapters 3, 4, 6, 9 and 10). It has no I/O, clock or randomness
+ * of its own, and never blocks. The host feeds it events (`tick`, `step`, `propose`, the `on...` reports) and then
+ * drains its output. {@link RaftOutput} defines the order in which the host must act.
  *
- * Maintained throughout: applied <= commit <= last entry; an answer that promises durability leaves only after the WAL
- * reported it; a leader counts its own copy of an entry only from then on.
+ * Invariants:
+ *
+ * - applied <= commit <= last entry.
+ * - A response that promises durability is sent only after the WAL has reported the write durable.
+ * - A leader counts its own copy of an entry toward a quorum only after that report.
  */
 export class RaftCore {
   readonly #state: ReplicaState;
@@ -337,9 +340,11 @@ export class RaftCore {
   }
 
   /**
-   * A bootstrap at `start` is verified and ready to replace this replica's state and log. False: the log holds that
-   * point already, or went past it; the host drops what it prepared and goes on. True: the log stands still until
-   * `onSnapshotDone` or `onSnapshotFailed`; the host waits until all it was handed is durable, and replaces both.
+   * Asks whether a verified snapshot at `start` may replace this replica's state and log.
+   *
+   * - False: the log already contains that entry, or has moved past it. The host discards the snapshot.
+   * - True: the log is frozen until `onSnapshotDone` or `onSnapshotFailed`. The host waits until its pending writes are
+   *   durable, and then replaces the state and the log.
    */
   beginSnapshot(start: LogStart): boolean {
     this.wake();

@@ -15,9 +15,10 @@ export interface PendingRead extends ReadRequest {
 }
 
 /**
- * Linearizable reads without log entries (dissertation 6.4). Heartbeat broadcasts are counted; a quorum that answers
- * round r proves that no other leader was elected before r was sent. Reads wait for the first round sent after they
- * came in. For lease reads (6.4.1) the tick at which a confirmed round was sent starts the lease.
+ * Linearizable reads without log entries (dissertation 6.4). Heartbeat broadcasts are numbered as rounds. If a quorum
+ * answers round r in this term, no later leader was elected before r was sent, because its voters would overlap that
+ * quorum. So a read waits for the first round that is sent after it arrives. With lease reads (6.4.1), the lease starts
+ * at the tick at which a confirmed round was sent.
  */
 export class ReadIndex {
   /** Ticks of the leader for which a confirmed round proves leadership; 0 without leases. */

@@ -58,10 +58,10 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Tells everybody that a quorum has the state of this snapshot. To be called when that is known, and before anything
-   * relies on the snapshot; again at any time, for a repository may have lost it.
+   * Records in the repository that a quorum has this snapshot's state. Call it before anything relies on the snapshot.
+   * It is idempotent, and may be repeated in case the repository has lost the confirmation.
    *
-   * @throws LogboomError SNAPSHOT_CORRUPT when there is one that says something else
+   * @throws LogboomError SNAPSHOT_CORRUPT if a confirmation with different content exists
    */
   async confirm(manifest: Manifest, name: string, options: ObjectOptions = {}): Promise<void> {
     const { store } = this.tools;
@@ -72,9 +72,9 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Deletes old manifests, and chunks that none names any more. Nothing goes that was not seen to be without use for the
-   * whole grace period by calls that are at most half a grace period apart: call it that often, with the same memory; with
-   * `onlyLooks` where nothing may be deleted yet.
+   * Deletes old manifests and unreferenced chunks. An object is deleted only after calls with the same memory, at most
+   * half a grace period apart, have seen it unused for the whole period. A process that may not delete yet must still
+   * call that often, with `onlyLooks`.
    */
   collect(memory: CollectionMemory, options: CollectionOptions): Promise<CollectionReport> {
     return collectGarbage(this, memory, options);

@@ -1,8 +1,7 @@
 /**
- * Group commit: one write loop for all partitions. Everything that arrived while the last fdatasync ran goes out in the
- * next group.
- *
- * A group is not written while the one before it is being synced: recovery tells a torn tail from damage by it.
+ * Group commit: one write loop for all partitions. Everything that arrives during one sync is written in the next
+ * group. A group is written only after the previous one is synced. Recovery relies on this to distinguish a torn write
+ * from corruption (recovery.ts).
  */
 import { assert } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';

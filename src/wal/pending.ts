@@ -62,9 +62,9 @@ export const operationBytes = 256;
 export const commitFrameBytes = frameBytes(bodyBytes.hardState);
 
 /**
- * Hard state and entries. The commit LSN goes with the entries, each of them carrying no more than its own LSN: so a
- * crash between two groups never leaves a commit LSN that speaks of entries which are not there yet, or that are still
- * to be replaced.
+ * Hard state and entries. Each entry carries the commit LSN, capped at its own LSN. If the entries span two groups and
+ * a crash loses the second, the recovered commit LSN therefore covers no entry that is missing or was about to be
+ * overwritten.
  */
 export class PersistOperation implements Operation {
   readonly partition: PartitionTarget;

@@ -1,11 +1,16 @@
 /**
- * What a start finds. Footers tell what sealed segments hold; only the last segment in use is read whole.
+ * Recovers the WAL at startup. Sealed segments are indexed by their footers. Only the last segment in use is read in
+ * full.
  *
- * A torn tail and damage look alike at the place where they begin. What tells them apart: no byte of a group is written
- * before the sync of the group before it returned. So if an intact frame of a later group, or a later segment in use,
- * lies behind the place, what was there had been synced, and may have been acknowledged: damage, refused. If nothing
- * does, the group was the last one. It is cut: it was never reported durable, unless the disk lost what it had
- * confirmed, which nothing on this disk could tell (a clean stop writes an empty group behind the last one for this).
+ * An invalid group is either a torn write or corruption. The data after it shows which, because no byte of a group is
+ * written until the previous group is synced:
+ *
+ * - An intact frame of a later group follows, or a later segment is in use. Then the invalid group had been synced, and
+ *   may have been acknowledged. This is corruption, and the node refuses to start.
+ * - Nothing follows. Then the group was the last one, and is truncated as a torn write that was never reported durable.
+ *
+ * The second case cannot be told from a disk that corrupts the last group after syncing it. A clean shutdown therefore
+ * appends an empty group, so that the last group with data falls under the first case.
  */
 import { LogboomError } from '../base/errors.js';
 import { asLsn, asPartitionId, type PartitionId } from '../base/ids.js';
@@ -228,10 +233,10 @@ class Recovery {
   }
 
   /**
-   * Overwrites the remains of a torn group with zeros. They could not be taken for a group as they are: a group counts
-   * only whole, at the place where the one before it ends, under the next number. But the first group written here
-   * will have the same place and number; should it be torn as well, its sectors and the old ones could together make up
-   * the old group. Without a frame header of this segment's present use there is nothing that could.
+   * Overwrites the remains of a torn group with zeros. Alone they are harmless: a group is valid only if it is
+   * complete, starts where the previous one ends, and has the next number. But the next group will have the same offset
+   * and number. If it is torn too, its sectors could complete the old group. That needs a leftover frame header with
+   * this segment's current tag, so without one nothing is overwritten.
    */
   private planCut(segment: Segment, source: Buffer): void {
     const { endOffset } = segment;
@@ -247,9 +252,10 @@ class Recovery {
   }
 
   /**
-   * What a start read may be in the page cache only: the process before was killed before the sync of its last group
-   * returned, or the sync failed, after which the kernel takes the pages for clean and a further sync for done. Nobody
-   * may act on it before it is durable. It can only be the last group, so that is written once more, and synced.
+   * Rewrites and syncs the last group before anything relies on it, because recovery may have read it from the page
+   * cache only. The previous process may have been killed during the sync. Or the sync failed, after which the kernel
+   * marks the pages clean, and another sync alone would write nothing. All earlier groups were synced before this one
+   * was written.
    */
   private async secure(last: Segment): Promise<void> {
     const bytes = new Uint8Array(this.tailGroup);

@@ -48,8 +48,8 @@ export interface PartitionLog extends LogReader {
    */
   setPersistedLsn(lsn: Lsn): void;
   /**
-   * Starts a log at an imported snapshot: forgets all entries. Resolves when that is durable. Everything that was appended
-   * before has to be durable already: what the callback of such an append would find is the new log.
+   * Discards all entries and restarts the log at an imported snapshot. Resolves when that is durable. All earlier
+   * appends must already be durable, because their callbacks would otherwise run against the new log.
    *
    * @throws LogboomError WAL_FAILED, SHUTTING_DOWN when it does not become durable any more
    */

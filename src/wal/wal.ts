@@ -22,13 +22,14 @@ import { SegmentSupply } from './segment-supply.js';
 import type { PartitionLog, WalStats, WriteAheadLog } from './types.js';
 
 /**
- * One log of all partitions. What it maintains:
- *  - an entry is reported durable only when the group that holds it, and all groups before it, are synced;
- *  - the segments on disk are a gapless range, and the newest begins with the state of every partition; so the oldest
- *    may go whenever no partition needs its entries, and nothing else is lost with it (a crash may keep too much, never
- *    too little);
- *  - after a failed write or sync nothing is written, reported or accepted any more (safety rule
- *    "A failed write is not retried in place").
+ * The write-ahead log that all partitions of a node share. Invariants:
+ *
+ * - An entry is reported durable only after its group and all earlier groups are synced.
+ * - The segments on disk have consecutive numbers, and the newest begins with the state of every partition. So the
+ *   oldest can be deleted as soon as no partition needs its entries. A crash may keep extra segments, but never too
+ *   few.
+ * - After a failed write or sync, nothing more is accepted, written or reported durable (safety rule "A failed write is
+ *   not retried in place").
  */
 export class Wal implements WriteAheadLog {
   readonly failed: Promise<Error>;

@@ -1,8 +1,10 @@
 /**
- * Keeps small groups fast in a segment whose space is only reserved, as large groups leave it. The first write to a reserved block
- * makes its sync commit file system metadata, so one group takes zeros along and pays that for many.
+ * Keeps small groups fast in a segment whose space is reserved but not zero-filled. The first write to a reserved block
+ * makes its sync commit file system metadata. So one group also writes zeros after its end, and pays that cost for
+ * many.
  *
- * The zeros are part of the group's own write, behind its end: they cannot overtake a later group, and cover nothing that counts.
+ * The zeros never overwrite data. They are part of that group's write, which completes before the next group starts,
+ * and nothing valid lies beyond the group's end.
  */
 import type { WalOptions } from './options.js';
 import type { Segment } from './segment.js';

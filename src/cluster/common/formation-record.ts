@@ -1,9 +1,10 @@
 /**
- * What a cluster was formed of: `cluster.json`, beside node.json.
+ * The formation record, `cluster.json`, lists a cluster's initial members. Every member stores it before it takes part
+ * in the cluster, and the cluster exists once the first copy is durable (formation.ts). Later members are listed in the
+ * metadata, whose group starts with the initial members.
  *
- * Written by every member before it takes part in anything; later members are in the metadata, which replicates itself
- * among the members named here. Its first copy is what brings the cluster into being, see formation.ts. A node that came
- * later, or whose replica of the metadata was made anew, has besides where it begins with that (`seat`).
+ * A node that joined later, or whose metadata replica was rebuilt, also stores its metadata replica assignment
+ * (`seat`).
  */
 import { z } from 'zod';
 import { asNodeId, asReplicaId } from '../../base/ids.js';

@@ -90,8 +90,8 @@ export function judgeFormation(
 }
 
 /**
- * Which nodes of the list say that they are others; undefined when each is who it is to be. Two nodes with one id would be one
- * member, and a node under the id of another would be looked for at the wrong address.
+ * Describes the listed nodes that report a different id than the list gives them; undefined if there are none. Two
+ * nodes with one id would count as one member, and a node with another's id would be contacted at the wrong address.
  *
  * @param incarnation of the node that asks, which may have reached itself
  */

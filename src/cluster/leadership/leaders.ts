@@ -105,8 +105,8 @@ export class Leaders {
   }
 
   /**
-   * Carries out a request where the partition's leader is. Refusals that certainly changed nothing are sent after the
-   * leader for as long as an election may take.
+   * Executes a request at the partition's leader. A rejection that certainly changed nothing is retried at the current
+   * leader, for as long as an election may take.
    *
    * @throws LogboomError NOT_LEADER with a hint; PARTITION_NOT_FOUND; whatever the carriers throw
    */
@@ -154,8 +154,8 @@ export class Leaders {
   }
 
   /**
-   * Waits until this node serves as the leader, when it was elected and does not do so yet: for requests that another node has
-   * sent here. Refused at once, they would come back after a pause, which is long beside the moment that is missing.
+   * Waits until this node, if it was just elected, is ready to serve as leader. Forwarded requests use this, because a
+   * rejection would cost them a retry delay that is much longer than the wait.
    *
    * @param untilMs monotonic
    * @throws LogboomError NOT_LEADER; the signal's reason

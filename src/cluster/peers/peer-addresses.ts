@@ -1,7 +1,6 @@
 /**
- * Where other nodes are: what the configuration lists, and what the metadata says. Neither is always newer: an operator moves
- * nodes by changing the list, and a node that was moved tells the metadata. So the list counts first, and a node that is not
- * found there is looked for at the other address.
+ * The addresses of other nodes, from the configuration and from the metadata. Either can be newer: an operator may edit
+ * the list, and a moved node updates the metadata. The configured address is tried first, and then the other.
  */
 import type { NodeId } from '../../base/ids.js';
 import type { NodeDescription } from '../../metadata/index.js';

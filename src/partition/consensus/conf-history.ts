@@ -35,9 +35,10 @@ export class ConfHistory {
   }
 
   /**
-   * For a trim point, which after a restart may lie before this history: the store then begins above it. If the configuration
-   * changed in between, the store holds the later one, and what the log says of its beginning is not looked at any more
-   * (`startState`); if it did not, the earliest known one held there too.
+   * The configuration to store with a trim point. After a restart this history begins at the state store's LSN, which
+   * may be above the trim point. The earliest known configuration is then used. If there was no change in between, it
+   * is correct. If there was one, the state store has it, and a start ignores the trim point's configuration
+   * (`startState`).
    */
   atTrimPoint(lsn: Lsn): ConfState {
     const first = this.#at(0);

@@ -31,9 +31,8 @@ export interface CoreDriverParts {
 }
 
 /**
- * Outputs are taken at the end of the turn of the event loop in which they became due, so that proposals and messages which
- * arrive together leave together. Once the replica has stopped, the core is told nothing more, and nothing of it is carried
- * out.
+ * Drains the core's output at the end of each turn of the event loop, so that proposals and messages which arrive
+ * together are batched. Once the replica has stopped, the core gets no more events, and its output is not executed.
  */
 export class CoreDriver {
   readonly #parts: CoreDriverParts;

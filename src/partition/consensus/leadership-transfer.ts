@@ -124,11 +124,11 @@ export class LeadershipTransfer {
   }
 
   /**
-   * Looks until it holds, or the time is over.
+   * Polls until the condition holds or the time is up.
    *
-   * @param term of the leadership without which it is of no use
-   * @returns whether it holds
-   * @throws LogboomError when the leadership or the replica is lost meanwhile
+   * @param term the term in which this replica must remain leader
+   * @returns whether the condition holds
+   * @throws LogboomError if the replica stops or loses its leadership meanwhile
    */
   async #until(holds: () => boolean, term: number | undefined, timeoutMs: number): Promise<boolean> {
     const { clock, partitionId, leadership, fault } = this.#parts;

@@ -54,10 +54,9 @@ export async function markReady(disk: Disk, directory: string): Promise<void> {
 }
 
 /**
- * Does what `markReady` decided, as far as it is not done. Answers whether there was anything to do. No store is open in
- * either place.
+ * Performs the remaining steps after `markReady`, and returns whether there were any. Both stores must be closed.
  *
- * @param held what the replica has promised; of a start, what the log says
+ * @param held the replica's hard state, which must be kept; at startup it comes from the WAL
  * @throws LogboomError DATA_CORRUPT, WAL_FAILED; DiskError
  */
 export async function finishInstallation(

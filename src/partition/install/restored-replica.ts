@@ -1,10 +1,9 @@
 /**
- * The store of a replica of a new group that begins where a snapshot of a lost one ends.
+ * Builds a replica's state store for a new group, from a snapshot of a lost group.
  *
- * What comes back is the state at the snapshot, and behind it a fork: effects that no entry of a log has, at the next LSNs, in
- * which the group gets its own configuration, forgets what was archived of the old one, and every stream a new epoch. They
- * depend on the snapshot and the plan alone, so all replicas of the new group make the same state of it, with the same
- * hash, wherever they restore it. Their logs begin behind the fork.
+ * The snapshot is followed by a fork: writes at the next LSNs that come from no log entry. The fork sets the new
+ * group's configuration, clears the old archive state, and gives every stream a new epoch. It depends only on the
+ * snapshot and the restore plan, so all replicas reach the same state and hash. Their logs begin after the fork.
  *
  * ```
  *   partitions/7.staging    being imported; resumable
@@ -138,8 +137,8 @@ export interface RestoredLog {
 }
 
 /**
- * Makes the write-ahead log of a node whose replicas were restored: empty, each partition's beginning behind its store.
- * What an earlier attempt has left is replaced, for nothing was ever written to it.
+ * Creates an empty WAL for a restored node. Each partition's log begins after its store's LSN. A WAL left by an earlier
+ * attempt is replaced, which is safe because no entry was ever appended to it.
  *
  * @param directory of the log; its parent is there
  * @throws LogboomError DISK_FULL, WAL_FAILED

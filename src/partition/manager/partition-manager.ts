@@ -233,8 +233,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   }
 
   /**
-   * Deletes a replica that its group does not need any more, with its log; it never comes back under its id. In order with
-   * `addReplica`. Killed on the way, the next start does the rest.
+   * Permanently deletes a replica that its group no longer needs, and its log. Calls are serialized with `addReplica`.
+   * After a crash, the next start finishes the deletion.
    *
    * @throws LogboomError SHUTTING_DOWN, WAL_FAILED; DiskError
    */

@@ -107,10 +107,8 @@ interface Pending<Result> {
 const drainPollMs = 2;
 
 /**
- * Proposals of this leader that are not applied yet, in LSN order.
- *
- * Bounded in items and bytes. A proposal leaves when its entry is applied, or when leadership is lost, whichever comes
- * first; after the latter nobody here can know its outcome, and it says so.
+ * This leader's unapplied proposals, in LSN order, bounded in number and bytes. A proposal resolves when its entry is
+ * applied. If leadership is lost first, it fails with an unknown outcome, because the next leader may still commit it.
  */
 export class PendingProposals<Result> {
   readonly #itemsMax: number;

@@ -31,11 +31,11 @@ import { startState } from '../consensus/core-start.js';
 import { AppliedWaiters } from '../apply/applied-reads.js';
 
 /**
- * Puts the parts together, and is what the node and its services see of them. What happens to the store and to snapshots
- * is reported to the group from here.
+ * Assembles a replica's components, and is their interface to the node. It reports events of the state store and of
+ * snapshots to the Raft group.
  *
- * Whatever fails here besides a request is a broken invariant or a failed WAL, and ends the replica: it tells the core
- * nothing more, applies, sends and acknowledges nothing more, and says why to everyone who asks.
+ * Any failure here, other than that of a request, means a broken invariant or a failed WAL, and stops the replica. A
+ * stopped replica no longer drives the core, applies, sends or acknowledges. Requests fail with the cause.
  */
 export class Replica<Result, Machine extends StateMachine<Result>> implements PartitionReplica<Result, Machine> {
   readonly partitionId: PartitionId;
@@ -349,8 +349,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /**
-   * Begins to hand leadership of the group to another replica at once, which may fail without a word: whoever asked looks at
-   * `leader`. Appends under way may end with LEADERSHIP_LOST; with `handOver` they do not.
+   * Starts a leadership transfer at once. It can fail silently, so the caller must check `leader`. Appends in flight
+   * may fail with LEADERSHIP_LOST; `handOver` avoids that.
    *
    * @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED
    */

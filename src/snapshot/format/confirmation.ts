@@ -1,9 +1,10 @@
 /**
- * Says that a quorum of the replicas had the state of a snapshot at its LSN: an object beside the manifest, put-if-absent
- * after they said so. Whoever has no leader to ask, because it begins with the snapshot, or because the cluster is lost,
- * takes none without it: a replica that has diverged can write a manifest that fits together and is wrong.
+ * A confirmation records that a quorum of replicas had a snapshot's state at its LSN. It is stored beside the manifest,
+ * with put-if-absent, after the quorum has reported.
  *
- * It names the manifest by its checksum, so that it confirms no other one that came to have the name.
+ * A diverged replica can write a manifest that is self-consistent but wrong. Installs and restores may have no leader
+ * to ask, so they use only confirmed snapshots. The confirmation contains the manifest's checksum, so it cannot confirm
+ * different content under the same name.
  */
 import { createHash } from 'node:crypto';
 import type { PartitionId } from '../../base/ids.js';

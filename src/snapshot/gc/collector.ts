@@ -1,42 +1,45 @@
 /**
- * Deletes what no snapshot needs. Any number of processes may collect and write at the same time, and none knows of the
- * others: a leader that was deposed may still write slowly, or collect.
+ * Garbage collection of the snapshot repository. Any number of processes may collect and write at the same time,
+ * without coordination: a deposed leader may still be doing either.
  *
- * With a grace period of G, on clocks that run about equally fast and need not agree:
+ * Let G be the grace period. Clocks must run at about the same rate, but need not agree. There are three rules:
  *
- *  1. Every upload has a name that was never used before, and will not be again.
- *  2. A collector deletes a chunk only when it has seen it unnamed for at least G, in every run, by runs that are at most G/2
- *     apart (else it begins anew); likewise a manifest only when it has seen it superseded for G, and a confirmation only when
- *     it has seen it without its manifest for G: one list may leave out what is there.
- *     A run counts whether or not it deletes: who does not lead only looks, and has seen enough when it comes to lead.
- *  3. A writer takes note of the time before it looks for an earlier manifest, and its manifest is in place at most G/2
- *     later; chunks that it uploaded in an attempt before count as of then.
+ * - Unique names. No two uploads ever have the same name.
+ * - Grace. A collector deletes a chunk only if all of its own runs over at least G saw the chunk unreferenced. If two
+ *   runs are more than G/2 apart, it discards its observations. The same wait applies to a superseded manifest, and to
+ *   a confirmation without a manifest, because a single listing may omit an object. Runs that delete nothing count too,
+ *   so a follower has its observations ready when it becomes leader.
+ * - Deadline. A writer notes the time before it looks for an earlier manifest, and stores its own manifest at most G/2
+ *   later. If it reuses uploads of an earlier attempt, the time of that attempt counts.
  *
- * Claim: when a manifest is in place, none of its chunks is deleted by a decision that a collector made without seeing it.
- * Let a writer begin at t, its manifest M be in place at p <= t + G/2, and let a collector list manifests at r < p, before
- * M. A chunk of M was
+ * Claim: a collector never deletes a chunk of a stored manifest M because it listed the manifests too early to see M.
  *
- *  - uploaded after t. The collector cannot have seen it before t (1), so for less than G/2 at r: it does not delete it (2).
- *  - named by an earlier manifest E that was there at some moment u >= t, having come at e. E was superseded for G before
- *    anybody deleted it (2), so it was there from e to at least e + G. Look at the collector's last run before u. If it came
- *    after e, it saw the chunk named, so at r it has seen it unnamed only since a run after u >= t: for less than G/2. If it
- *    came before e, or there was none, consider its next one. Either E is still there, and it sees the chunk named; or E is
- *    gone, then more than G has passed since the run before, and it begins anew. In both cases, less than G/2 at r.
+ * Proof. The writer starts at t and stores M at p <= t + G/2 (deadline). The collector lists manifests at r < p. It is
+ * enough to show that all its current observations of the chunk as unreferenced are later than t. They then span less
+ * than G/2, so it keeps the chunk (grace). A chunk of M is either new or reused:
  *
- * A collector that lists manifests after p sees M. What it deletes it decides from a listing made right before, and the
- * names that it deletes can never be those of later uploads (1), however late a deletion arrives.
+ * 1. It was uploaded after t. No collector saw that name before t (unique names).
+ * 2. It belongs to an earlier manifest E, which was stored at e and read by the writer at u >= t. E exists from e until
+ *    at least e + G (grace), and at least until u. Take the collector's last run before u:
+ *    - If that run was after e, it saw the chunk referenced. Only runs after u can count.
+ *    - If it was before e, or there was none, take the next run, which is after u. Either E still exists, and that run
+ *      sees the chunk referenced. Or E is gone, so more than G has passed, and the collector discards its observations.
  *
- * What is beyond that argument is caught, not excluded: a manifest that arrives after its writer gave up (the answer was
- * lost, and the object store carried the request out hours later), a chunk that somebody deleted by hand. So the writer
- * lists its chunks before the manifest is written, `confirm` lists them again afterwards, and a snapshot whose chunk is gone
- * never counts as archived; a restore that misses a chunk says so, and its caller takes an older snapshot.
+ * A collector that lists manifests after p sees M. It decides from a listing made just before it deletes. A delayed
+ * delete request cannot hit a later upload (unique names).
  *
- * A manifest that is damaged, or of a newer format, hides what it names: no chunk is deleted while there is one.
+ * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
+ * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
+ * and `confirm` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
+ * misses a chunk fails, and its caller tries an older snapshot.
  *
- * A run need not read a manifest that an earlier one has read: it has not changed. What is remembered are the chunks that
- * any of them named, not which of them did, and that for G/6. So a run may still take a chunk for named whose manifest has
- * gone, and deletes it later; but of each manifest that it has listed, it sees all chunks named. That a manifest was damaged
- * since is seen after G/6, and before another one is deleted that it had superseded: then those that stay are read again.
+ * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one
+ * exists.
+ *
+ * Manifests are immutable, so the set of chunks that they reference is cached for G/6. The cache has every chunk of
+ * every listed manifest. It may also have chunks of deleted manifests, which only delays their collection. A manifest
+ * that becomes corrupt is noticed when the cache expires. The manifests that stay are also read again before any other
+ * is deleted.
  */
 import { isLogboomError } from '../../base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';

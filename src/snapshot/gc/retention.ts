@@ -17,9 +17,9 @@ export interface RetentionRule {
 }
 
 /**
- * Manifests that nobody needs any more, oldest first: those older than the `keep`-th whole one. Damaged ones do not count, so
- * the newest whole one is always kept, and a damaged one goes when it is old. Unconfirmed ones are of use to nobody, and count
- * as old at once; one that is about to be confirmed is so long before the grace period ends.
+ * The manifests that are no longer needed, oldest first: those older than the `keep`-th intact one. Corrupt manifests
+ * do not count toward `keep`, so the newest intact one always stays. An unconfirmed manifest is superseded at once.
+ * That is safe because deletion waits for the grace period, and a pending confirmation arrives long before that ends.
  *
  * @param manifests newest first
  */
@@ -50,11 +50,11 @@ export class UselessSince {
   #lastBeganMs: number | undefined;
 
   /**
-   * An observation takes time, and counts as of its end when it is the first and as of its beginning when it is the last: so
-   * ages are never too high.
+   * Records one scan. An object's age runs from the end of the first scan that saw it unused to the start of the
+   * latest, so the age is never overestimated.
    *
-   * @param useless as seen between `beganMs` and `endedMs`; what is not among them any more is forgotten
-   * @param gapMsMax an observation that ends longer after the one before began begins anew
+   * @param useless the objects seen unused between `beganMs` and `endedMs`; all others are forgotten
+   * @param gapMsMax all ages restart if this scan ends more than this long after the previous one began
    */
   observe(useless: ReadonlySet<string>, time: { beganMs: number; endedMs: number; gapMsMax: number }): void {
     const { beganMs, endedMs, gapMsMax } = time;

@@ -1,9 +1,9 @@
 /**
- * Reads what a repository holds of a partition, all of it, and says what is damaged: manifests, confirmations, and the content
- * of every chunk that a manifest names, once, however many name it. What is not found this way, because it takes the
- * state machine, is whether the entries fit together as a state; a restore verifies that.
+ * Reads all of a partition's manifests, confirmations and referenced chunks, and reports the corrupt ones. A shared
+ * chunk is read once. Whether the entries form a consistent state is checked only by a restore, which has the state
+ * machine.
  *
- * A cluster may write and collect meanwhile: what is gone by the time it is read is nobody's any more.
+ * A cluster may write and collect garbage meanwhile. Objects that it collects during the scan are not errors.
  */
 import { createHash } from 'node:crypto';
 import { linkAbort } from '../../base/abort.js';

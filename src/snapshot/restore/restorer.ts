@@ -50,16 +50,20 @@ export interface RestoreSnapshotParts {
 }
 
 /**
- * Builds a state store from a snapshot, at its LSN and state hash. When it resolves the directory holds a finished store,
- * durable and closed, and nothing else (but see `keepsProgress`): to be renamed to its place. Until it resolves that is not so, and the caller leaves
- * the directory alone: the same call goes on from the last checkpoint, and one with another manifest starts over.
+ * Builds a state store from a snapshot, with the snapshot's LSN and state hash.
  *
- * Of records, those are imported whose entry in the index is there, is part of the state and points to them. Everything is
- * verified: each chunk by its SHA-256 and number of entries; the index, as it was stored, by the digest; and that each of its
- * entries which points to records got them, by counting: every value that is imported belongs to an entry of its own,
- * because the entry says the LSN of the value, no LSN comes twice, and no two entries point to the same.
+ * On success the directory holds only a complete, durable, closed store (but see `keepsProgress`), which the caller
+ * renames into place. Until then the caller must not touch the directory. Repeating the call resumes from the last
+ * checkpoint; a call with another manifest starts over.
  *
- * Memory: the chunks in flight, whatever the size of the partition.
+ * A records value is imported only if a live index entry points to it. Three checks cover the result:
+ *
+ * - Each chunk matches its SHA-256 and its number of entries.
+ * - The index, as stored, matches the manifest's digest.
+ * - The number of imported values equals the number of index entries that point to one. Each entry names an LSN, no two
+ *   entries name the same, and no LSN is imported twice. Equal counts therefore mean that no value is missing.
+ *
+ * Memory use is bounded by the chunks in flight, whatever the size of the partition.
  *
  * @throws LogboomError SNAPSHOT_CORRUPT when a chunk is damaged or missing, or the snapshot does not fit together: take an
  * older one; DATA_CORRUPT when what was imported was damaged on the disk; after these two the directory is gone. DISK_FULL

@@ -40,9 +40,9 @@ export interface PinSnapshotParts {
 }
 
 /**
- * A snapshot that is stored nowhere: a pinned state, whose manifest is made by reading it once, and each of whose chunks is
- * made again when it is asked for. It takes no disk, and of memory the manifest and the chunks that are being made; what it
- * costs is that the state is read twice.
+ * A snapshot that is served from a pinned state instead of being stored. One pass over the state computes the manifest,
+ * and each chunk is rebuilt on request. It needs no disk space, and memory only for the manifest and the chunks in
+ * flight. In return, the state is read twice.
  */
 export class PinnedSnapshot {
   readonly manifest: Manifest;

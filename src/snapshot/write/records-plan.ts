@@ -15,14 +15,13 @@ export type RecordsStep =
   | { readonly from: Lsn; readonly to: Lsn; readonly live: Readonly<Live> };
 
 /**
- * Counts, for every chunk and for every gap before, between and behind them, what is alive, and decides:
+ * Decides which records chunks to reuse, from the live bytes in each chunk and in the gaps around them:
  *
- *  - a chunk is used again when at least half of its bytes are alive;
- *  - but a small one, below half of the size at which chunks end, is written anew together with a neighbour that is
- *    written anyway or is small too. So the tail, which grows with every snapshot, and chunks that retention has eaten at
- *    become whole ones, for an upload of less than half a chunk each, and no chunk is written again for ever.
+ * - A chunk is reused if at least half of its bytes are live.
+ * - A chunk below half the target size is instead merged with a neighbour that is also small, or is written anyway.
  *
- * Memory: a few numbers a chunk, whatever the records are.
+ * So the last chunk, and chunks that retention has thinned, grow to full size. Each merge uploads less than half a
+ * chunk again, and no chunk is rewritten indefinitely. Memory use is a few numbers per chunk.
  */
 export class RecordsPlan {
   readonly #chunks: readonly RecordsChunk[];

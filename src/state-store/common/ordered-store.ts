@@ -1,18 +1,21 @@
 import type { Disk } from '../../base/ports/disk.js';
 
 /**
- * One ordered key-value database: LevelDB, or a simulated one with every fault a disk has. Its contract is the suite in
- * test/contracts/ordered-store.ts, which every implementation passes.
+ * One ordered key-value database: LevelDB, or a simulated one with disk faults. Every implementation passes
+ * test/contracts/ordered-store.ts.
  *
- * Durability is by flush alone. After a crash or power loss, `open` shows exactly the writes of a prefix of the batches
- * that were written, at least all of those that the last completed flush covered, and the prefix ends at a batch.
+ * Only a flush guarantees durability. After a crash or power loss, `open` shows a prefix of the written batches, each
+ * one whole. The prefix includes all batches that the last completed flush covered.
  *
- * A database may make a later prefix durable by itself, but only when the {@link memtableCharge} of what was written
- * since it was opened, or since the start of its last completed flush, exceeds `writeBufferBytes`, or while a flush is
- * under way: that may make durable anything from the writes before it to the newest one. The pair of databases of a
- * state store depends on that: it keeps the index below the limit, so that only a flush persists it.
+ * The database may make a longer prefix durable in only two cases:
  *
- * Keys begin with a byte above 0x00, and are not empty.
+ * - The {@link memtableCharge} of the writes since the open, or since the start of the last completed flush, exceeds
+ *   `writeBufferBytes`.
+ * - A flush is in progress. It may also persist writes that arrive while it runs.
+ *
+ * The state store avoids both cases for its index, and so controls exactly which prefix is durable (write-behind.ts).
+ *
+ * Keys are not empty, and begin with a byte above 0x00.
  */
 export interface OrderedStore {
   /**

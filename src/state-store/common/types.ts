@@ -37,11 +37,11 @@ export interface StateStoreStats {
 }
 
 /**
- * What is written is part of the state at once, in memory; the databases get it a little later, in groups.
+ * A write is part of the state as soon as it is in memory. It reaches the databases slightly later, in a group.
  *
- * Invariant: what is durable of the index never goes beyond what is durable of the records. Records are written first,
- * then index, applied LSN and hash; records are flushed first, then the index. Records above the applied LSN are leftovers
- * of a crash: ignored, and written again, identically, by the replay.
+ * Invariant: the index is never durable ahead of the records. Records are written before the index, the applied LSN and
+ * the hash, and are also flushed first. A crash may leave records above the applied LSN. They are ignored, and replay
+ * writes the same values again.
  */
 export interface StateStore extends StateReader {
   readonly appliedLsn: Lsn;
@@ -58,9 +58,11 @@ export interface StateStore extends StateReader {
    */
   write(batch: AppliedBatch): Promise<void> | undefined;
   /**
-   * Deletes what nothing points to any more; not part of the state, not in the hash. The index part and the requests
-   * for the records are one batch for each 512 of them, which reach the database together; readers miss both at once. The records themselves go later,
-   * after a flush that covers the requests, many at a time; a crash in between forgets nothing. Cheap: no flush.
+   * Deletes unreferenced data. This changes neither the logical state nor its hash, and needs no flush.
+   *
+   * Index deletions are written atomically with deletion requests for their records, in batches of 512, so readers stop
+   * seeing both at once. The records are deleted later, after a flush covers the requests. The requests survive a crash
+   * in between.
    */
   deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void>;
   /** Flushes both databases and answers the new persisted LSN. Calls made while one runs share the next. */

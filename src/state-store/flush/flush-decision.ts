@@ -57,9 +57,9 @@ export const isSmall = (
 ): boolean => dirtyBytes < smallShare * storeBytes;
 
 /**
- * Rations the flushes of one store that write little, for their age. Each leaves a table, and LevelDB never merges tables whose keys ascend:
- * a stream with a record every few seconds would make thousands of files a day. Sixty may follow each other, so that a partition that
- * is used now and then is soon at rest; then there is one every six minutes.
+ * Rate-limits one store's small flushes by age. Each flush leaves a table file, and LevelDB never merges tables with
+ * ascending keys, so a record every few seconds would create thousands of files per day. A burst of 60 flushes is
+ * allowed, so that a rarely used partition can quiesce soon. After that, there is one every six minutes by default.
  */
 export class SmallFlushes {
   #paidUntilMs = Number.NEGATIVE_INFINITY;

@@ -39,27 +39,33 @@ const portionBytes = 1 << 20;
 const portionOperations = 1024;
 
 /**
- * Writes behind what is applied: effects are part of the state at once, in memory ({@link HeldWrites}), and reach the two
- * databases of the replica in groups, a moment later, one write at a time. And it keeps the two databases one
- * durable prefix: what is durable of the index never goes beyond what is durable of the records.
+ * Writes applied effects from memory ({@link HeldWrites}) to the replica's two databases, in groups, one write at a
+ * time.
  *
- * A group is written in this order: the records up to its LSN, then its index writes (a {@link Generation}) with its
- * applied LSN. So the index database points to nothing that the records database does not have. Between the writes of a
- * generation the index database holds no state of the replica, and nobody sees that: readers have all of the generation in
- * memory until its last write, views are taken and flushes start only between generations.
+ * Invariant: the index is never durable ahead of the records.
  *
- * A flush runs in this order, A being the applied LSN that the index database has:
+ * A group writes its records first, and then its index writes (a {@link Generation}) with its applied LSN. So the index
+ * database never points to a value that the records database lacks. A partly written generation is never visible:
+ * readers use its copy in memory until its last write, and views and flushes start only between generations.
  *
- *  1. From now on the index database is not written to; index writes go on being held, and records being written.
- *  2. Flush the records. Every record up to A was written before, and is durable after this step.
- *  3. Flush the index: it makes A durable, exactly. A is the new persisted LSN.
- *  4. Writes to the index go on.
+ * Let A be the applied LSN in the index database. A flush has four steps:
  *
- * Outside of steps 1 to 3 the index database gets writes, but nothing makes them durable: LevelDB flushes a memtable by
- * itself only when it is full, and here a flush is started before it can be (`indexMemtableBytesMax` by the upper bound
- * `memtableCharge`); compaction touches tables only; and the log is deleted before each open. So an index that survives a
- * crash is one of step 3, whose records survived step 2. If a write or a step fails, no later one runs and the store is
- * finished; what is held stays readable until the instance is closed.
+ * 1. Pause writes to the index database. They stay in memory, while records continue to be written.
+ * 2. Flush the records. All records up to A were written earlier, so they are now durable.
+ * 3. Flush the index. It is unchanged since step 1, so it is durable at exactly A, the new persisted LSN.
+ * 4. Resume writes to the index database.
+ *
+ * Nothing but step 3 makes index writes durable:
+ *
+ * - LevelDB flushes a memtable on its own only when it is full. This class starts a flush before that, when the upper
+ *   bound `memtableCharge` reaches `indexMemtableBytesMax`.
+ * - Compaction only rewrites existing tables.
+ * - LevelDB's log is deleted before every open.
+ *
+ * So an index that survives a crash comes from step 3, and step 2 has made its records durable.
+ *
+ * If a write or a step fails, no later one runs, and the store instance has failed. The buffer stays readable until the
+ * instance is closed.
  */
 export class WriteBehind {
   readonly #records: RecordsStore;

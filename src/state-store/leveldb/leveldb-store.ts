@@ -94,9 +94,9 @@ const stagingOf = (path: string): string => `${path}.creating`;
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/';
 
 /**
- * LevelDB closes the first manifest of a new database without a sync, so a database that was just made can be gone, or
- * be refused as damaged, after power loss. Its first flush writes and syncs a manifest of its own. So the database is
- * made beside its place, flushed, and renamed: at its place there is either no database or a whole one.
+ * LevelDB does not sync the first manifest of a new database, so a power loss can leave that database missing or
+ * corrupt. The first flush does sync a manifest. The database is therefore created in a staging directory, flushed, and
+ * then renamed. The final path holds either a complete database or none.
  */
 async function create(surroundings: Surroundings, path: string, options: OrderedStoreOptions): Promise<void> {
   const { disk } = surroundings;
@@ -129,9 +129,9 @@ async function makeDirectoryDurably(disk: Disk, path: string): Promise<void> {
 }
 
 /**
- * The replicated log is the only log that is trusted. LevelDB's own is never synced, and its recovery passes over
- * damaged records: after power loss it could bring back a late write without an earlier one. Without its log a database
- * opens in the state of the last manifest that it synced, which is a prefix.
+ * Only the Raft log is trusted. LevelDB's own log is never synced, and its recovery skips corrupt records. After a
+ * power loss it could therefore restore a write without an earlier one. Without that log, the database opens at its
+ * last synced manifest, which holds a prefix of the writes.
  */
 async function deleteLogs(disk: Disk, path: string): Promise<void> {
   for (const name of await disk.list(path)) {
@@ -156,11 +156,12 @@ async function openDatabase(path: string, options: OrderedStoreOptions, create: 
 }
 
 /**
- * The invariant of the port, a prefix at or above the last flush, holds because
- *  - writes reach LevelDB one at a time and in order, and after one that failed there is never another: LevelDB itself
- *    would take it, and leave a hole;
- *  - a table and the manifest that names it are synced before LevelDB drops the log that they replace, and the logs
- *    are deleted before LevelDB could read them.
+ * After a crash the database holds a prefix of the writes that includes the last flush, as the port requires:
+ *
+ * - Writes reach LevelDB one at a time and in order. None follows a failed write, because LevelDB would accept it and
+ *   leave a gap.
+ * - LevelDB syncs a table, and the manifest that lists it, before it deletes the log that they replace.
+ * - The remaining logs are deleted before LevelDB can replay them.
  */
 class LevelDbStore implements OrderedStore {
   readonly #surroundings: Surroundings;
@@ -286,13 +287,16 @@ class LevelDbStore implements OrderedStore {
   }
 
   /**
-   * `compactRange` answers nothing: it returns just so when LevelDB could not switch its memtable (no new log could be
-   * created) or could not write the table. So a flush goes by evidence. Whatever resolved before it is in the newest log or an
-   * older one; LevelDB deletes a log only after it synced a manifest whose tables replace it; so when that newest log
-   * is gone, all of it is durable. When it is still there, or anything else is unclear, the database counts as failed.
+   * `compactRange` reports no errors. It also returns normally if LevelDB could not create a new log or write the
+   * table. So the flush checks the files instead:
    *
-   * The manifest that LevelDB starts at each open is put in force by renaming CURRENT, which is not synced then. It is by
-   * the next flush at the latest: LevelDB syncs the directory before each sync of a manifest.
+   * 1. Every write that completed before the flush is in the log that was newest then, or in an older one.
+   * 2. LevelDB deletes a log only after it has synced a manifest whose tables replace that log.
+   * 3. So all those writes are durable once that log is gone. If it remains, or the check fails, the database has
+   *    failed.
+   *
+   * At each open, LevelDB switches to a new manifest by renaming CURRENT, without a sync. The next flush makes that
+   * rename durable, because LevelDB syncs the directory before it syncs a manifest.
    */
   async flush(): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;

@@ -23,11 +23,12 @@ interface Parts {
 }
 
 /**
- * Gives back the space of deleted blobs, in the background. A file of which nothing is left goes at once: that is all that retention
- * of whole partitions takes, and copies nothing. Others are compacted, the emptiest first, while more than a quarter of all is garbage.
+ * Reclaims the space of deleted blobs in the background. A file without live values is deleted at once, without
+ * copying. Other files are compacted, the emptiest first, while more than a quarter of all bytes is garbage.
  *
- * What the database shows of a file counts only if all deletions in it were settled from before the look until after it. Otherwise a
- * crash could bring a pointer back, or a snapshot still have it.
+ * The database tells which values of a file are live. That scan is used only if every deletion in the file was settled
+ * before it, and none began during it. A deletion is settled when it is durable and all older readers are closed.
+ * Otherwise a crash could restore a pointer to a reclaimed blob, or a snapshot could still hold one.
  */
 export class BlobCollector {
   readonly #parts: Parts;

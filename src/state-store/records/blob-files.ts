@@ -41,14 +41,16 @@ const copyStepBytes = 1 << 20;
 const copyRoomFactor = 4;
 
 /**
- * The blob files of one records database. Each is named after its first LSN, and a value is in the last file that begins at or
- * below its LSN.
+ * The blob files of one records database. Each is named after its first LSN. A value is in the last file that begins at
+ * or below its LSN.
  *
- * Values come in ascending order. After a crash they begin again above what the replica has persisted, so whoever writes an LSN
- * needs nothing that was written at or above it before: a file that is begun takes away those that begin at or above it. No file
- * is written to by two instances, and no block twice: a torn write, or a sync that failed, cannot reach what was synced before.
+ * Values are written in LSN order, and after a crash replay restarts above the persisted LSN. So a write at some LSN
+ * makes all earlier writes at or above it obsolete, and starting a file deletes the files that begin at or above it.
  *
- * Everything rejects with DiskError.
+ * Only one store instance ever writes to a file, and no block is written twice. A torn write or a failed sync therefore
+ * cannot corrupt data that was synced earlier.
+ *
+ * All methods reject with DiskError.
  */
 export class BlobFiles {
   readonly #parts: Parts;

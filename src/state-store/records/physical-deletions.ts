@@ -17,18 +17,17 @@ const quickFlushMs = 30;
 const quickFlushAttempts = 4;
 
 /**
- * Records values that wait for their physical deletion. A request is an entry of the index database, written in one
- * batch with the index part of the deletion, so a crash forgets neither. A *sweep* carries requests out later, many at
- * once:
+ * Records values that await physical deletion. A deletion request is an entry in the index database. It is written
+ * atomically with the index's part of the deletion, so a crash keeps both or neither. A *sweep* later executes many
+ * requests at once:
  *
- *  - only requests that a completed flush covers. What allowed the deletion was applied before the request was written,
- *    so the index that pointed to the value cannot come back, and the replay, which begins above that flush, does not
- *    write the value again;
- *  - tombstones go into a table of their own: they lie at old LSNs, and in one table with new records they would make
- *    it overlap all tables in between, which compaction then rewrites (measured: 4 bytes written for each byte appended
- *    instead of 1). So writes are held up while the memtable is emptied, tombstones are written, and it is emptied
- *    again; flushes before that make the memtable small first, so that this takes tens of milliseconds;
- *  - a request goes only after its tombstones are flushed.
+ * - It executes only requests that a completed flush covers. The entry that allowed the deletion was applied before the
+ *   request was written, so it is persisted too. A crash cannot restore the pointer to the value, and replay, which
+ *   starts above that flush, does not write the value again.
+ * - It puts tombstones in a table of their own. They have old LSNs, so a table shared with new records would overlap
+ *   all tables in between, and compaction would rewrite those. Writes wait while the memtable is flushed, filled with
+ *   tombstones and flushed again. Earlier flushes shrink the memtable first, which keeps that wait short.
+ * - It removes a request only after its tombstones are flushed.
  */
 export class PhysicalDeletions {
   readonly #records: RecordsStore;

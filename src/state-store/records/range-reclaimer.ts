@@ -26,16 +26,16 @@ interface MeasuredRun extends DeletedRun {
 }
 
 /**
- * Gives back the space of deleted records in the database. LevelDB drops a deleted value only when a compaction passes over it, and
- * over a range that is written once it never passes by itself. A compaction rewrites what lives in the tables that its
- * range touches, so it waits until that is worth it, one of:
+ * Reclaims the space of deleted records in the database. LevelDB drops a deleted value only in a compaction, and never
+ * compacts a write-once range on its own. A compaction rewrites the live values of every table that it touches, so one
+ * starts only if the deleted bytes reach either:
  *
- *  - a span with as many deleted bytes as a table has, which are a quarter of the span: this much of a large database;
- *  - a quarter of the whole database: what a small one has, or what lies scattered between other streams' records.
+ * - the size of a table, within a span of which they are at least a quarter. This suits large databases.
+ * - a quarter of the database. This suits small databases, and deletions scattered among other streams' records.
  *
- * So what is deleted and still there is never more than a quarter of the database, but for the floor. One compaction at
- * a time; they share LevelDB's one background thread with the flushes. A restart forgets what was collected; a later
- * span that covers it takes it along.
+ * So above a minimum size, garbage is at most a quarter of the database. Compactions run one at a time, because they
+ * share LevelDB's background thread with flushes. A restart forgets the pending spans. Their space is reclaimed when a
+ * later span covers them.
  */
 export class RangeReclaimer {
   readonly #records: Compactable;

@@ -32,15 +32,16 @@ export const lostValue = new Uint8Array(0);
 const liveStepLsns = 256;
 
 /**
- * The records values of a replica, by LSN. Small ones are in a database. Large ones are in blob files beside it, and the database has
- * pointers to them (key-value separation: Lu and others, WiscKey, FAST 2016), for LevelDB would copy, checksum and write each of
- * their bytes twice: docs/decisions/0024-large-records-in-blob-files.md.
+ * The records values of a replica, by LSN. Small values are in a database. Large ones are in blob files, and the
+ * database points to them (key-value separation: Lu and others, WiscKey, FAST 2016). See
+ * docs/decisions/0024-large-records-in-blob-files.md.
  *
- * A flush syncs the blobs, then the database, so all that it covers is whole. Of later writes a crash may leave a pointer without its
- * blob. Nobody follows it: it lies above the persisted LSN, and the replay writes it again.
+ * A flush syncs the blobs before the database, so every pointer that it covers has its blob. A crash may leave a later
+ * pointer without its blob. That pointer is never followed: it is above the persisted LSN, so replay overwrites it
+ * first.
  *
- * Values are given bare and answered sealed. One `put` or `delete` at a time, none after one that failed; everything rejects with
- * StoreFailure.
+ * Values are passed in without a checksum and returned with one (sealed). Call `put` or `delete` one at a time, and not
+ * after a failure. All methods reject with StoreFailure.
  */
 export class RecordsStore {
   readonly #database: OrderedStore;
