@@ -18,8 +18,8 @@ export interface Handover {
 }
 
 /**
- * Handings-over that must be synced, in order. Reports are cumulative: the WAL is one sequence, so what was handed
- * over earlier is durable earlier.
+ * Tracks the WAL writes that await a sync, in order. Reports are cumulative: the WAL is sequential, so when a write is
+ * durable, all earlier ones are too.
  */
 export class Durability {
   #next: DurabilityToken = 1;

@@ -343,7 +343,8 @@ export class Leader {
     if (this.#heartbeatElapsed >= state.options.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
       this.#beat(state.reads.startRound(state.leaseTick));
-      // Where it is a quorum by itself, perhaps only since the others were removed, nobody's answer would do it.
+      // If the leader alone is a quorum, as after the other voters were removed, no response will come to confirm
+      // reads.
       this.#confirmReads();
     }
   }

@@ -7,8 +7,8 @@ import { Unstable } from './unstable.js';
 const noEntries: readonly Entry[] = [];
 
 /**
- * The log as the algorithm sees it: what the host stores (synced or not) and, on top, what was not handed over yet.
- * Kept here are the watermarks of this replica: applied <= commit <= last and, as far as it may be applied, durable.
+ * The Raft log: the entries that the host stores, synced or not, followed by those not yet passed to the host.
+ * Invariants: applied <= commit <= last, and only durable entries are applied.
  */
 export class RaftLog {
   readonly #reader: LogReader;

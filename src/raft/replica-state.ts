@@ -159,7 +159,7 @@ export class ReplicaState {
     for (const read of this.reads.reset()) if (read.origin === this.id) this.droppedReads.push(read.context);
     const next = asLsn(this.log.lastLsn + 1);
     for (const [replica, progress] of this.tracker.progress) {
-      // Of its own log a replica counts what is durable: the rest is counted when the WAL reports it.
+      // A replica counts only its own durable entries. The rest count once the WAL reports them synced.
       progress.reset(next, replica === this.id ? this.log.durable : asLsn(0));
     }
   }

@@ -327,7 +327,8 @@ export class PairedStateStore implements StateStore {
     const { appliedLsn, lastRecordsLsn } = this.#mark;
     for (const lsn of recordLsns)
       assert(lsn <= appliedLsn, () => `the records of LSN ${lsn} are deleted at applied LSN ${appliedLsn}`);
-    // The check at the start looks for the last records value: the mark must no longer name it when it goes.
+    // Opening checks that the last records value in the applied mark exists, so the mark must drop it before it is
+    // deleted.
     const isLast = recordLsns.includes(lastRecordsLsn);
     const mark = isLast ? { ...this.#mark, lastRecordsLsn: asLsn(0) } : this.#mark;
     this.#add({ records: [], index, requested: recordLsns, doneWith: [], mark });

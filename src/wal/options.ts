@@ -77,7 +77,7 @@ export function checkWalOptions(options: WalOptions): void {
     invalid(`segmentBytes is ${segmentBytes}; it must be a multiple of ${headerBlockBytes} in [16 KiB, 2 GiB]`);
   }
   if (maxPendingBytes > segmentBytes / 2) {
-    // What was accepted before the disk was found full must fit into the segment at hand.
+    // Writes accepted before the disk is found full must fit into the current segment.
     invalid(`maxPendingBytes is ${maxPendingBytes}; it must not exceed half of segmentBytes, ${segmentBytes / 2}`);
   }
 }

@@ -24,7 +24,7 @@ export interface PartitionTarget {
   isWritten: boolean;
   /** The commit LSN as of the last operation that was encoded; `written.hardState.commit` follows it. */
   commitToWrite: Lsn;
-  /** Of synced entries only, so that what a pending truncation replaces is dropped only when the truncation is durable. */
+  /** Indexes synced entries only, so a truncation removes entries from it only once the truncation is durable. */
   readonly index: EntryIndex;
   durableLsn: Lsn;
   pendingBytes: number;

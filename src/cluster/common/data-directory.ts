@@ -13,9 +13,9 @@
  * DIR/search-index/ made from the state stores; may be deleted at any time (query/index)
  * ```
  *
- * Invariant: whatever else is in the directory was written by the identity in node.json. The first start writes it through
- * {@link replaceFile} and syncs the parents before the directory is handed out, so that a crash leaves a directory
- * without node.json and without data, or one with node.json; data without node.json is not a crash but damage.
+ * Invariant: all data in the directory was written by the node that node.json identifies. The first start writes that
+ * file with {@link replaceFile}, and syncs the parent directories, before any data is written. So a crash never leaves
+ * data without node.json, and such a directory is refused.
  */
 import { LogboomError } from '../../base/errors.js';
 import { asNodeId } from '../../base/ids.js';
@@ -28,8 +28,8 @@ import type { Disk, DiskLock } from '../../base/ports/disk.js';
 import type { Environment } from '../../base/ports/environment.js';
 
 /**
- * Layouts: 1 is read, of a node that was alone for good and had no cluster.json; its cluster id is in node.json. 2 is
- * written, which builds that know only nodes alone must not take for one.
+ * Layout 1 is only read: a single node without cluster.json, whose cluster id is in node.json. Layout 2 is written, so
+ * that a build without clustering refuses a cluster member's directory.
  */
 const formatVersions = { alone: 1, member: 2 } as const;
 const advice = 'Restore it, or replace the node';

@@ -94,7 +94,7 @@ export function partitionManagerOptions(
       segmentBytes: wal.segmentBytes,
       recentEntriesCacheBytes: wal.cacheBytes,
       spareSegments: wal.spareSegments,
-      // What was accepted before a disk was found full must fit into the segment at hand.
+      // Writes accepted before the disk is found full must fit into the current segment.
       maxPendingBytes: Math.min(defaultWalOptions.maxPendingBytes, wal.segmentBytes / 2),
     },
     storeSizes: {

@@ -111,7 +111,7 @@ export class Leaders {
    * @throws LogboomError NOT_LEADER with a hint; PARTITION_NOT_FOUND; whatever the carriers throw
    */
   async run<Answer>(partitionId: PartitionId, call: RoutedCall, carriers: Carriers<Answer>): Promise<Answer> {
-    // Nobody would ever lead it: waiting would tell the caller of an election.
+    // An unknown partition never gets a leader, so do not wait for an election.
     if (!this.#view.hasPartition(partitionId)) {
       throw new LogboomError('PARTITION_NOT_FOUND', `the cluster has no partition ${partitionId}`, {
         facts: { partition: partitionId },

@@ -83,8 +83,8 @@ async function handOver(replica: NodeReplica, clock: Clock, untilMs: number): Pr
 }
 
 /**
- * A leader asks every election timeout who has answered since the last time, and for a moment after that it has heard of
- * nobody: looked at once only, one leadership in ten would not be handed over.
+ * The leader's quorum check resets its list of active followers once per election timeout. A single check just after
+ * that would find no successor, so this polls.
  */
 async function nextSuccessor(
   replica: NodeReplica,

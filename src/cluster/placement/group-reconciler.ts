@@ -37,8 +37,8 @@ interface LedGroup {
 }
 
 /**
- * There was nothing to do for a group, and nothing to tell: nor is there for as long as these stay. To see that costs next to nothing;
- * a look costs a read of the store and lists, and a node with hundreds of groups would take thousands of looks a second.
+ * The inputs with which a group last needed no change and no report. While they stay the same, the full check is
+ * skipped: it reads the store, and a node with hundreds of groups would run thousands per second.
  */
 interface Settled {
   readonly term: Term;

@@ -9,8 +9,8 @@ const lagMax = 1000;
 const forgottenAfterMs = 1000;
 
 /**
- * Which members have answered lately, and what they should have stored. The core forgets who has answered at every check of its quorum,
- * once in an election timeout, so it is looked at more often, and counts for two of them.
+ * Tracks which members have responded recently, and what they should have stored. The core resets its own record at
+ * every quorum check, once per election timeout. So this samples it more often, and keeps a response for two timeouts.
  */
 export class MemberActivity {
   readonly #electionTimeoutMs: number;
@@ -66,8 +66,8 @@ export class MemberActivity {
 }
 
 /**
- * As of what the leader has applied. A replica whose disk is full or hangs answers heartbeats all the same: what a voter has stored says
- * whether it is of use to the group.
+ * The group's status at the leader's applied LSN. A replica with a full or hung disk still answers heartbeats, so a
+ * voter counts as healthy only if it also stores entries.
  */
 export function groupStatus(
   status: RaftStatus,

@@ -270,7 +270,7 @@ export class Processor<Result> {
     }
     if (this.#works !== number) return;
     this.#running = undefined;
-    // What came between the last look at the target and now must not be left lying.
+    // The target may have advanced since the loop last checked it.
     if (!this.#stopping && this.#target > this.#watermarks.applied) this.advanceTo(this.#target);
   }
 

@@ -43,7 +43,7 @@ export class CheckpointResponder {
   #answer(to: ReplicaId, request: CheckpointRequest): void {
     const { replica } = this.#parts;
     const hashBefore = this.#parts.agreement.hashBefore(request.lsn);
-    // What the majority has is for the leader to say: another's word, of an earlier term perhaps, stops nobody.
+    // Only the current leader may report the majority's hash. A deposed leader must not fence this replica.
     const agreed = replica.raftStatus.leader === to ? request.agreed : undefined;
     if (hashBefore !== undefined && agreed !== undefined && !equalStateHashes(hashBefore, agreed)) {
       replica.fail(diverged(this.#parts.partitionId, request.lsn, hashBefore, agreed));

@@ -109,7 +109,7 @@ export class RepositoryProbe {
       const wholeAtMs = this.#seenOf(repositoryId, lsn)?.wholeAtMs ?? Number.NEGATIVE_INFINITY;
       const isBrief = use === 'trimmed' && atMs - wholeAtMs < wholeMsMax;
       const isThere = await (isBrief ? archive.hasManifestOf(lsn, options) : archive.hasSnapshotOf(lsn, options));
-      // As of its end: a look at a terabyte of chunks on a file system far away takes minutes, and would be out of date when it is over.
+      // Dated at the end of the check, which can take minutes on a large repository and would otherwise expire at once.
       const seenAtMs = this.#clock.monotonicMs();
       this.#seen = isThere
         ? { repositoryId, lsn, atMs: seenAtMs, wholeAtMs: isBrief ? wholeAtMs : seenAtMs }

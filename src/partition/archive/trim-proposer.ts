@@ -135,7 +135,7 @@ export class TrimProposer {
       const relied = this.#parts.committed.state;
       const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
       const seenTo = asLsn(Math.min(proposed.trimPoint, heard.lsn));
-      // What the trim relies on must be there now, and not only when it was archived.
+      // The snapshot may have been lost since it was archived, so verify it again before trimming.
       if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
       // A voter may have come, or a repository gone, meanwhile.
       const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));

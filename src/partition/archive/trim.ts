@@ -30,8 +30,8 @@ export interface TrimDecision {
 }
 
 /**
- * How far this replica's own log goes. In mode `archived` the partition's trim point came through the log, and each replica
- * follows it as far as it has persisted what goes (safety rule "A replica keeps what it must replay").
+ * Decides how far this replica trims its own log. In mode `archived` it follows the partition's replicated trim point,
+ * but not beyond its own persisted LSN (safety rule "A replica keeps what it must replay").
  */
 export function decideTrim(facts: TrimFacts): TrimDecision {
   const { archive, persistedLsn } = facts;

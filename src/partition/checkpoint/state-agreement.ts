@@ -1,6 +1,6 @@
 /**
- * What the replicas of a group say to each other of their states at checkpoints, and what their leader makes of it
- * (safety rule "Replicas are deterministic and compared").
+ * The replicas of a group report their state hashes at a checkpoint, and the leader compares them (safety rule
+ * "Replicas are deterministic and compared").
  */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../base/ids.js';
@@ -177,7 +177,9 @@ export class StateAgreement {
     }
   }
 
-  /** For a message may be lost, and who does not hear it would go on, under another leader that hears no more of this one. */
+  /**
+   * The notice may be lost. A replica that missed it would keep serving, under a new leader that knows of no dispute.
+   */
   async #tellDisputeAgain(lsn: Lsn): Promise<void> {
     for (let told = 1; told < disputeTold; told += 1) {
       await sleep(this.#parts.environment.clock, askEveryMs);

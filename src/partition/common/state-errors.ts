@@ -8,7 +8,7 @@ import type { StateHash } from '../../state-store/common/types.js';
 
 export type FencingReason = 'STATE_DIVERGED' | 'STATE_DISPUTED';
 
-/** Whether a replica that ends with this error must stay out of service for good. */
+/** Whether a replica that stops with this error must stay out of service permanently. */
 export function isFencing(error: unknown): error is LogboomError & { readonly reason: FencingReason } {
   return isLogboomError(error, 'STATE_DIVERGED') || isLogboomError(error, 'STATE_DISPUTED');
 }

@@ -169,7 +169,9 @@ class MessagesAfterDurable {
     for (const resolve of this.#settledWaiters.splice(0)) resolve();
   }
 
-  /** Sends what the output promises as soon as `durableAfter` is reported, which it may have been already. */
+  /**
+   * Sends the messages that promise durability once the WAL has reported `durableAfter`, or at once if it already has.
+   */
   send({ messagesAfterDurable: messages, durableAfter }: RaftOutput): void {
     if (messages.length === 0) return;
     if (durableAfter <= this.#durableToken) this.#send(messages);

@@ -304,7 +304,7 @@ export class Bootstrap {
     });
     const { lsn, term, confState } = peer.manifest;
     this.#show({ ...status, snapshotLsn: lsn, isWaiting: true });
-    // Not before it is there: whoever has a place must not wait for a node that serves others first.
+    // Take the permit only once the offer is ready, so that it is not held while the sender serves other nodes.
     const release = await this.#permitFor(peer, signal);
     try {
       this.#show({ ...status, snapshotLsn: lsn });

@@ -52,8 +52,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     this.#wal = wal;
     this.#flushScheduler = flushScheduler;
     this.#storage = storage;
-    // Nothing that waits would ever be durable: it is told at once, and not only when the process ends (safety rule
-    // "A failed write is not retried in place").
+    // Pending writes can never become durable, so fail them now instead of at exit (safety rule "A failed write is not
+    // retried in place").
     void wal.failed.then((error) => {
       this.#logFailure = error;
       for (const replica of this.#replicas.values()) replica.fail(error);
@@ -250,7 +250,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       this.#replicas.delete(partitionId);
       this.#scheduler.removed(partitionId);
       await this.#storage.delete(partitionId, replicaId);
-      // What was true of it last would be reported, and alerted on, until the process ends.
+      // Otherwise the removed replica's last values would be exported, and raise alerts, until the process exits.
       this.#environment.metrics.forget({ partition: String(partitionId) });
       this.#environment.logger.info('the replica was removed', { partition: partitionId, replica: replicaId });
     });
@@ -292,7 +292,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       onQuiet: (partitionId, isQuiet) => this.#scheduler.onQuiet(partitionId, isQuiet),
       onFault: (partitionId, error) => {
         this.#scheduler.heartbeats.withdraw();
-        // What it had not flushed stays so: it must not count for the others.
+        // This replica will not flush again, so its unflushed bytes must not count against the node's budget.
         this.#flushScheduler.remove(partitionId);
         if (isFencing(error)) this.#storage.fence(partitionId, log.recovered.replicaId, error);
       },

@@ -70,7 +70,8 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
         restoreSnapshot({
           ...restoreOptions,
           keepsProgress: true,
-          // One that was away keeps log files that others share until its import is done: to wait would use up the disk for good.
+          // A returning replica pins shared WAL segments until its import finishes, so waiting for space could last
+          // forever.
           reserveBytes: log.lastLsn === 0 ? (options.importReserveBytes?.(id) ?? 0) : 0,
           source,
           manifest,

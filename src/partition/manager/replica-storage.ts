@@ -132,7 +132,7 @@ export class ReplicaStorage {
     const folder = `${this.directory}/diverged`;
     const [state, target] = [this.directoryOf(partitionId), `${folder}/${partitionId}`];
     try {
-      // Killed behind the rename, all that is left is to make it durable.
+      // If the process was killed after the rename, only the sync remains to be done.
       const isThere = await disk.exists(state);
       if (!(await disk.exists(folder))) {
         if (!isThere) return;

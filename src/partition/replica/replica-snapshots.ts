@@ -439,7 +439,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (replica.isStopped || !replica.beginSnapshot(imported)) return false;
     this.#isInstalling = true;
     try {
-      // What was handed over before speaks of the old log, and must not be reported durable of the new one.
+      // Pending WAL writes belong to the old log. Wait for them, so that they are not reported durable for the new one.
       await replica.logSettled();
       replica.observer?.onInstalling(imported, from);
       const swap = async (): Promise<void> => {

@@ -460,8 +460,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /**
-   * Makes what is applied durable in the state store, then lets the log go up to it as far as the rules allow. A flush
-   * that fails ends the store instance, which is reopened; a broken invariant ends the replica.
+   * Flushes the state store, then trims the log as far as the safety rules allow. After a failed flush the store is
+   * reopened. A broken invariant stops the replica.
    */
   async flush(): Promise<Lsn> {
     this.#throwIfStopped();

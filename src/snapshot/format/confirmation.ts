@@ -53,7 +53,7 @@ export function requireConfirmation(object: string, bytes: Uint8Array, expected:
   fields.end();
   if (stored !== checksum(found)) throw corrupt(object, 'is damaged: its checksum does not match');
   if (stored !== checksum(expected)) throw corrupt(object, `confirms a manifest other than ${expected.manifest}`);
-  // White space is under no checksum, and nobody writes it otherwise.
+  // The checksum does not cover white space, so compare with the canonical encoding.
   if (Buffer.compare(bytes, encodeConfirmation(expected)) !== 0) throw corrupt(object, 'is damaged between its fields');
 }
 

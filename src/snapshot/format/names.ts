@@ -4,9 +4,8 @@
  *     manifest   <2^53 - 1 - LSN, 14 hex>-<2^53 - 1 - term, 14 hex>-<replica id>-<8 random hex>.json
  *     chunk      <SHA-256 of its content, 64 hex>-<16 random hex>
  *
- * Manifests list newest LSN first, and of one LSN highest term first. No two attempts to write a snapshot share a name, so
- * that old and new leaders never collide, and nothing that was deleted ever comes back under its name: a deletion that
- * arrives late finds nothing to delete (src/snapshot/gc/collector.ts depends on it).
+ * Manifests sort by descending LSN, then by descending term. Every upload has a unique name. So old and new leaders never
+ * collide, and a delayed delete request cannot hit a later upload. src/snapshot/gc/collector.ts relies on this.
  */
 import { assert } from '../../base/assert.js';
 import { asLsn, asTerm, type Lsn, type PartitionId, type ReplicaId, type Term } from '../../base/ids.js';

@@ -135,8 +135,8 @@ export class WriteBehind {
   }
 
   /**
-   * Makes durable what was added before the call, and answers up to which LSN. Calls made while one runs share the next,
-   * if it has anything to cover that the one under way does not.
+   * Makes all earlier writes durable, and returns the persisted LSN. Calls during a flush share the next flush, or the
+   * current one if that covers their writes.
    */
   flush(): Promise<Lsn> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);

@@ -76,8 +76,8 @@ export class LevelDbProvider implements OrderedStoreProvider {
         await check?.closed();
         close();
       });
-      // LevelDB has begun a manifest, and the one before it may end with what was never synced: a power loss that took the name of
-      // the new one back would take that, too, after it was reported as persisted.
+      // Opening switched LevelDB to a new manifest, and the end of the old one may be unsynced. Without this sync, a
+      // power loss could revert to the old manifest and lose data that was already reported as persisted.
       await disk.syncDirectory(directory).catch(async (error: unknown) => {
         await store.close();
         throw error;

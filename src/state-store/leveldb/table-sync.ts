@@ -10,8 +10,9 @@ const lookMsMax = 64;
 const portionBytes = 1 << 20;
 
 /**
- * Syncs a table while LevelDB writes it, a mebibyte at a time. LevelDB does so when it is whole, and the write-ahead log, on the same disk, would wait
- * behind all of it. LevelDB's own sync then finds little left, and stays the one that counts.
+ * Syncs a table one MiB at a time while LevelDB writes it. LevelDB syncs only the finished table, and the WAL on the
+ * same disk would wait for all of it. Durability still rests on LevelDB's own sync, which then has little left to
+ * write.
  */
 export class TableSync {
   readonly #written = new AbortController();

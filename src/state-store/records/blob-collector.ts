@@ -44,7 +44,9 @@ export class BlobCollector {
     settle();
   }
 
-  /** Before values of these files are deleted. Answers what to call when that is durable, and no reader from before is left. */
+  /**
+   * Call before deleting values in these files. Call the result once that is durable and all older readers are closed.
+   */
   deleting(files: readonly BlobFile[]): () => void {
     const states = files.map((file) => {
       const state = this.#thinned.get(file) ?? { begun: 0, settled: 0, garbageBytes: undefined, endLsn: file.endLsn };

@@ -60,7 +60,7 @@ export class BlobFiles {
   readonly #gate = new SerialGate();
   readonly #padding: Uint8Array;
   #newest: { readonly file: BlobFile; readonly handle: DiskFile; isSynced: boolean } | undefined;
-  /** A system tells of a lost write once: a sync behind the one that failed would succeed. */
+  /** The kernel reports a lost write only once, and a later sync would succeed. So the first failure is kept. */
   #failure: Error | undefined;
 
   private constructor(parts: Parts, files: BlobFile[]) {
