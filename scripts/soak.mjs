@@ -47,7 +47,7 @@ const parts = {
     ],
   },
   mutants: {
-    about: 'simulator: every planted bug is caught',
+    about: 'simulator: every mutant is caught',
     lane: 'simulator',
     commands: [`${sim} mutants --tries 1 --seeds 300 --jobs 2`],
   },

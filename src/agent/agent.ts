@@ -95,7 +95,7 @@ class Agent {
       try {
         await close();
       } catch (error) {
-        this.#options.logger.warn('a part of the agent did not stop in good order', { error });
+        this.#options.logger.warn('an agent component did not stop cleanly', { error });
       }
     await this.#socket?.close();
   }
@@ -163,7 +163,7 @@ class Agent {
       this.#central = central;
       this.#closers.push(() => central.close());
       if (settings.allowedPaths.length === 0)
-        logger.warn('central pipelines may read nothing until allowedPaths or --allow-path names what they may');
+        logger.warn('central pipelines may read nothing until allowedPaths or --allow-path is set');
       await central.start();
     }
     return { pipelines, identity };
@@ -203,7 +203,7 @@ class Agent {
     try {
       await this.#inDirectory(() => this.#lock().then(() => keepIdentity(this.#directory, identity)));
       this.#directoryProblem = undefined;
-      this.#options.logger.warn('the state directory was deleted, and is made again');
+      this.#options.logger.warn('the state directory was deleted; re-creating it');
     } catch (error) {
       if (isLogboomError(error, 'STATE_DIRECTORY_LOCKED')) throw error;
       const problem = (error as Error).message;
@@ -229,7 +229,7 @@ class Agent {
       this.#configurationProblem = settings ? `restart the agent to change ${settings}` : undefined;
     } catch (error) {
       const problem = (error as Error).message;
-      logger.error('the configuration is refused; the last good one stays', { problem });
+      logger.error('configuration rejected; the last good one stays in effect', { problem });
       this.#configurationProblem = `the last good configuration runs, because this one is refused: ${problem}`;
     }
   }

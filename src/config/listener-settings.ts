@@ -163,7 +163,7 @@ export const listenerSettings = {
   newTopics: {
     right: oneOf(['append', 'admin'], {
       default: 'admin',
-      description: 'The right on its name that a sender or agent needs to have a missing topic created automatically.',
+      description: 'Permission that a sender or agent needs on a missing topic for the topic to be created automatically.',
     }),
     shards: integer({
       default: 1,

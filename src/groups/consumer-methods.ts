@@ -29,7 +29,7 @@ export class ConsumerMethods {
     this.#drain = drain;
     this.#commits = metrics.counter(
       'logboom_group_commits_total',
-      'Commits of checkpoints, by result: OK, or the reason for which one was refused.',
+      'Checkpoint commits, by result (OK or an error reason).',
     );
   }
 

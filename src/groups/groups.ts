@@ -96,7 +96,7 @@ export class Groups {
   #every(pauseMs: number, work: () => Promise<unknown>): Rounds {
     const { clock, logger } = this.#parts.environment;
     const onFailure = (error: unknown): void => {
-      if (!isLogboomError(error) || !error.retryable) logger.warn('a round of consumer groups failed', { error });
+      if (!isLogboomError(error) || !error.retryable) logger.warn('consumer group maintenance failed', { error });
     };
     // A node that stops does not wait for other nodes' answers.
     return new Rounds(clock, pauseMs, () => orAborted(work(), this.#stopping.signal).then(() => {}, onFailure));

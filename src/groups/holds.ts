@@ -104,7 +104,7 @@ export class Holds {
       this.#known = this.#answered && [...(local ?? []), ...this.#answered];
       if (this.#known === undefined && !this.#hasFailed && !signal.aborted) {
         const facts = { partition: partitionId(), cause: error.message };
-        environment.logger.warn('retention deletes nothing until this node has learned the holds of groups', facts);
+        environment.logger.warn('retention paused until this node has fetched the retention holds of groups', facts);
       }
       this.#hasFailed = true;
     }

@@ -227,5 +227,5 @@ const tokenOf = (name: string): string => Buffer.from(name).toString('base64url'
 function nameOfToken(token: string): string {
   const name = Buffer.from(token, 'base64url').toString();
   if (tokenOf(name) === token) return name;
-  throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token is no token of ListGroups, or it was altered.');
+  throw new LogboomError('PAGE_TOKEN_INVALID', 'The page token did not come from ListGroups, or it was altered.');
 }

@@ -77,7 +77,7 @@ export class Resources {
     this.#url = access.url;
     this.#api = kubernetesApi(access);
     this.#onChange = onChange;
-    this.problem = new Problem(logger, { begins: 'the API server cannot be asked', ends: 'the API server answers' });
+    this.problem = new Problem(logger, { begins: 'the API server cannot be queried', ends: 'the API server answers' });
   }
 
   /** The oldest first. Undefined while they are not known, which must never be taken for "there are none". */

@@ -55,7 +55,7 @@ export class Round {
     for (const [name, pipeline] of this.#pipelines) {
       if (kept.has(name) || !isOwn(group, pipeline)) continue;
       await client.pipelines.delete(name, { signal });
-      logger.info('a pipeline is deleted, and its topic stays', { pipeline: name });
+      logger.info('pipeline deleted; its topic is kept', { pipeline: name });
     }
     for await (const topic of client.topics.list({ prefix: topicPrefix, signal }))
       if (!topic.deleting) this.#topics.set(topic.name, topic);
@@ -112,7 +112,7 @@ export class Round {
     if (!isChanged) return;
     for (const stored of await client.pipelines.apply([definition], { signal })) {
       this.#pipelines.set(stored.name, stored);
-      logger.info('a pipeline is applied', { pipeline: stored.name, version: stored.version });
+      logger.info('pipeline applied', { pipeline: stored.name, version: stored.version });
     }
   }
 
@@ -127,7 +127,7 @@ export class Round {
     const present = { ...topic, shards: topic.shardCount };
     if (settingNames.some((key) => next[key] !== undefined && next[key] !== present[key])) {
       topic = await client.topics.update(name, { ...next, signal });
-      logger.info('a topic is changed', { topic: name, ...next });
+      logger.info('topic updated', { topic: name, ...next });
     }
     this.#topics.set(name, topic);
   }

@@ -138,11 +138,11 @@ export class LogFile {
         return;
       case 'failing':
         if (!this.#isFailing)
-          this.#logger.error('the log file cannot be written; lines wait', { file, cause: answer.cause });
+          this.#logger.error('the log file cannot be written; buffering lines', { file, cause: answer.cause });
         this.#isFailing = true;
         return;
       case 'taken':
-        this.#logger.warn('log.file belongs to another name, so this log goes beside it; put {name} into the path', {
+        this.#logger.warn('log.file belongs to another node or agent, so this log uses a separate file; put {name} into the path', {
           owner: answer.owner,
           file: answer.file,
         });
@@ -153,7 +153,7 @@ export class LogFile {
   #onLost(cause: string): void {
     if (this.#isClosed) return;
     this.#writer = undefined;
-    this.#logger.error('the process that writes the log file is gone, and is started again', { cause });
+    this.#logger.error('log file writer exited; restarting it', { cause });
     this.#restart = setTimeout(() => this.start(), this.#restartMs).unref();
     this.#restartMs = Math.min(2 * this.#restartMs, restartMs.max);
   }

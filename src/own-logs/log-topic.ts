@@ -72,7 +72,7 @@ export class LogTopic {
       } catch (error) {
         if (this.#stopping.signal.aborted) break;
         if (failures === 0)
-          this.#logger.warn('the log topic cannot be written; lines wait', { cause: (error as Error).message });
+          this.#logger.warn('the log topic cannot be written; buffering lines', { cause: (error as Error).message });
         failures += 1;
         await pause(Math.min(gatherMs * 2 ** failures, retryMsMax), this.#stopping.signal);
       }

@@ -61,7 +61,7 @@ export class OwnLog {
 
   /** For the error that ends the command. Standard error gets it from there, so this writes it to the file only. */
   failed(error: unknown): void {
-    this.#fileOnly.error('the process ends on an error', { error });
+    this.#fileOnly.error('exiting after an error', { error });
   }
 
   /** Blocks for up to two seconds, until the file has the last lines. */
@@ -71,7 +71,7 @@ export class OwnLog {
   }
 
   readonly #onUncaught = (error: unknown): void =>
-    this.#fileOnly.error('the process ends on an uncaught error', { error });
+    this.#fileOnly.error('exiting after an uncaught error', { error });
   readonly #onExit = (): void => this.close();
 
   #queue(destination: Destination): LineQueue {

@@ -48,7 +48,7 @@ function explainEnd(): void {
   lines.push(
     cause === undefined
       ? errorLine('the process ended abruptly: it was killed, or crashed in native code', { name })
-      : errorLine('the process ends on a fatal error of Node.js', { name, cause }),
+      : errorLine('exiting after a fatal Node.js error', { name, cause }),
   );
   wake();
 }

@@ -75,7 +75,7 @@ export function accessLogFields({ parts, hasEscapes }: AccessLogFormat): { parse
       else fields.add(step.key, bytes, at, valueEnd);
       at = valueEnd + step.following.length;
     }
-    return skipBlanks(bytes, at, end) === end ? undefined : 'the line goes on where the format ends';
+    return skipBlanks(bytes, at, end) === end ? undefined : 'the line has extra text after the end of the format';
   };
   return { parser, names: variables.map(({ name }) => name) };
 }

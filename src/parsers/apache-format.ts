@@ -117,5 +117,5 @@ function nameOf(letter: string, argument: string, piece: string): string {
   const [name, prefix] = [names[letter], prefixes[letter]];
   if (name !== undefined) return suffix === '' ? name : `${name}_${suffix}`;
   if (prefix !== undefined && suffix !== '') return prefix + suffix;
-  throw new FormatError(`"${piece}" is no directive of LogFormat; write %% for a percent sign`);
+  throw new FormatError(`"${piece}" is not a directive of LogFormat; write %% for a percent sign`);
 }

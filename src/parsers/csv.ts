@@ -32,7 +32,7 @@ export function splitCsv(
     if (closing < 0) return `the quote of cell ${cell + 1} is not closed`;
     addQuoted(key, bytes, opening + 1, closing, fields);
     at = skipSpaces(bytes, closing + 1, end, delimiter);
-    if (at < end && bytes[at] !== delimiter) return `cell ${cell + 1} goes on behind its closing quote`;
+    if (at < end && bytes[at] !== delimiter) return `cell ${cell + 1} has text after its closing quote`;
   }
   return undefined;
 }

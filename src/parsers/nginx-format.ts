@@ -41,7 +41,7 @@ function readDirective(text: string): { format: string; escape: string } {
   let hasEnded = false;
   for (const [whole, single, double] of start.matchAll(token)) {
     if (whole.startsWith('#')) continue;
-    if (hasEnded) throw new FormatError('there is more behind the semicolon; paste one log_format');
+    if (hasEnded) throw new FormatError('there is text after the semicolon; paste one log_format');
     if (whole === '"' || whole === "'") throw new FormatError(`the quote ${whole} is not closed`);
     hasEnded = whole === ';';
     const word = single ?? double ?? whole;

@@ -70,7 +70,7 @@ function compile(layout: string): (string | number)[] {
   for (const [text, letter] of plain.matchAll(/%(.?)|./gsu)) {
     if (letter === undefined || letter === '%') steps.push(...(/\s/.test(text) ? [' '] : Buffer.from(letter ?? text)));
     else if (/[YymbdjaHIpMSfzs]/.test(letter)) steps.push(letter);
-    else throw new FormatError(`"${text}" is no directive of a layout; write %% for a percent sign`);
+    else throw new FormatError(`"${text}" is not a directive of a layout; write %% for a percent sign`);
   }
   const has = (letters: string): boolean => [...letters].some((letter) => steps.includes(letter));
   if (has('sj') || (has('mb') && has('d'))) {

@@ -124,7 +124,7 @@ function zoneNamed(name: string | undefined): TimeZone {
   if (name !== undefined && zone === undefined)
     throw new FieldError(
       ['time', 'zone'],
-      `"${name}" is no time zone; write one such as Europe/Berlin, UTC, +05:30 or local`,
+      `"${name}" is not a time zone; write one such as Europe/Berlin, UTC, +05:30 or local`,
     );
   return (wallMs) => (zone ??= findTimeZone('local') as TimeZone)(wallMs);
 }

@@ -29,7 +29,7 @@ export class EnginePool {
     const { metrics } = parts.environment;
     this.#parts = parts;
     this.#starts = metrics.counter('logboom_sql_process_starts_total', 'Child processes that were started for SQL.');
-    this.#processes = metrics.gauge('logboom_sql_processes', 'Child processes for SQL, idle ones too.');
+    this.#processes = metrics.gauge('logboom_sql_processes', 'SQL child processes, including idle ones.');
     this.#processes.set(0);
   }
 

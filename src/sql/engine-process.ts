@@ -101,7 +101,7 @@ export class EngineProcess {
 
   #failureOf(how: string, memoryBytes: number, logger: Logger): LogboomError {
     if (this.#errorText.includes(memoryMarker)) return outOfMemory(memoryBytes);
-    if (!this.#isKilled) logger.warn('a process for SQL has ended unexpectedly', { how, output: this.#errorText });
+    if (!this.#isKilled) logger.warn('SQL child process exited unexpectedly', { how, output: this.#errorText });
     const advice =
       "If the machine is short of memory, lower sql.memoryBytes or sql.concurrent. The node's log has more.";
     return new LogboomError('WORKER_FAILED', `The process that ran the statement has ended (${how}). ${advice}`);

@@ -44,14 +44,14 @@ export class Statements {
     );
     this.#seconds = metrics.histogram(
       'logboom_sql_duration_seconds',
-      'Time of a SQL statement, including its wait for sql.concurrent and for its caller.',
+      'Duration of SQL statements, including time in the queue (sql.concurrent) and waiting for the client.',
       [...latencyBoundsSeconds, 30, 60, 300],
     );
     this.#scannedBytes = metrics.counter(
       'logboom_sql_scanned_bytes_total',
       'Uncompressed bytes that were fed to SQL statements.',
     );
-    this.#running = metrics.gauge('logboom_sql_running', 'SQL statements that have a turn (sql.concurrent).');
+    this.#running = metrics.gauge('logboom_sql_running', 'Running SQL statements, limited by sql.concurrent.');
     this.#running.set(0);
   }
 

@@ -22,7 +22,7 @@ function hunt(
   return caught.then(({ seeds, report }) => ({ seeds: report && seeds, lines }));
 }
 
-test('a planted bug is caught by the first seed that fails with it', async () => {
+test('a mutant is caught by the first seed that fails with it', async () => {
   expect((await hunt('trim-to-applied', { 3: 'rule-1', 4: 'rule-1' })).seeds).toBe(3);
   expect((await hunt('trim-to-applied', {})).seeds).toBeUndefined();
 });

@@ -246,7 +246,7 @@ describe('damage', () => {
     expect(() => decodeCommand(Uint8Array.from([1, 5, 0, 0, 0, header.length, ...header]))).toThrow(
       /newer version: command type 5 has version 2, this node knows 1/,
     );
-    expect(() => decodeCommand(Uint8Array.from([...entry, 0]))).toThrow(/1 bytes behind a command/);
+    expect(() => decodeCommand(Uint8Array.from([...entry, 0]))).toThrow(/1 bytes after a command/);
   });
 
   test('values that do not belong together are found on load', async () => {

@@ -125,18 +125,18 @@ describe('a shared volume', () => {
 
 describe('the last lines are in the file', () => {
   test.each([
-    ['an uncaught error', "throw new Error('boom')", 'the process ends on an uncaught error', 'boom'],
+    ['an uncaught error', "throw new Error('boom')", 'exiting after an uncaught error', 'boom'],
     [
       'an unhandled rejection',
       "void Promise.reject(new Error('boom'))",
-      'the process ends on an uncaught error',
+      'exiting after an uncaught error',
       'boom',
     ],
     ['SIGKILL', "process.kill(process.pid, 'SIGKILL')", 'the process ended abruptly', 'killed'],
     [
       'out of memory',
       'for (const all = []; ; ) all.push([all.length, {}])',
-      'a fatal error of Node.js',
+      'a fatal Node.js error',
       'out of memory',
     ],
   ])('after %s', async (_, code, message, cause) => {
@@ -158,7 +158,7 @@ test.runIf(isLinux)('a writer that is killed is replaced, and no line is lost', 
   process.kill(logging.writerPid, 'SIGKILL');
   await logging.run('count(9)');
   await eventually(() => expect([...new Set(numbersOf(file))]).toEqual(upTo(10)));
-  expect(logging.errors).toContain('the process that writes the log file is gone');
+  expect(logging.errors).toContain('log file writer exited');
 });
 
 test('a path that is a directory is reported, and nothing is written into it', async () => {

@@ -150,7 +150,7 @@ export class CentralPipelines {
     // A wrong address, or a restore from before the group's first pipeline, must not stop all collection.
     const isStranger = !groupKnown && epoch !== this.#epoch && this.#slots.size > 0;
     const kept =
-      'this cluster has never had a pipeline of the group; those from another cluster, or from before a restore, go on';
+      'this cluster has never had a pipeline of the group; pipelines from another cluster, or from before a restore, keep running';
     if (isStranger) this.#problems.cluster.set(kept);
     else {
       this.#problems.cluster.clear();
@@ -160,7 +160,7 @@ export class CentralPipelines {
         if (names.has(name)) continue;
         if (running !== undefined) await this.#parts.stop(name);
         this.#slots.delete(name);
-        this.#parts.logger.info('a central pipeline is removed', { pipeline: name });
+        this.#parts.logger.info('central pipeline removed', { pipeline: name });
       }
       for (const { name, version, definition } of pipelines) {
         const slot = this.#slots.get(name);
@@ -193,7 +193,7 @@ export class CentralPipelines {
     const isRunning = slot.running?.definition === wanted.definition;
     const error = isRunning ? undefined : await this.#tryToRun(slot, wanted);
     if (error === undefined) {
-      if (!isRunning) this.#parts.logger.info('a central pipeline runs', fields);
+      if (!isRunning) this.#parts.logger.info('central pipeline started', fields);
       slot.running = slot.good = wanted;
     } else {
       if (error !== slot.error) this.#parts.logger.warn('a central pipeline cannot run', { ...fields, cause: error });

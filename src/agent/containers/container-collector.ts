@@ -124,7 +124,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       missed: (facts, labels) => this.#onMissed(facts, labels),
       listed: (prefix, keys) => this.#onListed(prefix, keys),
     };
-    const onProblem = (cause: string): void => logger.warn('Containers cannot be found', { cause });
+    const onProblem = (cause: string): void => logger.warn('container discovery failed', { cause });
     const common = { ...this.#timings, events, onProblem };
     return [
       ...(socket === undefined ? [] : [new Docker({ ...common, socket })]),
@@ -197,7 +197,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   #inOrder(tracked: Tracked, work: () => Promise<void>): void {
     tracked.work = tracked.work.then(work).catch((error: Error) => {
       const fields = { ...tracked.container.recordLabels, cause: error.message };
-      this.#parts.logger.error('A container could not be taken up', fields);
+      this.#parts.logger.error('container collection failed to start', fields);
     });
   }
 
@@ -239,7 +239,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
       this.#inOrder(tracked, async () => {
         if (tracked.output || pipelines !== this.#pipelines || this.#tracked.get(container.key) !== tracked) return;
         const pipeline = continued ?? candidates.find(({ source }) => selects(source, container));
-        const problem = `pipeline ${first.name} selects by environment or labels, and no API server has told them`;
+        const problem = `pipeline ${first.name} selects by environment or labels, and no API server has provided them`;
         await this.#setOutput(tracked, pipeline, pipeline ? undefined : problem);
       });
     });

@@ -44,7 +44,7 @@ interface Log {
 
 export const outputIdOf = (containerKey: string): string => `container:${containerKey}`;
 export const missedDetail = 'the container was removed before its log could be opened';
-const replacedDetail = 'the pod was made again and its earlier logs were deleted, perhaps with unread lines';
+const replacedDetail = 'the pod was re-created and its earlier logs were deleted, perhaps with unread lines';
 
 /** The stdout and stderr of a container, as one source: the kubelet's logs of its restarts are read one after the other. */
 export class ContainerOutput implements Source {

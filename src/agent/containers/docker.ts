@@ -93,7 +93,7 @@ export class Docker implements Runtime {
   }
 
   #report(error: Error | undefined): void {
-    const problem = error && `the Docker engine at ${this.#options.socket} cannot be asked: ${error.message}`;
+    const problem = error && `the Docker engine at ${this.#options.socket} cannot be queried: ${error.message}`;
     if (problem !== undefined && problem !== this.problem) this.#options.onProblem(problem);
     this.problem = problem;
   }

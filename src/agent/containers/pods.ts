@@ -186,7 +186,7 @@ export class Pods {
     if (status !== undefined) this.#version = undefined;
     if (status === gone) return;
     const advice = status === 401 || status === 403 ? "; the agent's service account must list and watch pods" : '';
-    const problem = `the API server at ${this.#server.url} cannot be asked, so new pods wait: ${error.message}${advice}`;
+    const problem = `the API server at ${this.#server.url} cannot be queried, so new pods wait: ${error.message}${advice}`;
     if (problem !== this.problem) this.#onProblem(problem);
     this.problem = problem;
   }

@@ -4,7 +4,7 @@ import type { Reason } from '../../base/errors.js';
 import { isRetryable } from '../../client/common/errors.js';
 import { messageOf } from '../common/problem.js';
 
-const rereads = 'The agent reads its checkpoint again, and goes on from there';
+const rereads = 'The agent reads its checkpoint again, and resumes from there';
 
 const adviceByReason: Partial<Record<Reason, string>> = {
   PERMISSION_DENIED: "Give the agent's token the append permission on this topic",

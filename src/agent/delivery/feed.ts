@@ -71,7 +71,7 @@ export class Feed implements SourceHandle, TurnTaker {
     this.source = source;
     this.lane = lane;
     this.#parts = parts;
-    const messages = { begins: 'a source has failed, and is tried again', ends: 'a source is read again' };
+    const messages = { begins: 'source failed; retrying', ends: 'source recovered' };
     this.#problem = new Problem(parts.logger, messages, { source: source.id });
     this.#localCopyTimer = parts.clock.setTimer(localCopyAfterMs, () => parts.scheduler.request(this, undefined));
   }

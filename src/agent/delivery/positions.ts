@@ -212,7 +212,7 @@ export class Positions {
       this.#problem.clear();
     } catch (error) {
       this.#problem.set(
-        `${messageOf(error)}. Collection goes on: check the space and the rights of the state directory`,
+        `${messageOf(error)}. Collection continues: check the free space and permissions of the state directory`,
       );
     }
   });

@@ -181,7 +181,7 @@ export class Follower implements Holder, Polled {
         if (await this.#scan()) return true;
         await sleep(attempt);
       }
-      if (++this.#failedLooks > failedLooksMax) throw new Error('its files change at every look, so none is read');
+      if (++this.#failedLooks > failedLooksMax) throw new Error('its files change during every scan, so none is read');
       this.notice();
     } catch (error) {
       if (!this.#failure) this.#options.logger.warn('A file cannot be read', { cause: (error as Error).message });

@@ -16,8 +16,8 @@ const pendingMax = 1000;
 const rememberedMax = 64;
 
 const explanations = {
-  truncated: 'the file was truncated and no copy has these bytes; what was written after the last look comes on top',
-  deleted: 'the file was deleted while it was not open; what was written after the last look comes on top',
+  truncated: 'the file was truncated and no copy has these bytes; anything written after the last poll is lost too',
+  deleted: 'the file was deleted while it was not open; anything written after the last poll is lost too',
   damaged: undefined,
 };
 

@@ -90,7 +90,7 @@ export class Ledger implements Source {
         continue;
       }
       if (!this.#isOverflowing)
-        this.#options.logger.warn('the spool of the loss ledger is full; further losses are only summed up');
+        this.#options.logger.warn('the spool of the loss ledger is full; further losses are recorded only as totals');
       this.#isOverflowing = true;
       this.#overflowedEntries += 1;
       this.#spool.addOverflow({ cause, topic, time, count, bytes });

@@ -116,7 +116,7 @@ export class Spool {
   #failed(error: unknown): undefined {
     this.#mustReplace = true;
     this.problem.set(
-      `${messageOf(error)}. Entries wait in memory: check the space and the rights of the state directory`,
+      `${messageOf(error)}. Entries wait in memory: check the free space and permissions of the state directory`,
     );
   }
 }

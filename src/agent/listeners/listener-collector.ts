@@ -116,7 +116,7 @@ export class ListenerCollector implements Collector<ListenerPipeline> {
     if (gap === undefined) return { host, port: Number(port) };
     throw invalid(
       `other machines reach ${host}, and ${gap}: anyone who can reach the port could write records. ` +
-        'Change that, listen on 127.0.0.1, or set listeners.allowInsecure when the network keeps others out',
+        'Change that, listen on 127.0.0.1, or set listeners.allowInsecure if the network is trusted',
     );
   }
 }

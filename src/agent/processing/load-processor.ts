@@ -44,7 +44,7 @@ function timeFinder({ field, read }: CompiledTime): TimeFinder {
     if (index < 0) return missing;
     return (
       read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number) ??
-      `the field "${field}" is no time in the expected layout: ${JSON.stringify(fields.text(index).slice(0, shownTimeLengthMax))}`
+      `the field "${field}" is not a time in the expected layout: ${JSON.stringify(fields.text(index).slice(0, shownTimeLengthMax))}`
     );
   };
 }

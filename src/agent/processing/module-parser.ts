@@ -22,7 +22,7 @@ export async function loadModuleParser(path: string, json: FieldParser): Promise
       }
       if (result === undefined || result === null) return 'the function returned no fields';
       const text = JSON.stringify(result, plainValue) as string | undefined;
-      if (!text?.startsWith('{')) return `the function returned ${shown(result)}, which is no object of fields`;
+      if (!text?.startsWith('{')) return `the function returned ${shown(result)}, which is not an object of fields`;
       encoded = Buffer.from(text);
     } catch (error) {
       return `the function failed: ${shown(error)}`;

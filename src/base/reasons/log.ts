@@ -126,13 +126,13 @@ export const logReasons = {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
     explanation:
-      "The change does not follow the stored version of the producer's checkpoint; read it and go on from there.",
+      "The change does not follow the stored version of the producer's checkpoint; read it and resume from there.",
   },
   CHECKPOINT_TOO_LARGE: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
     explanation:
-      "An entry, a change or the whole of a producer's checkpoint, or the metadata of a group's checkpoint, exceeds its limit; the facts say which.",
+      "An entry, a change or the whole of a producer's checkpoint, or the metadata of a group's checkpoint, exceeds its limit. The error says which.",
   },
   PAGE_TOKEN_INVALID: {
     status: GrpcStatus.invalidArgument,

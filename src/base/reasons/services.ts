@@ -10,12 +10,12 @@ export const serviceReasons = {
   QUERY_NOT_SUPPORTED: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'The query uses a part of LogQL that Logboom does not have. The error names it.',
+    explanation: 'The query uses a LogQL feature that Logboom does not support. The error names it.',
   },
   QUERY_LIMIT_EXCEEDED: {
     status: GrpcStatus.invalidArgument,
     retryable: false,
-    explanation: 'The query needs more than the setting that the error names allows; narrow it, or raise the setting.',
+    explanation: 'The query exceeds a limit. Narrow the query, or raise the setting that the error names.',
   },
   QUERY_FAILED: {
     status: GrpcStatus.invalidArgument,
@@ -40,17 +40,17 @@ export const serviceReasons = {
   SQL_UNAVAILABLE: {
     status: GrpcStatus.failedPrecondition,
     retryable: false,
-    explanation: 'The node cannot start DuckDB, an optional dependency, and so answers no SQL.',
+    explanation: 'The node cannot start DuckDB, an optional dependency, so SQL is unavailable.',
   },
   PIPELINE_NOT_FOUND: {
     status: GrpcStatus.notFound,
     retryable: false,
-    explanation: 'There is no central pipeline of this name, or the version of it is not kept.',
+    explanation: 'There is no central pipeline of this name, or the requested version is not in its history.',
   },
   PIPELINE_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
-    explanation: 'The cluster has as many central pipelines as it can have.',
+    explanation: 'The cluster has reached the maximum number of central pipelines.',
   },
   GROUP_NAME_INVALID: {
     status: GrpcStatus.invalidArgument,
@@ -72,7 +72,7 @@ export const serviceReasons = {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
     explanation:
-      'There are as many consumer groups, members or checkpoints as there can be. The error names the limit; delete groups that are no longer used.',
+      'The cluster has reached the maximum number of consumer groups, members or checkpoints. The error names the limit; delete groups that are no longer used.',
   },
   EXPORT_NOT_FOUND: {
     status: GrpcStatus.notFound,
@@ -82,12 +82,12 @@ export const serviceReasons = {
   EXPORT_ALREADY_EXISTS: {
     status: GrpcStatus.alreadyExists,
     retryable: false,
-    explanation: 'There is an export of this name already.',
+    explanation: 'An export of this name already exists.',
   },
   EXPORT_LIMIT_REACHED: {
     status: GrpcStatus.resourceExhausted,
     retryable: false,
-    explanation: 'There are as many exports as there can be. Delete those that are no longer used.',
+    explanation: 'The cluster has reached the maximum number of exports. Delete those that are no longer used.',
   },
   EXPORT_LOCATION_NOT_ALLOWED: {
     status: GrpcStatus.permissionDenied,

@@ -49,7 +49,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--state-dir <dir>', aboutStateDir)
     .option('-c, --config <file>', 'settings and pipelines, in YAML or JSON')
     .option('--group <name>', 'also run the pipelines that the server has for this group')
-    .option('--allow-path <glob>', 'what those pipelines may read; can be repeated', repeated)
+    .option('--allow-path <glob>', 'paths that central pipelines may read; can be repeated', repeated)
     .option('--name <name>', 'name of this agent, and its label "host" (default: the host name)')
     .option('--label <key=value>', 'label for every record; can be repeated', repeated)
     .option('--exclude <glob>', 'files to leave out; can be repeated', repeated)
@@ -77,7 +77,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
 
   agent
     .command('status')
-    .description('show how the agent on this machine is doing')
+    .description('show the status of the agent on this machine')
     .option('--state-dir <dir>', aboutStateDir)
     .option('-c, --config <file>', 'take the state directory from this file')
     .addOption(

@@ -102,6 +102,6 @@ export class Driver {
 
   #onFailure(error: unknown): void {
     if (this.#parts.signal.aborted || (isLogboomError(error) && error.retryable)) return;
-    this.#parts.environment.logger.warn('a round of exports failed', { error });
+    this.#parts.environment.logger.warn('export scheduling failed', { error });
   }
 }

@@ -20,7 +20,7 @@ export function findingsOf({ export: summary, shards }: Description, nowMs: numb
   if (state === 'paused') {
     add('EXPORT_PAUSED', 'note', `is paused${waiting}`, `\`logboom export resume ${name}\` continues it.`);
   } else if (state === 'failing') {
-    const action = 'Remove the cause. The export is tried again by itself, and retention waits up to its hold.';
+    const action = 'Fix the cause. The export is retried automatically, and retention waits up to its hold.';
     add('EXPORT_FAILING', 'degraded', `fails${waiting}: ${error}`, action);
   } else if (lagMs > fileAgeMs + lagToleranceMs) {
     const action = 'If the lag grows, check the speed of the store, or raise export.concurrentFiles.';

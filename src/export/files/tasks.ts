@@ -40,7 +40,7 @@ function checkSpec({ format, compression, filter, fields }: FileSpec): void {
       throw invalid('fields', `The field ${shown}... has more than ${fieldNameLengthMax} characters.`);
     }
     if (name !== labelName(name)) {
-      throw invalid('fields', `The field ${shown} is no LogQL name. Write ${labelName(name)}, as in a query.`);
+      throw invalid('fields', `The field ${shown} is not a valid LogQL name. Write ${labelName(name)}, as in a query.`);
     }
     // Spark and DuckDB ignore the case of names.
     if (taken.has(name.toLowerCase())) {

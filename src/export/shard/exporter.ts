@@ -64,11 +64,11 @@ export class Exporter {
     const { metrics } = parts.environment;
     this.#counters = {
       objects: metrics.counter('logboom_export_objects_total', 'Data objects that this node has written, by export.'),
-      bytes: metrics.counter('logboom_export_bytes_total', 'Bytes of those objects, by export.'),
-      records: metrics.counter('logboom_export_records_total', 'Rows of those objects, by export.'),
+      bytes: metrics.counter('logboom_export_bytes_total', 'Bytes of the data objects that this node has written, by export.'),
+      records: metrics.counter('logboom_export_records_total', 'Rows in the data objects that this node has written, by export.'),
       failures: metrics.counter(
         'logboom_export_failures_total',
-        'Attempts of this node to export a shard that failed, by export.',
+        'Failed attempts by this node to export a shard, by export.',
       ),
     };
   }
@@ -198,7 +198,7 @@ export class Exporter {
     const message = (error instanceof Error ? error.message : String(error)).slice(0, failureCharactersMax);
     const count = (job.failure?.count ?? 0) + 1;
     if (count === 1)
-      logger.warn('an export failed, and is tried again', {
+      logger.warn('export failed; retrying', {
         export: definition.name,
         shard: shardIndexOf(stream),
         error,

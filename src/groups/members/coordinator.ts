@@ -169,7 +169,7 @@ export class Coordinator {
         group.members.delete(id);
         running.isDue = true;
         this.#expired.add(1);
-        environment.logger.info('a member of a group has expired', { group: group.name, member: id, timeoutMs });
+        environment.logger.info('group member session expired', { group: group.name, member: id, timeoutMs });
       }
       if (running.isDue || group.hasLeaseToPass(state, nowMs)) this.#inBackground(this.#rebalance(running));
     }
@@ -293,7 +293,7 @@ export class Coordinator {
   #inBackground(work: Promise<unknown>): void {
     work.catch((error: unknown) => {
       if (isLogboomError(error) && error.retryable) return;
-      this.#parts.environment.logger.warn('a rebalance of a group failed', { error });
+      this.#parts.environment.logger.warn('group rebalance failed', { error });
     });
   }
 }

@@ -83,7 +83,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
     );
   }
   if (payload.length > 0) {
-    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes behind a command without payload`);
+    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
   }
   const timeMs = header.integer();
   const command = definition.decode(header);

@@ -208,7 +208,7 @@ export class TcpServer {
 }
 
 function tooSlow(timeoutMs: number): LogboomError {
-  const message = `the sender did not finish within ingest.receiveTimeoutMs (${timeoutMs} ms) what it had begun`;
+  const message = `the sender did not finish its message within ingest.receiveTimeoutMs (${timeoutMs} ms)`;
   return new LogboomError('DEADLINE_EXCEEDED', message);
 }
 

@@ -16,7 +16,7 @@ export const lokiJson: Format<undefined> = {
       new PushDecoder(body, out).request();
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
-      throw new LogboomError('INVALID_ARGUMENT', `the body is no push request in JSON: ${describe(error)}`);
+      throw new LogboomError('INVALID_ARGUMENT', `the body is not a push request in JSON: ${describe(error)}`);
     }
   },
 };

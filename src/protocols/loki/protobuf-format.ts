@@ -27,7 +27,7 @@ export const lokiProtobuf: Format<undefined> = {
       }
     } catch (error) {
       if (!(error instanceof ProtobufError)) throw error;
-      throw new LogboomError('INVALID_ARGUMENT', `the body is no push request in protobuf: ${error.message}`);
+      throw new LogboomError('INVALID_ARGUMENT', `the body is not a push request in protobuf: ${error.message}`);
     }
   },
 };
@@ -46,7 +46,7 @@ function uncompress(body: Buffer, bytesMax: number): Buffer {
   }
   throw new LogboomError(
     'INVALID_ARGUMENT',
-    'the body is no raw block of snappy; if it is JSON, send it with "Content-Type: application/json"',
+    'the body is not a raw snappy block; if it is JSON, send it with "Content-Type: application/json"',
   );
 }
 

@@ -57,7 +57,7 @@ class Transcoder {
         throw new JsonError('syntax', 'expected the key "resourceLogs"', scanner.position);
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
-      const message = `the body is no ExportLogsServiceRequest in JSON: ${error.message} at byte ${error.position}`;
+      const message = `the body is not an ExportLogsServiceRequest in JSON: ${error.message} at byte ${error.position}`;
       throw new LogboomError('INVALID_ARGUMENT', message);
     }
     return this.#target.subarray(0, this.#length);

@@ -84,14 +84,14 @@ class QueryRuns {
     );
     this.#seconds = metrics.histogram(
       'logboom_query_duration_seconds',
-      'Time of a call of Query or ListSources, including its wait for query.concurrent.',
+      'Duration of Query and ListSources calls, including time in the queue (query.concurrent).',
       [...latencyBoundsSeconds, 30, 60],
     );
     this.#scannedBytes = metrics.counter(
       'logboom_query_scanned_bytes_total',
-      'Uncompressed bytes that were scanned, on any node, for the queries that this node was asked.',
+      'Uncompressed bytes that were scanned, on any node, for the queries that this node received.',
     );
-    this.#running = metrics.gauge('logboom_query_running', 'Queries that have a turn (query.concurrent).');
+    this.#running = metrics.gauge('logboom_query_running', 'Running queries, limited by query.concurrent.');
     this.#running.set(0);
   }
 

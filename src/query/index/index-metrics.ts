@@ -33,11 +33,11 @@ export class IndexMetrics {
   constructor(metrics: Metrics) {
     this.rounds = metrics.counter(
       'logboom_index_rounds_total',
-      'Times that the indexer looked at all streams and did all it could. Two more after an append mean that it has caught up.',
+      'Completed indexer passes over all streams. Two passes after an append, the indexer has caught up with it.',
     );
     this.rebuilds = metrics.counter(
       'logboom_index_rebuilds_total',
-      'Times that a file of the search index was found missing or damaged.',
+      'Search index files found missing or corrupt.',
     );
     this.failures = metrics.counter(
       'logboom_index_failures_total',
@@ -48,7 +48,7 @@ export class IndexMetrics {
       blocks: metrics.gauge('logboom_index_blocks', 'Blocks in the search index.'),
       unindexedRecords: metrics.gauge(
         'logboom_index_unindexed_records',
-        'Records that searches have to scan because no block holds them yet. About one block of each stream stays so.',
+        'Unindexed records, which searches must scan. Up to about one block per stream is normal.',
       ),
       waitingStreams: metrics.gauge(
         'logboom_index_waiting_streams',

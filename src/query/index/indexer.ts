@@ -98,10 +98,10 @@ export class Indexer implements BlockIndex {
       graceMs: intervals.grace * indexIntervalMs,
       requireSpace: () => this.#requireSpace(),
       onDamagedBatch: (stream, problem) =>
-        this.#warn('a damaged batch is left out of the search index', { stream, problem }),
+        this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
       onDiscarded: ({ path }) => {
         this.#metrics.rebuilds.add(1);
-        this.#warn('a file of the search index is missing or damaged, and is built again', { path });
+        this.#warn('search index file missing or corrupt; rebuilding it', { path });
       },
     };
     const pauseMs = (): number => (this.#busy.size > 0 ? Math.min(busyPauseMs, indexIntervalMs) : indexIntervalMs);
@@ -147,7 +147,7 @@ export class Indexer implements BlockIndex {
   #inTurn(looksAtAll: boolean): Promise<void> {
     this.#underWay = this.#underWay
       .then(() => this.#round(looksAtAll))
-      .catch((error: unknown) => this.#warn('a round of the search index failed', { error }));
+      .catch((error: unknown) => this.#warn('search indexer pass failed', { error }));
     return this.#underWay;
   }
 
@@ -320,7 +320,7 @@ export class Indexer implements BlockIndex {
       const waitMs = this.#intervalMs * Math.min(intervals.retryMax, 2 ** followed.failures++);
       followed.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
       this.#metrics.failures.add(1);
-      this.#warn('the search index cannot be built for now: searches scan more', { stream: stream.name, error });
+      this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
       return false;
     } finally {
       if (this.#isFollowed(followed)) this.#setShare(followed, shareOf(index.knownSegments, stream.firstSeq));

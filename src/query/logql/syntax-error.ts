@@ -48,7 +48,7 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
   if (at(0) === 'unwrap') return 'unwrap belongs in a function: sum_over_time({} | logfmt | unwrap size [5m]).';
   if (at(0) === 'offset' || at(-1) === 'offset') return 'An offset follows the range: [5m] offset 1h.';
   if (at(0) === ')' && rangeFunction < 0 && before.includes('}') && before.some((text) => vectorFunctions.has(text))) {
-    return 'A log query is no operand. Count its records first: sum(count_over_time({} [5m])).';
+    return 'A log query cannot be an operand. Count its records first: sum(count_over_time({} [5m])).';
   }
   if (lacksRange && before.lastIndexOf('{') < rangeFunction) return 'This function takes a log query, such as {} [5m].';
   if (at(-2) === '|' && !stageWords.has(at(-1)) && !comparisons.has(at(0))) {

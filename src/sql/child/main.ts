@@ -35,7 +35,7 @@ const isInstalled = await import('@duckdb/node-api').then(
         ?.replace(/ imported from .*/, '') ?? '';
     const advice = 'Install Logboom with its optional dependencies, on a platform that DuckDB has a binary for.';
     nextJob();
-    const message = `This node answers no SQL, because DuckDB cannot be loaded (${cause}). ${advice}`;
+    const message = `SQL is unavailable on this node, because DuckDB cannot be loaded (${cause}). ${advice}`;
     send({ type: 'failed', reason: 'SQL_UNAVAILABLE', message, facts: {}, isReusable: false });
     return false;
   },

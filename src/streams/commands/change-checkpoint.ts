@@ -45,7 +45,7 @@ export function checkpointMismatch(change: CheckpointChange, producer: ProducerV
   return refused(
     'CHECKPOINT_MISMATCH',
     `The producer's checkpoint is at version ${version}, and the change to version ${change.version} neither follows that nor ` +
-      'repeats an earlier append; read the checkpoint and go on from there.',
+      'repeats an earlier append; read the checkpoint and resume from there.',
     { checkpoint_version: version, next_record_number: producer?.nextNumber ?? 0 },
   );
 }

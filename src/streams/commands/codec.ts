@@ -143,7 +143,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
   }
   const timeMs = header.integer();
   if (!decoder.hasPayload && payload.length > 0) {
-    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes behind a command without payload`);
+    throw new InvariantViolation(`entry cannot be decoded: ${payload.length} bytes after a command without payload`);
   }
   const command = withIndexSwitch(decoder.decode(header, payload), header);
   header.end();

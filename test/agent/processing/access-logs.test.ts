@@ -65,7 +65,7 @@ test.each([
     { request: 'GET / HTTP/2.0', status: '200', host_request_uri: 'a/b' },
   ],
   ['$a $status', 'x y', { parse_error: 'the line does not fit the format at status' }],
-  ['[$a]', '[x] y', { a: 'x', parse_error: 'the line goes on where the format ends' }],
+  ['[$a]', '[x] y', { a: 'x', parse_error: 'the line has extra text after the end of the format' }],
 ])('nginx: %s reads %s', async (format, text, fields) => {
   expect(await parsed('nginx', format, text)).toEqual([fields, undefined]);
 });

@@ -134,7 +134,7 @@ describe('a module', () => {
       'throw new Error("no")': 'failed: Error: no',
       'throw Object.create(null)': 'failed',
       'return 7': 'returned 7',
-      'return [1]': 'no object of fields',
+      'return [1]': 'not an object of fields',
       return: 'no fields',
       'return Promise.reject(new Error("no"))': 'promise',
       'const a = {}; a.a = a; return a': 'circular',
@@ -168,11 +168,11 @@ test.each<[Parsing, RegExp]>([
   [{ parser: { type: 'nginx', format: 'main' } }, /paste the log_format/],
   [{ parser: { type: 'nginx', format: "log_format a '$status;" } }, /not closed/],
   [{ parser: { type: 'nginx', format: "log_format a '$status'; log_format b '$uri';" } }, /paste one/],
-  [{ parser: { type: 'apache', format: '%h %Q' } }, /"%Q" is no directive/],
+  [{ parser: { type: 'apache', format: '%h %Q' } }, /"%Q" is not a directive/],
   [{ time: { field: 't' } }, /^time: .* without a parser/],
   [{ parser: { type: 'nginx', format: '$status $msec' }, time: { field: 't' } }, /no field "t"; it has status, msec/],
   [{ ...json, time: { field: 't', layout: 'yyyy-MM-dd' } }, /^time.layout: .* strptime/],
-  [{ ...json, time: { field: 't', layout: '%F %Q' } }, /"%Q" is no directive/],
+  [{ ...json, time: { field: 't', layout: '%F %Q' } }, /"%Q" is not a directive/],
   [{ ...json, time: { field: 't', zone: 'Europe/Atlantis' } }, /^time.zone: /],
 ])('%j is refused', (parsing, message) => {
   expect(() => checkParsing(parsing)).toThrow(message);

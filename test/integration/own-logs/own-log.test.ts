@@ -99,7 +99,7 @@ test('a failed WAL write, and then a refused start, are the last lines of the fi
   await host.spawn({ partitions: 2 }).exited;
   await eventually(() =>
     expect(linesOf(file).at(-1)).toMatchObject({
-      msg: 'the process ends on an error',
+      msg: 'exiting after an error',
       error: { reason: 'DATA_DIRECTORY_MISMATCH' },
     }),
   );
@@ -120,7 +120,7 @@ test('a node and an agent store their logs in topics, with tokens, where a searc
   const log = { topic: true, level: 'debug', tokenFile: write('node.token', 'misspelt') };
   const host = await ServerHost.make({ ...settings, security, log });
   await host.start();
-  await host.process.logged('the log topic cannot be written; lines wait');
+  await host.process.logged('the log topic cannot be written; buffering lines');
   write('node.token', 'node\n');
   await host.process.logged('the log topic is written again');
 

@@ -116,7 +116,7 @@ describe('a push in JSON', () => {
   });
 
   test.each(['', '[]', '{"message":"x"}', '{"streams":[{"values":[["1","x"]'])('refuses the body %s', (body) => {
-    expect(() => fromJson(body)).toThrow(/no push request in JSON: .* at byte \d+/);
+    expect(() => fromJson(body)).toThrow(/not a push request in JSON: .* at byte \d+/);
   });
 });
 

@@ -209,7 +209,7 @@ describe('OTLP in JSON', () => {
   test.each(['[]', '{"resourceLogs":[', '{} {}', around('{"body":}'), around('['.repeat(100_000))])(
     'refuses broken body %#',
     (body) => {
-      expect(() => fromJson(body)).toThrow(/no ExportLogsServiceRequest in JSON: .* at byte \d+/);
+      expect(() => fromJson(body)).toThrow(/not an ExportLogsServiceRequest in JSON: .* at byte \d+/);
     },
   );
 });

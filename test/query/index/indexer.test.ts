@@ -397,7 +397,7 @@ describe('an index is not taken for that of other records:', () => {
         const { firstSeq, nextSeq } = bench.partition.view('web');
         expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBeLessThanOrEqual(4);
         expect(bench.files().sort()).toEqual((await bench.segments('web')).map(({ path }) => path).sort());
-        expect(bench.warnings.filter((warning) => !warning.includes('missing or damaged'))).toEqual([]);
+        expect(bench.warnings.filter((warning) => !warning.includes('missing or corrupt'))).toEqual([]);
       },
     );
     await fc.assert(property, { numRuns: rounds(5, 200) });
@@ -446,6 +446,6 @@ describe('trouble costs only speed:', () => {
       [6, false],
       [8, false],
     ]);
-    expect(bench.warnings).toEqual(['a damaged batch is left out of the search index']);
+    expect(bench.warnings).toEqual(['search indexer skipped a corrupt batch']);
   });
 });

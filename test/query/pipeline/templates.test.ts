@@ -86,7 +86,7 @@ describe('line_format', () => {
     ['{{.verb.x}}', 'no such field'],
     ['{{range .verb}}{{end}}', 'needs a list or a map'],
     ['{{date "2006" .code}}', 'a time is needed'],
-    ['{{duration .verb}}', 'no duration'],
+    ['{{duration .verb}}', 'not a duration'],
     ['{{urldecode "%"}}', 'urldecode'],
     ['{{unixToTime .verb}}', 'unixToTime'],
     ['{{toDateInZone "" "Nowhere" ""}}', 'no such time zone'],

@@ -38,13 +38,13 @@ function historyArgument(text: string): number {
 }
 
 export function addDemoCommand(program: Command, io: CommandIo): void {
-  const history = new Option('--history <duration>', 'how much of the past to fill first');
+  const history = new Option('--history <duration>', 'time span of past logs to generate first');
   const command = program
     .command('demo')
     .description('fill a node with made-up logs, and keep them coming')
     .addOption(history.argParser(historyArgument).default(3_600_000, '1h'))
-    .option('--rate <n>', 'requests to the shop a second; each makes about three lines', rateArgument, 5)
-    .option('--no-follow', 'exit after filling the past')
+    .option('--rate <n>', 'simulated requests per second; each logs about three lines', rateArgument, 5)
+    .option('--no-follow', 'exit after generating the past logs')
     .addHelpText('after', examples)
     .action((options: CommonOptions & DemoOptions) =>
       withClient(options, (client) => runDemo(client, makeContext(io, options.output), options)),

@@ -34,7 +34,7 @@ const outputGraceMs = 2000;
 
 const examples = `
 Commands with the same --group share the shards of the topics, and the next one
-goes on where the group stopped. Each record is printed at least once, in the
+resumes where the group stopped. Each record is printed at least once, in the
 order of its shard. Ctrl-C and SIGTERM commit and leave the group.
 
 A record is committed once it is written to standard output. A pipe takes more

@@ -29,7 +29,7 @@ export async function askApiServer<Answer>(
       `the Kubernetes API server at ${access.url}: ${(error as Error).message}`,
       status === 401 || status === 403
         ? "Check the role of the pod's service account."
-        : 'Check that it runs, and that no network policy keeps the pod from it.',
+        : 'Check that it runs, and that no network policy blocks the pod.',
     );
   }
 }

@@ -11,7 +11,7 @@ import { planVolumes } from './volumes.js';
 import type { Volume, Volumes, Workload } from './volumes.js';
 
 const examples = `
-Calculates, and contacts no node. It takes the settings of \`logboom server\` as
+The command contacts no node. It takes the settings of \`logboom server\` as
 flags, variables or a file, because some of them change the result. See
 docs/plan.md.
 

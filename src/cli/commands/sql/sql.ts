@@ -32,7 +32,7 @@ export function addSqlCommand(program: Command, io: CommandIo): void {
     .option('--param <value>', 'for $1, then $2 ...; repeatable', repeated)
     .option('--raw-csv', 'in CSV, do not guard cells that a spreadsheet would run as formulas')
     .option('--partial', 'succeed even if records are deleted during the statement, and report which')
-    .option('--explain', 'show the work it took')
+    .option('--explain', 'show query statistics')
     .option('--no-pushdown', 'read every record, without the search index')
     .addHelpText('after', examples)
     .action(async (statement: string | undefined) => {

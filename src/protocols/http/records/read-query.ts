@@ -35,7 +35,7 @@ export function formatOf(query: Query<'format'>): Rendering['format'] {
 
 export function startOf(query: Query<(typeof startParameters)[number]>, nowMs: number): ReadStart {
   const [first, second] = startParameters.filter((name) => query.text(name) !== undefined);
-  if (second !== undefined) throw badParameter(second, `cannot go with ${first}: a read begins at one place`);
+  if (second !== undefined) throw badParameter(second, `cannot be used with ${first}: a read begins at one place`);
   const since = query.text('since');
   return {
     sinceUnixMs: since === undefined ? query.count('since_unix_ms') : timeOf(since, nowMs),

@@ -61,11 +61,11 @@ class HttpReads {
     const limit = query.count('limit', uint32Max);
     const isBackward = isSet(query, 'reverse');
     const archive = query.text('archive');
-    if (archive !== undefined && isSet(query, 'stale')) throw badParameter('archive', 'cannot go with stale');
+    if (archive !== undefined && isSet(query, 'stale')) throw badParameter('archive', 'cannot be used with stale');
     if (isSet(query, 'follow') || exchange.header('accept') === 'text/event-stream') {
-      if (archive !== undefined) throw badParameter('archive', 'cannot go with follow');
+      if (archive !== undefined) throw badParameter('archive', 'cannot be used with follow');
       if (isBackward || limit !== undefined)
-        throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot go with follow');
+        throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot be used with follow');
       // A browser comes back with the same URL, and this header.
       const pageToken = exchange.header('last-event-id');
       return followRecords(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });

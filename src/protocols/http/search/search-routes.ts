@@ -53,7 +53,7 @@ function pageOrFollow(searches: Searches, exchange: Exchange, parameters: URLSea
 }
 
 async function page(searches: Searches, exchange: Exchange, query: QueryParameters): Promise<void> {
-  if (query.text('tail_token') !== undefined) throw badParameter('tail_token', 'goes with follow only');
+  if (query.text('tail_token') !== undefined) throw badParameter('tail_token', 'can be used only with follow');
   const format = formatOf(query);
   // `since=10m` must mean the same time on every page, so the token then tells when the first one was asked for.
   const [, pageToken, firstMs] = /^(.*?)(?:~(\d{1,15}))?$/s.exec(query.text('page_token') ?? '') ?? [];
@@ -87,7 +87,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
 function followHits(searches: Searches, exchange: Exchange, query: QueryParameters): Promise<void> {
   const misfit = pageParameters.find((name) => query.text(name) !== undefined);
   if (misfit !== undefined)
-    throw badParameter(misfit, 'cannot go with follow: ask for a page first, and follow from its tail_token');
+    throw badParameter(misfit, 'cannot be used with follow: ask for a page first, and follow from its tail_token');
   const format = formatOf(query);
   const isEvents = format === 'json';
   const tail = searches.tail({

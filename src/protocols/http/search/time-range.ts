@@ -32,7 +32,7 @@ export function timeOf(query: Query<(typeof timeParameters)[number]>, nowMs: num
     const text = query.text(name);
     const number = query.text(`${name}_unix_nanos`);
     if (number !== undefined) {
-      if (text !== undefined) throw badParameter(`${name}_unix_nanos`, `cannot go with ${name}`);
+      if (text !== undefined) throw badParameter(`${name}_unix_nanos`, `cannot be used with ${name}`);
       if (!/^-?\d{1,30}$/.test(number)) throw badParameter(`${name}_unix_nanos`, 'must be a whole number');
       return asField(BigInt(number));
     }

@@ -172,7 +172,7 @@ export class RecordLoader {
     fail(wanted, error);
     if (clock.monotonicMs() < this.#nextLogMs) return;
     this.#nextLogMs = clock.monotonicMs() + damageLogMs;
-    logger.error('a Kafka fetch met a damaged batch', { stream, seq: wanted.offset, error });
+    logger.error('Kafka fetch found a corrupt batch', { stream, seq: wanted.offset, error });
   }
 
   #expectedBytes(wanted: Wanted): number {

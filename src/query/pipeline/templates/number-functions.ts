@@ -13,7 +13,7 @@ const integers = (least: number, step: (a: bigint, b: bigint) => bigint): Templa
 const floats = (step: (a: number, b: number) => number): TemplateFunction =>
   variadic('float', 1, (values) => values.reduce((a, b) => withoutNoise(step(a, b), a, b)));
 
-const duration = fixed(['text'], (text) => parseDurationSeconds(text) ?? fail('duration: the text is no duration'));
+const duration = fixed(['text'], (text) => parseDurationSeconds(text) ?? fail('duration: the text is not a duration'));
 
 export const numberFunctions: Functions = {
   int: fixed(['integer'], (value) => value),
@@ -37,7 +37,7 @@ export const numberFunctions: Functions = {
     const scaled = Math.abs(value) * 10 ** digits;
     return (Math.sign(value) * (scaled % 1 >= upFrom ? Math.ceil(scaled) : Math.floor(scaled))) / 10 ** digits;
   }),
-  bytes: fixed(['text'], (text) => parseBytes(text) ?? fail('bytes: the text is no size')),
+  bytes: fixed(['text'], (text) => parseBytes(text) ?? fail('bytes: the text is not a size')),
   duration,
   duration_seconds: duration,
 
@@ -51,7 +51,7 @@ export const numberFunctions: Functions = {
   unixEpochNanos: fixed(['time'], (nanos) => String(nanos)),
   unixToTime: fixed(['text'], (text) => {
     const unit = /^\d+$/.test(text) ? nanosByDigits.get(text.length) : undefined;
-    return new Time((unit ?? fail('unixToTime: the text is no number of 5, 10, 13, 16 or 19 digits')) * BigInt(text));
+    return new Time((unit ?? fail('unixToTime: the text is not a number of 5, 10, 13, 16 or 19 digits')) * BigInt(text));
   }),
 };
 
