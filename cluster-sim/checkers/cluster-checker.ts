@@ -182,7 +182,7 @@ export class ClusterChecker {
     record.isLeader = false;
     this.#verdict.require(
       start.appliedLsn <= start.durableLsn,
-      'rule-1',
+      'lsn-order',
       () => `${record.name}: started with applied LSN ${start.appliedLsn} above durable LSN ${start.durableLsn}`,
     );
     this.checkState(record, start.appliedLsn, start.stateHash);
@@ -519,7 +519,7 @@ class Observation implements ReplicaObserver {
     const term = record.terms[commit];
     this.#verdict.require(
       commit <= record.lastLsn,
-      'rule-1',
+      'lsn-order',
       () => `${record.name}: commit LSN ${commit} above last entry ${record.lastLsn}`,
     );
     const { committedTerms } = this.#truth;
@@ -597,7 +597,7 @@ class Observation implements ReplicaObserver {
     const { persisted, applied, commit, durableLsn } = this.#record;
     this.#verdict.require(
       persisted <= applied && applied <= commit && applied <= durableLsn,
-      'rule-1',
+      'lsn-order',
       () => `${this.#record.name}: persisted ${persisted}, applied ${applied}, commit ${commit}, durable ${durableLsn}`,
     );
   }

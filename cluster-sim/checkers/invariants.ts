@@ -67,7 +67,7 @@ export const invariants = {
   'reads-reflect-their-bound': 'A read with a minimum LSN includes everything up to that LSN.',
   'records-are-exported-once':
     'No record is in two objects of an export. After a flush each is in one, or in a reported gap. With a hold there is no gap.',
-  'rule-1': 'On every replica, persisted ≤ applied ≤ commit, and applied ≤ durable (safety rule "LSN order").',
+  'lsn-order': 'On every replica, persisted ≤ applied ≤ commit, and applied ≤ durable (safety rule "LSN order").',
   'sound-data-is-accepted': 'A node with an intact disk starts.',
   'successive-quorums-intersect': 'Every majority of one configuration overlaps every majority of the next.',
   'snapshots-are-seen-whole':

@@ -23,12 +23,12 @@ function hunt(
 }
 
 test('a mutant is caught by the first seed that fails with it', async () => {
-  expect((await hunt('trim-to-applied', { 3: 'rule-1', 4: 'rule-1' })).seeds).toBe(3);
+  expect((await hunt('trim-to-applied', { 3: 'lsn-order', 4: 'lsn-order' })).seeds).toBe(3);
   expect((await hunt('trim-to-applied', {})).seeds).toBeUndefined();
 });
 
 test('a seed that fails without the bug, too, does not count, and is named', async () => {
-  const { seeds, lines } = await hunt('trim-to-applied', { 2: 'rule-1', 4: 'rule-1' }, { 2: 'log-matching' });
+  const { seeds, lines } = await hunt('trim-to-applied', { 2: 'lsn-order', 4: 'lsn-order' }, { 2: 'log-matching' });
   expect(seeds).toBe(4);
   expect(lines).toHaveLength(1);
   expect(lines[0]).toMatch(/^seed 2 .*log-matching/);

@@ -50,7 +50,7 @@ export function flagsOf(entry: NodeEntry, nodes: readonly NodeEntry[], more: rea
     '--host=127.0.0.1',
     `--port=${portOf(entry.grpc)}`,
     `--http-port=${portOf(entry.http)}`,
-    // A node alone has no list, and no links.
+    // A single node needs no member list.
     ...(nodes.length === 1
       ? []
       : [
