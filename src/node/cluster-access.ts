@@ -32,6 +32,7 @@ export function openClusterAccess({ nodeId, clock, member, security, makeGrpcCli
     nodeId,
     remote,
     state: () => member.view.state,
+    isLinked: (id) => !member.view.silentNodes.includes(id),
     termOf: (partitionId) => member.leadership.gossip.termOf(partitionId),
   });
   return {

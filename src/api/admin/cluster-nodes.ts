@@ -4,6 +4,7 @@ import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { ClusterState, NodeView, PartitionView } from '../../metadata/index.js';
 import type { RemoteCalls } from '../forwarding/remote-calls.js';
 import type { CallContext } from '../common/context.js';
+import type { Cause } from '../../proto/generated/logboom/v1/cluster.js';
 import type { Method } from '../../proto/methods.js';
 
 /** A node that is well answers within milliseconds; who asks wants to see the others meanwhile. */
@@ -16,6 +17,8 @@ export interface ClusterNodesParts {
   readonly state: () => ClusterState | undefined;
   /** Of a partition without a replica here: the term in which it was last heard to be led. */
   readonly termOf: (partitionId: PartitionId) => number;
+  /** Whether the peer connection to a node is up. */
+  readonly isLinked: (nodeId: NodeId) => boolean;
 }
 
 export interface PlacedReplica {
@@ -28,7 +31,8 @@ export interface PlacedReplica {
 
 /** What a node answered, or why it did not. */
 export type NodeAnswer<Answer> =
-  { readonly node: NodeView; readonly answer: Answer } | { readonly node: NodeView; readonly failure: string };
+  | { readonly node: NodeView; readonly answer: Answer }
+  | { readonly node: NodeView; readonly failure: string; readonly details?: Cause['details'] };
 
 export class ClusterNodes {
   readonly #parts: ClusterNodesParts;
@@ -83,7 +87,11 @@ export class ClusterNodes {
     if (address === undefined) return { node, failure: 'it has no address' };
     const call = { path: method.path, authorization: context.authorization, timeoutMs: answerMs };
     const probed = await this.#parts.remote.probe({ nodeId: node.id, address }, call);
-    if ('failure' in probed) return { node, ...probed };
+    if ('failure' in probed) {
+      const { failure, isCertificate = false } = probed;
+      if (!isCertificate) return { node, failure };
+      return { node, failure, details: { failure: 'CERTIFICATE', linked: `${this.#parts.isLinked(node.id)}` } };
+    }
     try {
       return { node, answer: method.response.decode(probed.answer) };
     } catch (error) {

@@ -89,7 +89,7 @@ export class ClusterMethods {
     const nodes = answers.map((asked) =>
       'answer' in asked
         ? (asked.answer.nodes[0] ?? unreachableNode(asked.node, 'its answer is empty'))
-        : unreachableNode(asked.node, asked.failure),
+        : unreachableNode(asked.node, asked.failure, asked.details),
     );
     return { ...own, nodes: [...own.nodes, ...nodes].toSorted(byId) };
   }
@@ -299,8 +299,12 @@ function knownNode({
   return { id, name, zone, version, advertisedAddresses, incarnation };
 }
 
-function unreachableNode(node: NodeView, failure: string): NodeMessage {
-  return { ...knownNode(node), state: `unreachable: ${failure}`, problem: { code: 'UNREACHABLE', message: failure } };
+function unreachableNode(node: NodeView, failure: string, details: messages.Cause['details'] = {}): NodeMessage {
+  return {
+    ...knownNode(node),
+    state: `unreachable: ${failure}`,
+    problem: { code: 'UNREACHABLE', message: failure, details },
+  };
 }
 
 const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;

@@ -1,11 +1,11 @@
 /** What keeps a cluster from working as it should, and what to do: concluded from the reports of its nodes alone. */
-import type { Node, Partition } from '../../proto/generated/logboom/v1/cluster.js';
+import type { Cause, Node, Partition } from '../../proto/generated/logboom/v1/cluster.js';
 import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
 import { clockFindings } from './clock-findings.js';
 import { finding, worstFirst, type Finding } from './finding.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
-import { problemOf } from './reports.js';
+import { problemOf, runsUnseen } from './reports.js';
 
 /**
  * The worst first.
@@ -33,18 +33,27 @@ export function clusterFindings(
 function nodeFindings(node: Node): Finding[] {
   const problem = problemOf(node);
   if (problem === undefined) return [];
-  const { id, name, advertisedAddresses } = node;
+  const { id, name } = node;
   const about = { what: `node ${id} (${name}): ${problem.message}`, nodes: [id] };
   if (problem.code === 'UNREACHABLE') {
-    const address = advertisedAddresses[0] ?? 'its address';
-    const action = /certificate/i.test(problem.message)
-      ? `Check that its certificate is valid for ${address}, and that tls.nodeCaFile on every other node has the CA that signed it.`
-      : `Start the node if it is down. Otherwise check that the other nodes can reach ${address}, and see its log. ` +
-        'If its disk is lost, see "A node is lost" in docs/recovery.md.';
-    const details = { cause: problem.message };
+    const action = unreachableAction(node, problem);
+    const details = { ...problem.details, cause: problem.message };
     return [finding({ ...about, code: 'NODE_UNREACHABLE', severity: 'degraded', action, details })];
   }
   const action = `See the log of ${name}.`;
   const details = { problem: problem.code, cause: problem.message };
   return [finding({ ...about, code: 'NODE_REFUSES_APPENDS', severity: 'blocked', action, details })];
+}
+
+function unreachableAction(node: Node, { details }: Cause): string {
+  const address = node.advertisedAddresses[0] ?? 'its address';
+  if (details['failure'] !== 'CERTIFICATE') {
+    return (
+      `Start the node if it is down. Otherwise check that the other nodes can reach ${address}, and see its log. ` +
+      'If its disk is lost, see "A node is lost" in docs/recovery.md.'
+    );
+  }
+  const check = `Check that its certificate is valid for ${address}, and that tls.nodeCaFile on every other node has the CA that signed it.`;
+  if (!runsUnseen(node)) return check;
+  return `${check} It is running, but the node that you asked cannot forward requests to it or show its replicas.`;
 }

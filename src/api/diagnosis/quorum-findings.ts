@@ -1,9 +1,18 @@
 /** Partitions without a majority, without a leader, or without a voter to spare. */
 import type { Node, Partition, Replica } from '../../proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { idsOf, isMetadata, isSilent, leaderOf, nameOf, partitionsText } from './reports.js';
+import { idsOf, isMetadata, isSilent, leaderOf, nameOf, partitionsText, runsUnseen } from './reports.js';
 
 const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ learner }) => !learner);
+
+const isUnseen = (nodes: readonly Node[], { nodeId }: Replica): boolean =>
+  nodes.some((node) => node.id === nodeId && runsUnseen(node));
+
+const missingVotersOf = (nodes: readonly Node[], partition: Partition): Replica[] =>
+  votersOf(partition).filter((voter) => isSilent(voter) && !isUnseen(nodes, voter));
+
+const mayHaveLeader = (nodes: readonly Node[], partition: Partition): boolean =>
+  leaderOf(partition) !== undefined || votersOf(partition).some((voter) => isUnseen(nodes, voter));
 
 /** What waits where nobody leads. */
 const waitingOf = {
@@ -14,7 +23,7 @@ const waitingOf = {
 /** Partitions by what they have in common, so that the loss of a node does not fill the screen. */
 export function quorumFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   const withoutReserve = partitions.filter(
-    (partition) => votersOf(partition).some(isSilent) && reserveOf(partition) === 0,
+    (partition) => missingVotersOf(nodes, partition).length > 0 && reserveOf(nodes, partition) === 0,
   );
   const findings = [
     ...leaderFindings(nodes, partitions.filter(isMetadata), waitingOf.metadata),
@@ -30,7 +39,7 @@ export function quorumFindings(nodes: readonly Node[], partitions: readonly Part
     severity: 'degraded',
     what: `${partitionsText(withoutReserve, partitions)}: one more node failure would lose the quorum`,
     action: `Bring ${silentNames(nodes, withoutReserve)} back.`,
-    nodes: silentVoters(withoutReserve),
+    nodes: silentVoters(nodes, withoutReserve),
     partitions: idsOf(withoutReserve),
   });
   return [...findings, noReserve];
@@ -38,8 +47,10 @@ export function quorumFindings(nodes: readonly Node[], partitions: readonly Part
 
 /** Why nobody leads some of the partitions, all of which hold up the same. */
 function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[], waiting: string): Finding[] {
-  const withoutQuorum = partitions.filter((partition) => reserveOf(partition) < 0);
-  const withoutLeader = partitions.filter((partition) => !withoutQuorum.includes(partition) && !leaderOf(partition));
+  const withoutQuorum = partitions.filter((partition) => reserveOf(nodes, partition) < 0);
+  const withoutLeader = partitions.filter(
+    (partition) => !withoutQuorum.includes(partition) && !mayHaveLeader(nodes, partition),
+  );
   const findings: Finding[] = [];
   if (withoutQuorum.length > 0) {
     findings.push(
@@ -50,7 +61,7 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
         action:
           `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition; ` +
           'if their data is permanently lost, see docs/recovery.md.',
-        nodes: silentVoters(withoutQuorum),
+        nodes: silentVoters(nodes, withoutQuorum),
         partitions: idsOf(withoutQuorum),
       }),
     );
@@ -80,23 +91,19 @@ export function metadataBlock(nodes: readonly Node[], partitions: readonly Parti
 }
 
 /** Nodes with voters that do not answer. */
-function silentVoters(partitions: readonly Partition[]): number[] {
-  const silent = partitions.flatMap((partition) =>
-    votersOf(partition)
-      .filter(isSilent)
-      .map(({ nodeId }) => nodeId),
-  );
+function silentVoters(nodes: readonly Node[], partitions: readonly Partition[]): number[] {
+  const silent = partitions.flatMap((partition) => missingVotersOf(nodes, partition).map(({ nodeId }) => nodeId));
   return [...new Set(silent)].toSorted((left, right) => left - right);
 }
 
 function silentNames(nodes: readonly Node[], partitions: readonly Partition[]): string {
-  return silentVoters(partitions)
+  return silentVoters(nodes, partitions)
     .map((id) => nameOf(nodes, id))
     .join(', ');
 }
 
 /** How many more voters may fall silent; below 0, no majority is left. */
-function reserveOf(partition: Partition): number {
+function reserveOf(nodes: readonly Node[], partition: Partition): number {
   const voters = votersOf(partition);
-  return voters.filter((replica) => !isSilent(replica)).length - (Math.floor(voters.length / 2) + 1);
+  return voters.length - missingVotersOf(nodes, partition).length - (Math.floor(voters.length / 2) + 1);
 }

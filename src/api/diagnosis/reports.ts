@@ -1,6 +1,7 @@
 /** Reads what nodes report of themselves and of their replicas. */
 import { plural } from '../../base/format.js';
 import type { Cause, Node, Partition, Replica } from '../../proto/generated/logboom/v1/cluster.js';
+import { isCertificateFailure } from '../common/certificate-failure.js';
 
 export const isSilent = (replica: Replica): boolean => replica.role === 'unreachable';
 
@@ -23,8 +24,16 @@ export function replicaLag(replica: Replica, leader: Replica | undefined): numbe
 export function problemOf({ problem, state, startedUnixMs }: Node): Cause | undefined {
   if (problem !== undefined || state === 'ok') return problem;
   // A server of the first release sends no code. Only a node that answers tells when it started.
-  return { code: startedUnixMs === 0 ? 'UNREACHABLE' : 'OTHER', message: state, details: {} };
+  if (startedUnixMs !== 0) return { code: 'OTHER', message: state, details: {} };
+  return {
+    code: 'UNREACHABLE',
+    message: state,
+    details: isCertificateFailure(state) ? { failure: 'CERTIFICATE' } : {},
+  };
 }
+
+/** The node cannot be asked for its report, but its peer connection is up, so its replicas still vote. */
+export const runsUnseen = ({ problem }: Node): boolean => problem?.details['linked'] === 'true';
 
 export const nameOf = (nodes: readonly Node[], id: number): string =>
   nodes.find((node) => node.id === id)?.name ?? `node ${id}`;

@@ -8,6 +8,7 @@ import { grpcDeadline } from '../../base/deadlines.js';
 import { LogboomError } from '../../base/errors.js';
 import { neverSent } from '../../client/common/never-sent.js';
 import { decodeErrorInfo, statusTrailer } from '../../proto/status.js';
+import { isCertificateFailure } from '../common/certificate-failure.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import { lateAnswerMs } from '../../cluster/leadership/leaders.js';
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
@@ -93,7 +94,7 @@ export class RemoteCalls {
   async probe(
     node: RemoteNode,
     { path, authorization, timeoutMs }: Pick<ForwardedCall, 'path' | 'authorization'> & { readonly timeoutMs: number },
-  ): Promise<{ readonly answer: Buffer } | { readonly failure: string }> {
+  ): Promise<{ readonly answer: Buffer } | { readonly failure: string; readonly isCertificate?: boolean }> {
     const options = { deadline: this.#parts.clock.wallMs() + timeoutMs };
     try {
       const headers = this.headers(authorization);
@@ -101,7 +102,10 @@ export class RemoteCalls {
     } catch (error) {
       const { code, details } = error as Partial<ServiceError>;
       const silence = `it does not answer at ${node.address}`;
-      if (code === status.UNAVAILABLE) return { failure: `${silence}: ${causeIn(details ?? '')}` };
+      if (code === status.UNAVAILABLE) {
+        const cause = causeIn(details ?? '');
+        return { failure: `${silence}: ${cause}`, isCertificate: isCertificateFailure(cause) };
+      }
       if (code === status.DEADLINE_EXCEEDED) return { failure: `${silence} within ${timeoutMs} ms` };
       return { failure: details ?? String(error) };
     }

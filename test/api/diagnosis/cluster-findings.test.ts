@@ -82,9 +82,30 @@ describe('what a cluster lacks', () => {
 
   test('trust in the certificate of a node that runs', () => {
     const message = 'it does not answer at n3:7400: unable to verify the first certificate';
-    const [found] = diagnose([node(1), node(2), node(3, { ...unreachable, message })], [whole]);
+    const details = { failure: 'CERTIFICATE' };
+    const [found] = diagnose([node(1), node(2), node(3, { ...unreachable, message, details })], [whole]);
     expect(found).toMatchObject({ code: 'NODE_UNREACHABLE', nodes: [3] });
     expect(found?.action).toMatch(/^Check that its certificate .* tls\.nodeCaFile /);
+  });
+
+  test('the text of a failure chooses the advice only if the first release sent it', () => {
+    const adviceOn = (one: NodeInfo): string | undefined => diagnose([one], [])[0]?.action;
+    const released = (state: string): NodeInfo => ({ ...node(3), state, startedUnixMs: 0 });
+    expect(adviceOn(node(3, { ...unreachable, message: 'certificate has expired' }))).toMatch(/^Start the node/);
+    expect(adviceOn(released('unreachable: certificate has expired'))).toMatch(/^Check that its certificate/);
+    expect(adviceOn(released('unreachable: ENOTFOUND certificate-logs'))).toMatch(/^Start the node/);
+  });
+
+  test.each([
+    [['true', 'true'], []],
+    [['true', 'false'], [{ code: 'NO_RESERVE', nodes: [3] }]],
+    [['false', 'false'], [{ code: 'NO_MAJORITY', nodes: [2, 3] }]],
+  ])('a node with a rejected certificate counts as a voter while it is linked: %j', (links, expected) => {
+    const others = links.map((linked, index) =>
+      node(index + 2, { ...unreachable, details: { failure: 'CERTIFICATE', linked } }),
+    );
+    const findings = diagnose([node(1), ...others], [partition(1, replica(1, 'follower'), silent(2), silent(3))]);
+    expect(findings.filter(({ code }) => code !== 'NODE_UNREACHABLE')).toMatchObject(expected);
   });
 
   test('a node, with nothing left in reserve', () => {
