@@ -246,6 +246,16 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(await topicsWith({ operator: { enabled: true } })).toEqual(['web']);
   });
 
+  const limitedTo = (memory: string | number): object => ({ ...ownTls, server: { resources: { limits: { memory } } } });
+
+  test.each(['1023Mi', '0.5Gi', '1G', '2048m', 2 ** 29])('a memory limit of %s is refused', async (memory) => {
+    await expect(renderChart(limitedTo(memory))).rejects.toThrow('at least 1Gi');
+  });
+
+  test.each(['1Gi', '1024Mi', '1.1G', '1Ti', 2 ** 30])('a memory limit of %s is enough', async (memory) => {
+    expect(namesOf(await renderChart(limitedTo(memory)), 'StatefulSet')).toEqual(['logboom']);
+  });
+
   test.each([
     [{ server: { replicas: 2 } }, '/server/replicas'],
     [{ agent: { pipelines: [{ name: 'web', containers: 'all' }] } }, "missing property 'topic'"],

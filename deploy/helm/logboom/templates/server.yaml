@@ -2,6 +2,14 @@
 {{- $server := .Values.server }}
 {{- $settings := include "logboom.serverSettings" . }}
 {{- $asksZone := and $server.zones.fromNodes (not $server.config.zone) }}
+{{- /* A server would refuse to start with less. Helm cannot compare quantities. */}}
+{{- with dig "limits" "memory" "" $server.resources }}
+{{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
+{{- $factor := get (dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824) $unit }}
+{{- if and $factor (lt (mulf (trimSuffix $unit (toString .)) $factor) 1073741824.0) }}
+{{- fail (printf "server.resources.limits.memory must be at least 1Gi, not %v" .) }}
+{{- end }}
+{{- end }}
 {{- /* A cluster is formed of at most 7 nodes. Further ones join. */}}
 {{- $nodes := list }}
 {{- range $id := untilStep 1 (min $server.replicas 7 | add1 | int) 1 }}
