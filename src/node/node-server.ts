@@ -330,6 +330,7 @@ export class NodeServer {
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),
+      repositoryProblem: this.#storage.repository?.problem?.(),
     };
   }
 

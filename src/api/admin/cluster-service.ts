@@ -40,6 +40,7 @@ export interface NodeFacts {
   readonly memoryRssBytes: number;
   /** What keeps the node from accepting appends; undefined: nothing. */
   readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
+  readonly repositoryProblem: messages.Cause | undefined;
 }
 
 export interface ClusterParts {
@@ -125,6 +126,7 @@ export class ClusterMethods {
               streamCount,
               state: facts.problem?.message ?? 'ok',
               problem: facts.problem,
+              repositoryProblem: facts.repositoryProblem,
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],

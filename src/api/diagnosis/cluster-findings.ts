@@ -6,6 +6,7 @@ import { finding, worstFirst, type Finding } from './finding.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
 import { problemOf, runsUnseen } from './reports.js';
+import { repositoryFindings } from './repository-findings.js';
 
 /**
  * The worst first.
@@ -21,6 +22,7 @@ export function clusterFindings(
     ...nodes.filter(({ id }) => !explained.has(id)).flatMap(nodeFindings),
     ...quorumFindings(nodes, partitions),
     ...replicaFindings(nodes, partitions),
+    ...repositoryFindings(nodes),
     ...snapshotFindings(partitions),
     ...logFindings(nodes, partitions),
     ...growthFindings(nodes, partitions),

@@ -78,6 +78,17 @@ describe('what a cluster lacks', () => {
     ]);
   });
 
+  test('a usable repository, said once for each cause', () => {
+    const nodes = ['denied', 'no such bucket', 'denied'].map((message, index) => ({
+      ...node(index + 1),
+      repositoryProblem: { code: 'UNUSABLE', message, details: {} },
+    }));
+    expect(diagnose(nodes, [whole])).toMatchObject([
+      { code: 'REPOSITORY_UNUSABLE', nodes: [1, 3], what: 'n1, n3 cannot use the snapshot repository: denied' },
+      { code: 'REPOSITORY_UNUSABLE', nodes: [2], details: { cause: 'no such bucket' } },
+    ]);
+  });
+
   test('nothing', () => expect(diagnose([node(1), node(2), node(3)], [whole])).toEqual([]));
 
   test('trust in the certificate of a node that runs', () => {

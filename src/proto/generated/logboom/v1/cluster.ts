@@ -278,6 +278,8 @@ export interface Node {
   readonly clockUnixMs: number;
   /** How much longer retention by age is paused because the node's clock jumped; 0 if it is not paused. */
   readonly retentionPausedMs: number;
+  /** What the node has found in checking its snapshot repository: UNUSABLE or OTHER_CLUSTERS. Not set: nothing. */
+  readonly repositoryProblem: Cause | undefined;
 }
 
 /** The limits in effect, which clients use to size their batches. */
@@ -3006,6 +3008,7 @@ function createBaseNode(): Node {
     problem: undefined,
     clockUnixMs: 0,
     retentionPausedMs: 0,
+    repositoryProblem: undefined,
   };
 }
 
@@ -3061,6 +3064,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.retentionPausedMs !== 0) {
       writer.uint32(136).uint64(message.retentionPausedMs);
+    }
+    if (message.repositoryProblem !== undefined) {
+      Cause.encode(message.repositoryProblem, writer.uint32(146).fork()).join();
     }
     return writer;
   },
@@ -3214,6 +3220,14 @@ export const Node: MessageFns<Node> = {
             message.retentionPausedMs = longToNumber(reader.uint64());
             continue;
           }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.repositoryProblem = Cause.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3250,6 +3264,9 @@ export const Node: MessageFns<Node> = {
       : undefined;
     message.clockUnixMs = object.clockUnixMs ?? 0;
     message.retentionPausedMs = object.retentionPausedMs ?? 0;
+    message.repositoryProblem = (object.repositoryProblem !== undefined && object.repositoryProblem !== null)
+      ? Cause.fromPartial(object.repositoryProblem)
+      : undefined;
     return message;
   },
 };

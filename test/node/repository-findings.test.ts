@@ -1,0 +1,50 @@
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, test } from 'vitest';
+import { noLogger, type Logger } from '../../src/base/ports/logger.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { startTestNode, type TestNode } from '../support/test-node.js';
+
+const findingsOf = async ({ node }: TestNode): Promise<unknown[]> =>
+  (await node.api.call('Diagnose', {}, {})).findings.filter(({ code }) => code.startsWith('REPOSITORY_'));
+const clusterIdOf = async ({ node }: TestNode): Promise<string> =>
+  (await node.api.call('Diagnose', {}, {})).cluster!.clusterId;
+
+test('an unusable repository is reported before a snapshot is due, until it is mended', async () => {
+  const repository = await temporaryDirectory();
+  const identity = path.join(repository, 'repository.json');
+  writeFileSync(identity, 'damaged');
+  const node = await startTestNode({ flags: [`--snapshots-repository=${repository}`] });
+  const details = { cause: expect.stringContaining('repository.json') as string };
+  await expect
+    .poll(() => findingsOf(node))
+    .toMatchObject([{ code: 'REPOSITORY_UNUSABLE', severity: 'degraded', nodes: [1], details }]);
+  rmSync(identity);
+  await expect.poll(() => findingsOf(node)).toEqual([]);
+});
+
+test('a new cluster warns of the snapshots of another, unless it has objects of its own there', async () => {
+  const repository = await temporaryDirectory();
+  const flags = [`--snapshots-repository=${repository}`];
+  const lost = await startTestNode({ flags });
+  await expect.poll(() => findingsOf(lost)).toEqual([]);
+  await lost.node.api.call('CreateSnapshot', { partition: 1 }, {});
+  const lostId = await clusterIdOf(lost);
+  await lost.stop();
+
+  const warnings: string[] = [];
+  const logger: Logger = { ...noLogger, warn: (message) => void warnings.push(message), child: () => logger };
+  const empty = await startTestNode({ flags, start: { logger } });
+  await expect
+    .poll(() => findingsOf(empty))
+    .toMatchObject([{ code: 'REPOSITORY_SHARED', severity: 'note', details: { clusters: lostId } }]);
+  const own = path.join(repository, await clusterIdOf(empty));
+  await empty.stop();
+
+  // As after a restore, which stores a document before the cluster has a snapshot.
+  mkdirSync(own, { recursive: true });
+  writeFileSync(path.join(own, 'document.json'), '{}');
+  const again = await startTestNode({ flags, directory: empty.directory, start: { logger } });
+  await expect.poll(() => findingsOf(again)).toEqual([]);
+  expect(warnings.filter((message) => message.includes('meant to restore'))).toHaveLength(1);
+});
