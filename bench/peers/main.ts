@@ -13,7 +13,7 @@ import { ensureInstalled } from './install/install.js';
 import { measure } from './measure.js';
 import { parseOptions, usage, UsageError } from './options.js';
 import type { Options } from './options.js';
-import { expectedSeconds, plan, secondsLeft, secondsWithin } from './plan.js';
+import { expectedSeconds, plan, secondsLeft, secondsWithin, sizesOf } from './plan.js';
 import type { Step, Turn } from './plan.js';
 import { profiled, requirePerf } from './profile.js';
 import { chart } from './report/chart.js';
@@ -135,6 +135,7 @@ async function emptyResults(parent: string, missing: Results['missing']): Promis
   return {
     startedAt: new Date().toISOString().slice(0, 16).replace('T', ' '),
     commit: commit(),
+    command: ['npm run bench:peers --', ...process.argv.slice(2)].join(' '),
     machine: `${processors}, ${Math.round(totalmem() / 2 ** 30)} GiB, Node ${process.version}, ${disk}`,
     textSource: makePayloads().textSource,
     rows: [],
@@ -174,13 +175,16 @@ async function runTurn(
     servers = await Servers.start(system, parent, workload.partitions);
     for (const step of turn) {
       try {
-        const take = measure.bind(undefined, servers, { ...step, sizes });
-        const figures = await (profile && system.name === 'logboom' ? profiled(servers.directory, take) : take());
+        if (step !== turn[0]) await servers.untilIdle();
+        const take = measure.bind(undefined, servers, { ...step, sizes: sizesOf(step, turn, sizes) });
+        const figures = await (profile && system.name.startsWith('logboom')
+          ? profiled(servers.directory, take)
+          : take());
         measured(step, { ...identity(step), figures });
       } catch (error) {
         failed(step, { ...identity(step), failed: `${messageOf(error)}\n${servers.logs()}`.trim() });
       }
-      if (step.workload.kind === 'failover' || step.workload.kind === 'restart') {
+      if (step.workload.kind === 'failover' && step !== turn.at(-1)) {
         await servers.spawnAll();
         await servers.untilReady();
       }

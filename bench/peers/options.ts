@@ -1,6 +1,7 @@
 /** The command line: no I/O. */
 import { parseArgs } from 'node:util';
 import type { Sizes } from './load/job.js';
+import { shortWarmUpSeconds } from './plan.js';
 import { systems } from './systems/catalogue.js';
 import type { System } from './systems/system.js';
 import { workloads } from './workloads.js';
@@ -73,20 +74,20 @@ export const usage = `npm run bench:peers -- [OPTION...]
   --rounds N            how often all of it is repeated, the systems in turn (3)
   --minutes M           about how long it is to take: sets --seconds
   --seconds S           measured part of each append (${usual.seconds})
-  --warm-up S           before it, in the same way (${usual.warmUpSeconds})
+  --warm-up S           before it, for new servers on V8 or Java (${usual.warmUpSeconds}); others get ${shortWarmUpSeconds}
   --read-mib N          of the catch-up read (1024)
   --restart-mib N       stored before the restart (5120)
   --fill-seconds S      that a system gets for storing either (${usual.fillSecondsMax})
   --tail-rate N         records a second of the tail (20000)
   --best-codec          only the codec to recommend of each system, not every one
   --profile             says what the cores were at in Logboom's measurements; needs perf
-  --together            servers are started once a round, not for every measurement
+  --together            workloads that do not disturb each other share their servers
   --directory DIR       for the data of the servers; it decides which disk is measured
   --nice N              priority of everything that is started, -20 to 19, where other
                         work shares the machine; below 0 takes root
   --out DIR             where results.json, peers.md and peers.svg go
   --report A,B,...      no measuring: the report of these results files together
-  --smoke               all systems, a minute or two, and figures that mean nothing
+  --smoke               checks the set-up in a few minutes; the figures mean nothing
   --install             only install what is missing
   --list                workloads
   -h, --help            this text

@@ -45,18 +45,35 @@ function stepsOf(round: number, workload: Workload, { systems, everyCodec }: Pla
 }
 
 function codecsOf(system: System, workload: Workload, everyCodec: boolean): readonly string[] {
-  if (workload.without[system.name] !== undefined) return [];
+  if (workload.without[system.name] !== undefined || system.only?.includes(workload.name) === false) return [];
   if (workload.codecs === 'none') return ['none'];
   return workload.codecs === 'each' && everyCodec ? system.codecs : [system.recommendedCodec];
 }
 
-/** Those that kill servers last: what follows would find them just started. */
-const disruption = ({ workload: { kind } }: Step): number => (kind === 'restart' ? 2 : kind === 'failover' ? 1 : 0);
+/** Enough for a new client process, and for servers that are warm. */
+export const shortWarmUpSeconds = 3;
+
+const isTimed = ({ workload: { kind } }: Step): boolean => kind === 'append' || kind === 'tail';
+
+/** Servers that hold 1,000 Kafka partitions are slower at everything, and a restart depends on all that is stored. */
+function serversOf({ system, workload: { kind, partitions, streams } }: Step): string {
+  const use = kind === 'failover' || kind === 'restart' ? 'outages' : streams >= 1000 ? 'many streams' : 'others';
+  return `${system.name} ${partitions} ${use}`;
+}
+
+/** Incompressible records last, because they leave the most on disk. That also puts the restart after the failover. */
+const disruption = ({ workload }: Step): number => (workload.payload === 'random' ? 1 : 0);
+
+/** The long warm-up is for servers that have just started and still have to compile their code. */
+export function sizesOf(step: Step, turn: Turn, sizes: Sizes): Sizes {
+  if (step === turn[0] && step.system.hasJit && isTimed(step)) return sizes;
+  return { ...sizes, warmUpSeconds: Math.min(sizes.warmUpSeconds, shortWarmUpSeconds) };
+}
 
 function gather(steps: readonly Step[]): readonly Turn[] {
   const groups = new Map<string, Step[]>();
   for (const step of steps) {
-    const key = `${step.workload.partitions} ${step.system.name}`;
+    const key = serversOf(step);
     const group = groups.get(key);
     if (group) group.push(step);
     else groups.set(key, [step]);
@@ -75,7 +92,10 @@ const failoverSeconds = 10;
 /** A first guess. */
 export function expectedSeconds(turn: Turn, sizes: Sizes): number {
   const start = startSeconds[turn[0].system.name] ?? otherStartSeconds;
-  return turn.reduce((total, { workload }) => total + loadSeconds + stepSeconds(workload, sizes), start);
+  return turn.reduce(
+    (total, step) => total + loadSeconds + stepSeconds(step.workload, sizesOf(step, turn, sizes)),
+    start,
+  );
 }
 
 function stepSeconds({ kind }: Workload, sizes: Sizes): number {
@@ -91,8 +111,6 @@ function stepSeconds({ kind }: Workload, sizes: Sizes): number {
       return failoverSeconds;
   }
 }
-
-const isTimed = ({ workload: { kind } }: Step): boolean => kind === 'append' || kind === 'tail';
 
 const secondsMin = 2;
 const secondsMax = 30;

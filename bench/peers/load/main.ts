@@ -1,10 +1,9 @@
 /** The process that makes the load: a new one for each measurement, so that none inherits another's heap. */
 import { setFlagsFromString } from 'node:v8';
 import { makePayloads } from '../../support/payloads.js';
-import { connectTo } from '../systems/catalogue.js';
 import { inFlightBytesMax } from '../workloads.js';
 import type { Figures } from '../../support/workload.js';
-import type { PeerClient } from '../systems/system.js';
+import type { Connect, PeerClient, SystemName } from '../systems/system.js';
 import { runAppend } from './append.js';
 import type { LoadContext } from './context.js';
 import type { Answer, Ask, FromLoad, Job } from './job.js';
@@ -29,10 +28,20 @@ async function ask(what: Ask): Promise<Answer> {
   return answer;
 }
 
+/** Loads one client only: the others would lengthen every start and every garbage collection. */
+async function clientOf(system: SystemName): Promise<Connect> {
+  if (system.startsWith('logboom')) return (await import('../systems/logboom/client.js')).connectLogboom;
+  if (system.startsWith('jetstream')) return (await import('../systems/jetstream/client.js')).connectJetStream;
+  if (system.startsWith('kafka')) return (await import('../systems/kafka/client.js')).connectKafka;
+  if (system === 'etcd') return (await import('../systems/etcd/client.js')).connectEtcd;
+  return (await import('../systems/bare/client.js')).connectBare;
+}
+
 async function runJob(job: Job): Promise<Figures> {
   const { system, endpoints, codec, workload } = job;
+  const connectTo = await clientOf(system);
   const connect = (): Promise<PeerClient> =>
-    connectTo[system]({
+    connectTo({
       system,
       endpoints,
       codec,

@@ -21,6 +21,7 @@ export interface Failure extends Omit<Row, 'figures'> {
 export interface Results {
   readonly startedAt: string;
   readonly commit: string;
+  readonly command: string;
   readonly machine: string;
   readonly textSource: string;
   readonly rows: readonly Row[];
@@ -86,12 +87,12 @@ export interface Lead {
   readonly ratio: number;
 }
 
-/** Logboom's median against that of the best of these systems. The bare relay is an upper bound, and nobody's peer. */
+/** Logboom's median against that of the best peer among these systems. */
 export function leadOverBest(results: Results, systems: readonly System[], workload: Workload): Lead | undefined {
   const own = best(results, 'logboom', workload);
   if (own === undefined) return undefined;
   const leads = systems.flatMap((peer): Lead[] => {
-    const found = peer.name === 'logboom' || peer.name === 'bare' ? undefined : best(results, peer.name, workload);
+    const found = peer.isPeer ? best(results, peer.name, workload) : undefined;
     return found === undefined
       ? []
       : [{ peer, ratio: timesAsGood(own.median, found.median, workload.headline.better) }];

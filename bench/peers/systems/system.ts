@@ -2,7 +2,16 @@
 import type { Part } from '../install/install.js';
 
 export type SystemName =
-  'logboom' | 'jetstream' | 'jetstream-sync' | 'jetstream-batch' | 'etcd' | 'kafka' | 'kafka-sync' | 'bare';
+  | 'logboom'
+  | 'logboom-no-index'
+  | 'logboom-release'
+  | 'jetstream'
+  | 'jetstream-sync'
+  | 'jetstream-batch'
+  | 'etcd'
+  | 'kafka'
+  | 'kafka-sync'
+  | 'bare';
 
 export const nodeCount = 3;
 
@@ -34,6 +43,12 @@ export const portsPerNode = 3;
 export interface System {
   readonly name: SystemName;
   readonly title: string;
+  /** False for Logboom's builds and the bare relay, which never count as the best peer. */
+  readonly isPeer: boolean;
+  /** Its servers compile their code while they run (V8, Java), and need the long warm-up. */
+  readonly hasJit: boolean;
+  /** The names of the workloads that it runs; all without it. */
+  readonly only?: readonly string[];
   /** What has happened when an append is acknowledged. */
   readonly acknowledged: string;
   /** Whether that includes a sync to disk on a quorum. */

@@ -8,6 +8,8 @@ test('without options everything is measured, against every mode of each peer', 
   const options = parseOptions([]);
   expect(names(options.systems)).toEqual([
     'logboom',
+    'logboom-no-index',
+    'logboom-release',
     'jetstream',
     'jetstream-sync',
     'jetstream-batch',

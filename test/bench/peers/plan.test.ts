@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { expectedSeconds, plan, secondsLeft, secondsWithin } from '../../../bench/peers/plan.js';
+import { expectedSeconds, plan, secondsLeft, secondsWithin, sizesOf } from '../../../bench/peers/plan.js';
 import type { PlanOptions, Step } from '../../../bench/peers/plan.js';
 import type { Sizes } from '../../../bench/peers/load/job.js';
 import { systems } from '../../../bench/peers/systems/catalogue.js';
@@ -67,13 +67,31 @@ describe('plan', () => {
     expect(turns.flat().map(nameOf)).toEqual(['1 partitions-64 logboom zstd']);
   });
 
-  test('together, servers are started once for what needs the same ones, and those that are killed come last', () => {
-    const names = ['restart', 'failover', 'tail', 'partitions-64'];
+  test('together, only workloads that do not disturb each other share servers, and incompressible ones come last', () => {
+    const names = ['restart', 'failover', 'append-4k-random', 'tail', 'streams-1000', 'partitions-64'];
     const turns = plan({ ...options(['logboom'], names), rounds: 1, together: true });
     expect(turns.map((turn) => turn.map(({ workload }) => workload.name))).toEqual([
-      ['tail', 'failover', 'restart'],
+      ['failover', 'restart'],
+      ['tail', 'append-4k-random'],
+      ['streams-1000'],
       ['partitions-64'],
     ]);
+  });
+
+  test('only new servers that compile their code get the long warm-up', () => {
+    const turns = plan({ ...options(['kafka', 'etcd'], ['append-100b-one', 'tail']), rounds: 1, together: true });
+    const warmUps = turns.map((turn) =>
+      turn.map((step) => sizesOf(step, turn, { ...sizes, warmUpSeconds: 25 }).warmUpSeconds),
+    );
+    expect(warmUps).toEqual([
+      [25, 3],
+      [3, 3],
+    ]);
+  });
+
+  test('the release runs only the workloads in which it is compared', () => {
+    const turns = plan({ ...options(['logboom-release'], ['tail', 'streams-1000']), rounds: 1 });
+    expect(turns.flat().map(nameOf)).toEqual(['1 streams-1000 logboom-release zstd']);
   });
 });
 

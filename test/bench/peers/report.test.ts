@@ -20,6 +20,7 @@ const row = (system: Row['system'], name: string, codec: string, round: number, 
 const results = (rows: readonly Row[], more: Partial<Results> = {}): Results => ({
   startedAt: '2026-01-01 00:00',
   commit: 'abc',
+  command: 'npm run bench:peers',
   machine: 'a machine',
   textSource: 'made-up log lines',
   rows,
@@ -96,10 +97,15 @@ describe('the lead over the best peer', () => {
     return lead && [lead.peer.name, lead.ratio];
   };
 
-  test("is over the peer's best mode and codec, and never over the bare relay", () => {
+  test("is over the peer's best mode and codec, and never over the bare relay or Logboom itself", () => {
     const rate = (system: Row['system'], codec: string, mbPerSecond: number) =>
       row(system, 'append-4k-text', codec, 1, { mbPerSecond });
-    const rows = [...appends.rows, rate('jetstream-batch', 'none', 30), rate('bare', 'zstd', 200)];
+    const rows = [
+      ...appends.rows,
+      rate('jetstream-batch', 'none', 30),
+      rate('bare', 'zstd', 200),
+      rate('logboom-release', 'zstd', 300),
+    ];
     expect(leadOf(rows, 'append-4k-text')).toEqual(['jetstream-batch', 3]);
     expect(leadOf([...rows, rate('kafka', 'none', 10), rate('kafka', 'lz4', 180)], 'append-4k-text')).toEqual([
       'kafka',

@@ -6,6 +6,8 @@ import type { System } from '../system.js';
 export const bare: System = {
   name: 'bare',
   title: 'bare Node relay',
+  isPeer: false,
+  hasJit: true,
   acknowledged: 'it is durable on the first node and on one of the two others, in a file that is soon overwritten',
   syncs: true,
   batching: 'the records of a stream that wait are one batch, the batches that wait one message; four in flight',

@@ -6,6 +6,8 @@ import type { System } from '../system.js';
 export const etcd: System = {
   name: 'etcd',
   title: 'etcd',
+  isPeer: true,
+  hasJit: false,
   acknowledged: 'fdatasync has returned on two of three members, and it is applied',
   syncs: true,
   batching: 'none: a put a record, under keys in ascending order; the server syncs the puts that wait together',

@@ -19,6 +19,8 @@ function jetStream(name: JetStreamName, { title, batching, syncAlways }: Variant
   return {
     name,
     title,
+    isPeer: true,
+    hasJit: false,
     acknowledged: syncAlways ? 'fsync on a quorum (sync_interval: always)' : beforeSync,
     syncs: syncAlways,
     batching,

@@ -12,6 +12,8 @@ function kafkaSystem(name: 'kafka' | 'kafka-sync', title: string, acknowledged: 
   return {
     name,
     title,
+    isPeer: true,
+    hasJit: true,
     acknowledged,
     syncs: name === 'kafka-sync',
     batching:

@@ -1,25 +1,27 @@
-import path from 'node:path';
-import { pathToFileURL } from 'node:url';
-import type * as logboom from '../../../../src/client/index.js';
+import { today } from '../../../../test/released/support/build.js';
 import { atMost } from '../at-most.js';
 import type { Connect } from '../system.js';
+import { release } from './system.js';
 
 /** Of what is done once a stream. */
 const concurrentCalls = 32;
 
-/** As it ships, not as a development tool compiles it. */
-const built = path.resolve(import.meta.dirname, '../../../../dist/client/index.js');
-
-export const connectLogboom: Connect = async ({ endpoints, codec, prefix, inFlightBytesMax, inFlightRecordsMax }) => {
-  const { LogboomClient } = (await import(pathToFileURL(built).href)) as typeof logboom;
+export const connectLogboom: Connect = async (settings) => {
+  const { system, endpoints, codec, prefix, inFlightBytesMax, inFlightRecordsMax } = settings;
+  // As it ships, not as a development tool compiles it.
+  const { LogboomClient } = await (system === 'logboom-release' ? await release() : today).library();
   const client = new LogboomClient({ addresses: endpoints, codec: codec as 'zstd' | 'none' });
   const stop = new AbortController();
   let names: readonly string[] = [];
   const first = (): string => names[0] ?? 'none is open';
+  const create = (name: string): Promise<unknown> =>
+    system === 'logboom-no-index'
+      ? client.topics.create(name, { shards: 1, indexDisabled: true })
+      : client.streams.create(name, { ifNotExists: true });
   return {
     openStreams: async ({ streams, existing }) => {
       names = Array.from({ length: streams }, (_, index) => `${prefix}-${index}`);
-      if (!existing) await atMost(concurrentCalls, names, (name) => client.streams.create(name));
+      if (!existing) await atMost(concurrentCalls, names, create);
       const limits = {
         // Twice what is in flight: what waits is counted with its framing.
         pendingBytesMax: Math.max(32 << 20, 2 * inFlightBytesMax),

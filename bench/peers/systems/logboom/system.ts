@@ -1,12 +1,14 @@
 import path from 'node:path';
+import { today, type Build } from '../../../../test/released/support/build.js';
+import { buildOf } from '../../../../test/released/support/history.js';
 import { portsPerNode } from '../system.js';
-import type { System } from '../system.js';
-
-const root = path.resolve(import.meta.dirname, '../../../..');
+import type { ClusterLayout, ClusterSettings, System } from '../system.js';
 
 export const logboom: System = {
   name: 'logboom',
   title: 'Logboom',
+  isPeer: false,
+  hasJit: true,
   acknowledged: 'fdatasync has returned on two of three nodes, and the leader has applied it',
   syncs: true,
   batching:
@@ -14,30 +16,48 @@ export const logboom: System = {
   codecs: ['none', 'zstd'],
   recommendedCodec: 'zstd',
   needs: [],
-  layOut: async ({ directory, ports, partitions }) => {
-    const at = (node: number, port: number): number => ports[node * portsPerNode + port] as number;
-    const members = [0, 1, 2].map((node) => `${node + 1}@127.0.0.1:${at(node, 2)}`).join(',');
-    return {
-      endpoints: [0, 1, 2].map((node) => `127.0.0.1:${at(node, 0)}`),
-      nodes: [0, 1, 2].map((node) => ({
-        program: process.execPath,
-        args: [
-          path.join(root, 'bin/logboom.cjs'),
-          'server',
-          `--node-id=${node + 1}`,
-          '--host=127.0.0.1',
-          `--port=${at(node, 0)}`,
-          `--http-port=${at(node, 1)}`,
-          `--cluster-link-port=${at(node, 2)}`,
-          `--cluster-nodes=${members}`,
-          `--data-dir=${path.join(directory, `n${node + 1}`)}`,
-          // As `logboom cluster local` and every real cluster have it: without one the log is never trimmed.
-          `--snapshots-repository=${path.join(directory, 'snapshots')}`,
-          `--partitions=${partitions}`,
-          '--log-level=warn',
-        ],
-        readyUrl: `http://127.0.0.1:${at(node, 1)}/readyz`,
-      })),
-    };
-  },
+  layOut: async (settings) => layOut(today, settings),
 };
+
+/** Where the index costs most, and where today's build is held against the release. */
+const compared = ['append-100b-one', 'append-100b-text', 'append-1k-text', 'append-4k-text', 'streams-1000'];
+
+export const release = (): Promise<Build> => buildOf('718a50a');
+
+export const logbooms: readonly System[] = [
+  logboom,
+  { ...logboom, name: 'logboom-no-index', title: 'Logboom, index off', only: compared },
+  {
+    ...logboom,
+    name: 'logboom-release',
+    title: 'Logboom 0.1.0',
+    only: compared,
+    layOut: async (settings) => layOut(await release(), settings),
+  },
+];
+
+function layOut(build: Build, { directory, ports, partitions }: ClusterSettings): ClusterLayout {
+  const at = (node: number, port: number): number => ports[node * portsPerNode + port] as number;
+  const members = [0, 1, 2].map((node) => `${node + 1}@127.0.0.1:${at(node, 2)}`).join(',');
+  return {
+    endpoints: [0, 1, 2].map((node) => `127.0.0.1:${at(node, 0)}`),
+    nodes: [0, 1, 2].map((node) => ({
+      program: process.execPath,
+      args: [
+        ...build.server,
+        `--node-id=${node + 1}`,
+        '--host=127.0.0.1',
+        `--port=${at(node, 0)}`,
+        `--http-port=${at(node, 1)}`,
+        `--cluster-link-port=${at(node, 2)}`,
+        `--cluster-nodes=${members}`,
+        `--data-dir=${path.join(directory, `n${node + 1}`)}`,
+        // As `logboom cluster local` and every real cluster have it: without one the log is never trimmed.
+        `--snapshots-repository=${path.join(directory, 'snapshots')}`,
+        `--partitions=${partitions}`,
+        '--log-level=warn',
+      ],
+      readyUrl: `http://127.0.0.1:${at(node, 1)}/readyz`,
+    })),
+  };
+}
