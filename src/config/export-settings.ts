@@ -12,7 +12,8 @@ export const exportSettings = {
       default: 2,
       min: 1,
       max: 64,
-      description: 'Maximum number of export files that the node builds at a time. One export may use half of them, and at least one.',
+      description:
+        'Maximum number of export files that the node builds at a time. One export may use half of them, and at least one.',
     }),
   },
 } as const;

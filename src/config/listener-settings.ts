@@ -163,7 +163,8 @@ export const listenerSettings = {
   newTopics: {
     right: oneOf(['append', 'admin'], {
       default: 'admin',
-      description: 'Permission that a sender or agent needs on a missing topic for the topic to be created automatically.',
+      description:
+        'Permission that a sender or agent needs on a missing topic for the topic to be created automatically.',
     }),
     shards: integer({
       default: 1,

@@ -58,19 +58,24 @@ export const querySettings = {
       max: 1_000_000,
       description: 'Maximum number of label sets, label names or label values per response.',
     }),
-    tails: integer({ default: 256, min: 1, max: 100_000, description: 'Maximum number of concurrent filtered tails (live queries).' }),
+    tails: integer({
+      default: 256,
+      min: 1,
+      max: 100_000,
+      description: 'Maximum number of concurrent filtered tails (live queries).',
+    }),
     contextBytes: bytes({
       default: 256 * mib,
       min: 64 * kib,
       max: 64 * gib,
-      description:
-        "Maximum uncompressed bytes scanned on each side of a record for its source's context lines.",
+      description: "Maximum uncompressed bytes scanned on each side of a record for its source's context lines.",
     }),
     blockBytes: bytes({
       default: 896 * kib,
       min: kib,
       max: 16 * mib,
-      description: 'Target uncompressed size of a search index block. A block ends with the batch that reaches this size.',
+      description:
+        'Target uncompressed size of a search index block. A block ends with the batch that reaches this size.',
     }),
     indexIntervalMs: durationMs({
       default: 1000,

@@ -142,10 +142,13 @@ export class LogFile {
         this.#isFailing = true;
         return;
       case 'taken':
-        this.#logger.warn('log.file belongs to another node or agent, so this log uses a separate file; put {name} into the path', {
-          owner: answer.owner,
-          file: answer.file,
-        });
+        this.#logger.warn(
+          'log.file belongs to another node or agent, so this log uses a separate file; put {name} into the path',
+          {
+            owner: answer.owner,
+            file: answer.file,
+          },
+        );
     }
   }
 

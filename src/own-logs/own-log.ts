@@ -70,8 +70,7 @@ export class OwnLog {
     this.#file?.close();
   }
 
-  readonly #onUncaught = (error: unknown): void =>
-    this.#fileOnly.error('exiting after an uncaught error', { error });
+  readonly #onUncaught = (error: unknown): void => this.#fileOnly.error('exiting after an uncaught error', { error });
   readonly #onExit = (): void => this.close();
 
   #queue(destination: Destination): LineQueue {

@@ -126,19 +126,9 @@ describe('a shared volume', () => {
 describe('the last lines are in the file', () => {
   test.each([
     ['an uncaught error', "throw new Error('boom')", 'exiting after an uncaught error', 'boom'],
-    [
-      'an unhandled rejection',
-      "void Promise.reject(new Error('boom'))",
-      'exiting after an uncaught error',
-      'boom',
-    ],
+    ['an unhandled rejection', "void Promise.reject(new Error('boom'))", 'exiting after an uncaught error', 'boom'],
     ['SIGKILL', "process.kill(process.pid, 'SIGKILL')", 'the process ended abruptly', 'killed'],
-    [
-      'out of memory',
-      'for (const all = []; ; ) all.push([all.length, {}])',
-      'a fatal Node.js error',
-      'out of memory',
-    ],
+    ['out of memory', 'for (const all = []; ; ) all.push([all.length, {}])', 'a fatal Node.js error', 'out of memory'],
   ])('after %s', async (_, code, message, cause) => {
     const file = newFile();
     const logging = new LoggingProcess({ file }, 'one', ['--max-old-space-size=24']);

@@ -109,7 +109,10 @@ export class InnerFiles {
 
   #inOrder(work: () => Promise<void>): Promise<void> {
     return (this.#work = this.#work.then(work).catch((error: Error) => {
-      this.#parts.logger.error("collection of a container's files failed to start", { ...this.#labels, cause: error.message });
+      this.#parts.logger.error("collection of a container's files failed to start", {
+        ...this.#labels,
+        cause: error.message,
+      });
     }));
   }
 

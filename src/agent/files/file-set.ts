@@ -144,7 +144,9 @@ export class FileSet {
   #inOrder(work: () => Promise<void>): Promise<void> {
     return (this.#work = this.#work
       .then(() => (this.#isClosed ? undefined : work()))
-      .catch((error: Error) => this.#options.logger.error('file collection failed to start', { cause: error.message })));
+      .catch((error: Error) =>
+        this.#options.logger.error('file collection failed to start', { cause: error.message }),
+      ));
   }
 
   #ruleFor(live: string, real: string | undefined): FileRule | undefined {

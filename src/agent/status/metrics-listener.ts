@@ -74,7 +74,10 @@ function record(metrics: Metrics, status: AgentStatus): void {
     'logboom_agent_stored_records_total',
     'Records that the server acknowledged, by topic.',
   );
-  const bytes = metrics.counter('logboom_agent_stored_bytes_total', 'Value bytes of the records that the server acknowledged, by topic.');
+  const bytes = metrics.counter(
+    'logboom_agent_stored_bytes_total',
+    'Value bytes of the records that the server acknowledged, by topic.',
+  );
   const pending = metrics.gauge('logboom_agent_pending_bytes', 'Bytes read and not yet acknowledged, by topic.');
   const failing = metrics.gauge('logboom_agent_topic_failing', '1 while nothing can be stored in the topic.');
   for (const { topic, storedRecords, storedBytes, pendingBytes, problem } of lanes) {
@@ -96,7 +99,10 @@ function record(metrics: Metrics, status: AgentStatus): void {
   }
 
   const losses = metrics.counter('logboom_agent_losses_total', 'Gaps, cut lines and parse failures, by cause.');
-  const lost = metrics.counter('logboom_agent_loss_bytes_total', 'Known size of gaps, cut lines and parse failures, by cause.');
+  const lost = metrics.counter(
+    'logboom_agent_loss_bytes_total',
+    'Known size of gaps, cut lines and parse failures, by cause.',
+  );
   for (const [cause, total] of Object.entries(ledger.losses)) {
     losses.add(total.count, { cause });
     lost.add(total.bytes, { cause });

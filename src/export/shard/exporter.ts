@@ -64,8 +64,14 @@ export class Exporter {
     const { metrics } = parts.environment;
     this.#counters = {
       objects: metrics.counter('logboom_export_objects_total', 'Data objects that this node has written, by export.'),
-      bytes: metrics.counter('logboom_export_bytes_total', 'Bytes of the data objects that this node has written, by export.'),
-      records: metrics.counter('logboom_export_records_total', 'Rows in the data objects that this node has written, by export.'),
+      bytes: metrics.counter(
+        'logboom_export_bytes_total',
+        'Bytes of the data objects that this node has written, by export.',
+      ),
+      records: metrics.counter(
+        'logboom_export_records_total',
+        'Rows in the data objects that this node has written, by export.',
+      ),
       failures: metrics.counter(
         'logboom_export_failures_total',
         'Failed attempts by this node to export a shard, by export.',

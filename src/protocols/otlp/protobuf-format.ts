@@ -22,7 +22,10 @@ export function decodeExport(body: Buffer, out: RecordWriter, problems: Readonly
     new ExportDecoder(body, out, problems).request();
   } catch (error) {
     if (!(error instanceof ProtobufError)) throw error;
-    throw new LogboomError('INVALID_ARGUMENT', `the body is not an ExportLogsServiceRequest in protobuf: ${error.message}`);
+    throw new LogboomError(
+      'INVALID_ARGUMENT',
+      `the body is not an ExportLogsServiceRequest in protobuf: ${error.message}`,
+    );
   }
 }
 

@@ -97,8 +97,7 @@ export class Indexer implements BlockIndex {
       blockBytes,
       graceMs: intervals.grace * indexIntervalMs,
       requireSpace: () => this.#requireSpace(),
-      onDamagedBatch: (stream, problem) =>
-        this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
+      onDamagedBatch: (stream, problem) => this.#warn('search indexer skipped a corrupt batch', { stream, problem }),
       onDiscarded: ({ path }) => {
         this.#metrics.rebuilds.add(1);
         this.#warn('search index file missing or corrupt; rebuilding it', { path });

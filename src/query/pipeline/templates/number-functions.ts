@@ -51,7 +51,9 @@ export const numberFunctions: Functions = {
   unixEpochNanos: fixed(['time'], (nanos) => String(nanos)),
   unixToTime: fixed(['text'], (text) => {
     const unit = /^\d+$/.test(text) ? nanosByDigits.get(text.length) : undefined;
-    return new Time((unit ?? fail('unixToTime: the text is not a number of 5, 10, 13, 16 or 19 digits')) * BigInt(text));
+    return new Time(
+      (unit ?? fail('unixToTime: the text is not a number of 5, 10, 13, 16 or 19 digits')) * BigInt(text),
+    );
   }),
 };
 

@@ -15,7 +15,7 @@ export interface PipelineVersion {
   readonly timeUnixMs: number;
   /** The name of the token that made this version; empty without tokens. */
   readonly author: string;
-  /** Of a rollback: the version that it repeats. */
+  /** For a rollback: the version that was restored. */
   readonly copyOf: number;
 }
 
@@ -24,7 +24,7 @@ export interface PipelineChange {
   readonly pipeline:
     | PipelineVersion
     | undefined;
-  /** Whether the call made it. */
+  /** Whether the call created that version. */
   readonly changed: boolean;
 }
 
@@ -38,7 +38,7 @@ export interface NewPipeline {
 export interface ApplyPipelinesRequest {
   /** 1 to 100. */
   readonly pipelines: readonly NewPipeline[];
-  /** Checks and answers, but stores nothing. */
+  /** Validates and returns the result, but stores nothing. */
   readonly dryRun: boolean;
 }
 
@@ -61,7 +61,7 @@ export interface GetPipelineRequest {
 }
 
 export interface GetPipelineResponse {
-  /** Those that are kept, the newest first. */
+  /** The retained versions, newest first. */
   readonly versions: readonly PipelineVersion[];
 }
 
@@ -93,13 +93,13 @@ export interface PipelineReport {
   readonly error: string;
 }
 
-/** Of all of an agent's pipelines, those of its own configuration included. */
+/** Totals over all of an agent's pipelines, both local and central. */
 export interface AgentProgress {
   /** The files, container outputs and listeners that it reads. */
   readonly sourceCount: number;
-  /** Seen in those, and not acknowledged yet. */
+  /** Bytes seen in the sources and not yet acknowledged. */
   readonly lagBytes: number;
-  /** The first of those that `logboom agent status` shows; empty when there is none. At most 500 characters. */
+  /** The first problem that `logboom agent status` shows; empty when there is none. At most 500 characters. */
   readonly problem: string;
 }
 
@@ -111,15 +111,15 @@ export interface HeartbeatRequest {
   readonly programVersion: string;
   /** At most 500. */
   readonly pipelines: readonly PipelineReport[];
-  /** Of the last answer that the agent has acted on. */
+  /** The tag of the last response that the agent has applied. */
   readonly tag: string;
-  /** How long to wait while the tag stays the same; more than 30,000 counts as that. */
+  /** How long to wait while the tag stays the same; capped at 30,000. */
   readonly waitMs: number;
   readonly progress: AgentProgress | undefined;
 }
 
 export interface HeartbeatResponse {
-  /** Stands for the group's pipelines as they are now. If it is that of the request, `pipelines` is left out. */
+  /** Identifies the group's current pipelines, like an ETag. If it equals the request's tag, `pipelines` is omitted. */
   readonly tag: string;
   readonly pipelines: readonly PipelineVersion[];
   /** Differs between clusters, and after a restore. 0 until the first pipeline is applied. */
@@ -1869,7 +1869,7 @@ export const AgentServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** The agents that the present leader has heard from in the last day, ascending by group and id, page by page. */
+    /** One page of the agents that sent the current leader a heartbeat in the last day, sorted by group and id. */
     listAgents: {
       name: "ListAgents",
       requestType: ListAgentsRequest as typeof ListAgentsRequest,

@@ -8,7 +8,7 @@ import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 export interface Cause {
   /** For programs. Codes are only added: expect unknown ones. */
   readonly code: string;
-  /** For people. */
+  /** Human-readable text. */
   readonly message: string;
   readonly details: { [key: string]: string };
 }
@@ -39,9 +39,9 @@ export interface Finding {
   readonly code: string;
   /** blocked: requests fail or wait. degraded: everything works, but needs attention. note: for information. */
   readonly severity: string;
-  /** For people. */
+  /** Human-readable text. */
   readonly what: string;
-  /** What to do, for people; empty when there is nothing to do. */
+  /** Human-readable advice; empty when there is nothing to do. */
   readonly action: string;
   /** The nodes and partitions that it is about. */
   readonly nodes: readonly number[];
@@ -304,15 +304,15 @@ export interface CheckpointLimits {
   readonly valueBytes: number;
   /** Entries that one change sets or removes. */
   readonly changeEntries: number;
-  /** Of one producer's checkpoint; bytes are those of keys and values. */
+  /** Limits per producer's checkpoint; sizes count keys and values. */
   readonly entries: number;
   readonly bytes: number;
 }
 
-/** Of batches with CODEC_ZSTD_LABELS. The bytes of a record's attributes are limited only by record_bytes there. */
+/** Limits for batches with CODEC_ZSTD_LABELS. Only record_bytes limits the size of a record's attributes in them. */
 export interface LabelLimits {
   readonly labelsPerSet: number;
-  /** Of keys and values. */
+  /** Total size of keys and values. */
   readonly labelBytesPerSet: number;
   readonly attributesPerRecord: number;
 }
@@ -358,23 +358,23 @@ export interface Replica {
   readonly trimMode: string;
   /** Empty when nothing holds trimming back. */
   readonly trimHeldBecause: string;
-  /** 16 hexadecimal digits, of the applied LSN. */
+  /** The state hash at the applied LSN, as 16 hexadecimal digits. */
   readonly stateHash: string;
   readonly dirtyBytes: number;
   readonly storeBytes: number;
   /** Empty if the replica is healthy. */
   readonly fault: string;
-  /** Of the group, as applied by this replica, whose own log may still begin earlier. */
+  /** The Raft group's trim point, as applied by this replica. The replica's own log may still begin earlier. */
   readonly groupTrimPoint: number;
   /** Name of the manifest of the newest archived snapshot; empty: none. */
   readonly archivedManifest: string;
-  /** Of a snapshot that this replica is taking. */
+  /** Progress of a snapshot that this replica is taking. */
   readonly snapshot:
     | SnapshotProgress
     | undefined;
   /** Why the last snapshot of this leader failed; empty when it did not. */
   readonly snapshotFailure: string;
-  /** Of a snapshot that this replica is fetching, because its group no longer has the entries that it lacks. */
+  /** Progress of a snapshot that this replica is fetching, because its group no longer has the entries that it lacks. */
   readonly bootstrap:
     | Bootstrap
     | undefined;

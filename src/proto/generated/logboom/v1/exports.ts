@@ -29,7 +29,7 @@ export interface ExportDefinition {
   readonly fileAgeMs: number;
   /** hour (date=2026-01-31/hour=09/) or day (date=2026-01-31/), of the append time in UTC. Empty is hour. */
   readonly partitionBy: string;
-  /** Retention keeps what is not exported, up to so many stored bytes of each shard. 0 for no hold; 1 GiB when it is not set. */
+  /** Retention keeps what is not exported, up to this many stored bytes per shard. 0 for no hold; 1 GiB when it is not set. */
   readonly holdBytes?: number | undefined;
 }
 
@@ -53,7 +53,7 @@ export interface Export {
   readonly objects: number;
   readonly objectBytes: number;
   readonly lostRecords: number;
-  /** Of the first shard that has one. */
+  /** The error of the first failing shard. */
   readonly error: string;
 }
 
@@ -84,7 +84,7 @@ export interface ExportShard {
   readonly objectBytes: number;
   /** The name of the newest object, below the location. */
   readonly lastObject: string;
-  /** Of all gaps with a known end. */
+  /** The total over all gaps with a known end. */
   readonly lostRecords: number;
   /** The newest 8, oldest first. */
   readonly gaps: readonly ExportGap[];

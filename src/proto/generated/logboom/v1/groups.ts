@@ -34,7 +34,7 @@ export interface GroupCheckpoint {
   readonly shard: number;
   /** The first record that the group has not processed. */
   readonly nextSeq: number;
-  /** The epoch of the shard's stream that next_seq belongs to. In a commit, 0 stands for the present one. */
+  /** The epoch of the shard's stream that next_seq belongs to. In a commit, 0 means the current epoch. */
   readonly streamEpoch: number;
   /** The consumer's own text, at most 4 KiB. */
   readonly metadata: string;
@@ -69,7 +69,7 @@ export interface GroupHeartbeatRequest {
   readonly clientId: string;
   readonly topics: readonly string[];
   readonly start: GroupStart;
-  /** The member loses its shards if it sends no heartbeat for so long. 1 s to 30 min; 0 is 10 s. */
+  /** The member loses its shards if it sends no heartbeat for this long. 1 s to 30 min; 0 is 10 s. */
   readonly sessionTimeoutMs: number;
   /**
    * The leases that the member still works on. A shard that is taken from a member gets its next owner only when it is missing
@@ -97,7 +97,7 @@ export interface CheckpointCommit {
   readonly checkpoint:
     | GroupCheckpoint
     | undefined;
-  /** Of the member's lease; 0 without a member. */
+  /** The generation of the member's lease; 0 without a member. */
   readonly generation: number;
   /** Without a member: the group forgets its checkpoint of this shard. */
   readonly remove: boolean;
@@ -174,7 +174,7 @@ export interface GroupMember {
   readonly memberId: string;
   readonly clientId: string;
   readonly topics: readonly string[];
-  /** 0 for an owner that a new coordinator has not heard yet. */
+  /** 0 for an owner that a new coordinator has not heard from yet. */
   readonly lastHeartbeatUnixMs: number;
 }
 
@@ -2559,7 +2559,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Stores checkpoints. Each is accepted or refused by itself. */
+    /** Stores checkpoints. Each is accepted or rejected independently. */
     commitCheckpoints: {
       name: "CommitCheckpoints",
       requestType: CommitCheckpointsRequest as typeof CommitCheckpointsRequest,
@@ -2577,7 +2577,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Ascending by name, page by page. */
+    /** Returns one page, sorted by name. */
     listGroups: {
       name: "ListGroups",
       requestType: ListGroupsRequest as typeof ListGroupsRequest,
@@ -2595,7 +2595,7 @@ export const GroupServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Sets how much of a topic the group keeps from retention. Both must exist. */
+    /** Sets the group's retention hold on a topic. Both must exist. */
     updateGroup: {
       name: "UpdateGroup",
       requestType: UpdateGroupRequest as typeof UpdateGroupRequest,

@@ -32,13 +32,13 @@ export interface Hit {
   readonly shard: number;
   readonly seq: number;
   readonly timeUnixNanos: string;
-  /** The record's value, or what line_format made of it. */
+  /** The record's value, or the output of line_format. */
   readonly line: Buffer;
-  /** Of the source, with "topic". */
+  /** The source's labels, including "topic". */
   readonly labels: readonly Attribute[];
-  /** The record's own, with "detected_level". */
+  /** The record's attributes, including "detected_level". */
   readonly attributes: readonly Attribute[];
-  /** What stages of the query added. */
+  /** Labels that the query's stages added. */
   readonly parsed: readonly Attribute[];
 }
 
@@ -64,7 +64,7 @@ export interface Gap {
   readonly toSeq: number;
 }
 
-/** The work of a query. A block is a run of records that the index describes. */
+/** Query statistics. A block is a run of records that the index describes. */
 export interface QueryStats {
   readonly shards: number;
   /** Ruled out by time, labels or text, or not needed for the page. */
@@ -115,7 +115,7 @@ export interface QueryResponse {
   readonly type: ResultType;
   readonly hits: readonly Hit[];
   readonly series: readonly Series[];
-  /** So far. */
+  /** Cumulative statistics. */
   readonly stats:
     | QueryStats
     | undefined;
@@ -123,9 +123,9 @@ export interface QueryResponse {
   readonly done: boolean;
   /** Empty after the last page. */
   readonly nextPageToken: string;
-  /** Of a log query: TailQuery continues from it with exactly the records that this query did not see. */
+  /** For a log query: TailQuery continues from it with exactly the records that this query did not see. */
   readonly tailToken: string;
-  /** The answer is complete when there is none. */
+  /** Empty if the result is complete. */
   readonly gaps: readonly Gap[];
 }
 
@@ -134,7 +134,7 @@ export interface TailQueryRequest {
   readonly query: string;
   /** As in QueryRequest. Topics and shards that are created meanwhile are followed from their first record. */
   readonly topics: readonly string[];
-  /** Of TailQuery or Query. Empty: what is appended from now on. */
+  /** A token from TailQuery or Query. If empty, the tail starts at the current end. */
   readonly tailToken: string;
   /** As in QueryRequest. */
   readonly allowMissingTopics: boolean;
@@ -157,9 +157,9 @@ export interface ListSourcesRequest {
   readonly endUnixNanos?:
     | string
     | undefined;
-  /** Sources that agree in these labels are counted as one, which has only these. At most 256. Empty: all labels. */
+  /** Groups the sources by these labels, and returns only these labels. At most 256. Empty: all labels. */
   readonly by: readonly string[];
-  /** Answers label_names and no sources. */
+  /** Returns label_names instead of sources. */
   readonly namesOnly: boolean;
   /** 1 to query.sources, which is also the default. */
   readonly limit?: number | undefined;
@@ -171,7 +171,7 @@ export interface ListSourcesRequest {
 export interface Source {
   readonly labels: readonly Attribute[];
   readonly records: number;
-  /** Of their values. */
+  /** Total size of the records' values. */
   readonly bytes: number;
 }
 
@@ -261,7 +261,7 @@ export interface SearchShardResponse {
   readonly done: boolean;
   /** The hits reached limit or max_bytes, and there may be further ones. */
   readonly hasMore: boolean;
-  /** What retention deleted before it was searched. */
+  /** Ranges that retention deleted before they were searched. */
   readonly trimmed: readonly ShardSeqRange[];
   /** No hit that was left out has a lower seq. */
   readonly restFromSeq: number;
@@ -2604,7 +2604,7 @@ export const QueryServiceDefinition = {
       responseStream: true,
       options: {},
     },
-    /** A log query over what is appended from a position on. Each shard's hits come in the order of their seq. */
+    /** Runs a log query on new records as they are appended. Each shard's hits come in the order of their seq. */
     tailQuery: {
       name: "TailQuery",
       requestType: TailQueryRequest as typeof TailQueryRequest,

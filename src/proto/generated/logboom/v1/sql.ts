@@ -33,7 +33,7 @@ export interface SqlValue {
   readonly boolean?:
     | boolean
     | undefined;
-  /** Of every integer type, if it fits. A larger one is text. */
+  /** Any integer that fits in 64 signed bits. Larger ones are sent as text. */
   readonly integer?: string | undefined;
   readonly real?:
     | number
@@ -70,7 +70,7 @@ export interface ExecuteSqlRequest {
 }
 
 export interface SqlStats {
-  /** Of the result. */
+  /** Rows in the result. */
   readonly rows: number;
   readonly shards: number;
   /** Ruled out by the search index. */
@@ -92,7 +92,7 @@ export interface ExecuteSqlResponse {
   readonly stats:
     | SqlStats
     | undefined;
-  /** What retention deleted while the statement ran, or an archive lacks. The answer is complete when there is none. */
+  /** Records that retention deleted while the statement ran, or that an archive lacks. Empty if the result is complete. */
   readonly gaps: readonly Gap[];
 }
 

@@ -120,7 +120,7 @@ export interface RecordBatch {
 }
 
 /**
- * Who sends a record, and the record's place in that producer's own numbering: 0, 1, 2 ... without gaps. Numbers continue
+ * A record's producer, and the record's place in that producer's own numbering: 0, 1, 2 ... without gaps. Numbers continue
  * across restarts and epochs of a producer.
  */
 export interface ProducerPosition {
@@ -259,7 +259,7 @@ export interface UpdateStreamResponse {
 
 export interface DeleteStreamRequest {
   readonly name: string;
-  /** Only when this is the stream's epoch. */
+  /** Fails with STREAM_EPOCH_MISMATCH unless this is the stream's epoch. */
   readonly expectedEpoch?: number | undefined;
 }
 
@@ -298,7 +298,7 @@ export interface FenceProducerResponse {
   readonly streamEpoch: number;
 }
 
-/** A producer's checkpoint is a map of these. The server does not look into them. */
+/** A producer's checkpoint is a map of these. They are opaque to the server. */
 export interface CheckpointEntry {
   /** Not empty. */
   readonly key: string;
@@ -321,11 +321,11 @@ export interface ReadCheckpointRequest {
   readonly producerId: string;
   /** Where an earlier page ended. */
   readonly pageToken: Buffer;
-  /** Only when this is the stream's epoch. */
+  /** Fails with STREAM_EPOCH_MISMATCH unless this is the stream's epoch. */
   readonly expectedEpoch?: number | undefined;
 }
 
-/** While the producer goes on changing its checkpoint, entries may be newer than the version: FenceProducer first. */
+/** If the producer is still changing its checkpoint, entries may be newer than the version. Call FenceProducer first. */
 export interface ReadCheckpointResponse {
   /** In no particular order. */
   readonly entries: readonly CheckpointEntry[];
@@ -357,7 +357,7 @@ export interface AppendRequest {
   readonly fencingToken?:
     | string
     | undefined;
-  /** Only when this is the stream's epoch. */
+  /** Fails with STREAM_EPOCH_MISMATCH unless this is the stream's epoch. */
   readonly expectedEpoch?:
     | number
     | undefined;
@@ -392,9 +392,9 @@ export interface AppendSessionRequest {
     | AppendRequest
     | undefined;
   /**
-   * In place of the two above: several appends in one message, which costs both sides less than a message each. At most as many
-   * as `appends_max` of the session's first answer says, which therefore comes before any of these. More, or `append` beside them,
-   * end the session with INVALID_ARGUMENT.
+   * Several appends in one message, instead of `request_id` and `append`. This saves work on both sides. Wait for the session's
+   * first response, whose `appends_max` limits their number. Exceeding it, or also setting `append`, ends the session with
+   * INVALID_ARGUMENT.
    */
   readonly appends: readonly SessionAppend[];
 }
@@ -412,7 +412,7 @@ export interface AppendSessionResponse {
     | undefined;
   /** In place of the ones above: the answers to all `appends` of one message, in their order. */
   readonly answers: readonly SessionAnswer[];
-  /** With the first answer: how many `appends` a message of this session may have. 0: the node takes one append a message. */
+  /** With the first answer: how many `appends` a message of this session may have. 0: the node takes one append per message. */
   readonly appendsMax: number;
 }
 
@@ -469,7 +469,7 @@ export interface ReadRequest {
     | undefined;
   /** Codecs in which batches may come. A batch of another codec comes uncompressed. */
   readonly acceptCodecs: readonly Codec[];
-  /** Only when this is the stream's epoch. */
+  /** Fails with STREAM_EPOCH_MISMATCH unless this is the stream's epoch. */
   readonly expectedEpoch?:
     | number
     | undefined;
@@ -500,11 +500,11 @@ export interface BatchSlice {
    */
   readonly windowOffset: number;
   readonly windowCount: number;
-  /** Of the first record in `batch`; not set when the append named no producer. */
+  /** The producer position of the first record in `batch`; not set when the append named no producer. */
   readonly producer:
     | ProducerPosition
     | undefined;
-  /** In ReadTopic and TailTopic: the shard that the records are of, and whose positions first_seq counts. */
+  /** In ReadTopic and TailTopic: the records' shard. first_seq is a position in this shard. */
   readonly shard: number;
 }
 
@@ -4924,7 +4924,7 @@ export const StreamServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Deletes a stream with all its records. The space is given back in the background. */
+    /** Deletes a stream with all its records. The space is reclaimed in the background. */
     deleteStream: {
       name: "DeleteStream",
       requestType: DeleteStreamRequest as typeof DeleteStreamRequest,
@@ -4993,7 +4993,7 @@ export const StreamServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Pages from a position on, and then what is appended, as it is appended. */
+    /** Streams the records from a position on, and then new records as they are appended. */
     tail: {
       name: "Tail",
       requestType: TailRequest as typeof TailRequest,

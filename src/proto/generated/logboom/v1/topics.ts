@@ -7,7 +7,7 @@ import { BatchSlice, Codec, Direction, PageEnd, ReadBound, Stream, StreamConfig 
 
 export interface Topic {
   readonly name: string;
-  /** Of every shard: retention_bytes limits each shard, not their sum. */
+  /** Applies to every shard: retention_bytes limits each shard, not their sum. */
   readonly config: StreamConfig | undefined;
   readonly shardCount: number;
   /** By index. Only in ListTopics may one be missing, when the topic is being deleted or was restored without it. */
@@ -101,7 +101,7 @@ export interface ReadTopicRequest {
   readonly last?:
     | number
     | undefined;
-  /** Of ReadTopic or TailTopic, or of the topic's first stream: shards that it does not know are read from their first record. */
+  /** A token from ReadTopic, TailTopic or the topic's first stream. Shards that it does not cover are read from their first record. */
   readonly pageToken?: string | undefined;
   readonly direction: Direction;
   readonly limit?: number | undefined;
@@ -193,7 +193,7 @@ export interface TailTopicResponse {
 }
 
 export interface GetShardPlanRequest {
-  /** Of the topic. */
+  /** The topic's name. */
   readonly name: string;
 }
 
@@ -207,7 +207,7 @@ export interface GetShardPlanResponse {
 }
 
 export interface SyncShardRequest {
-  /** Of the shard: "web#1". */
+  /** The shard's name, such as "web#1". */
   readonly name: string;
 }
 
@@ -2482,7 +2482,7 @@ export const TopicServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Ascending by name, page by page. */
+    /** Returns one page, sorted by name. */
     listTopics: {
       name: "ListTopics",
       requestType: ListTopicsRequest as typeof ListTopicsRequest,
@@ -2517,7 +2517,7 @@ export const TopicServiceDefinition = {
       responseStream: false,
       options: {},
     },
-    /** Pages from a position on, and then what is appended, also to shards that are added meanwhile. */
+    /** Streams the records from a position on, and then new records, including those of shards that are added later. */
     tailTopic: {
       name: "TailTopic",
       requestType: TailTopicRequest as typeof TailTopicRequest,
