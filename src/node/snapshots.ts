@@ -9,6 +9,8 @@ import type { Cause } from '../proto/generated/logboom/v1/cluster.js';
 const secondMs = 1000;
 const checkEveryMs = 60 * secondMs;
 const retryMs = { min: secondMs, max: 60 * secondMs };
+/** A node that has just started is not degraded while it connects. */
+const connectGraceMs = 10 * secondMs;
 const clustersNamedMax = 5;
 const besideOthers = 'this cluster is new to a repository that has snapshots of other clusters';
 
@@ -54,10 +56,12 @@ export function connectRepository(
     retryMsMax: retryMs.max,
     snapshotsMax: snapshots.concurrent,
   });
+  const startedMs = clock.monotonicMs();
   connection.run();
   return {
     connection,
     problem: () => {
+      if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
       if (connection.problem !== '') return { code: 'UNUSABLE', message: connection.problem, details: {} };
       if (others === undefined || others.length === 0) return undefined;
       return { code: 'OTHER_CLUSTERS', message: besideOthers, details: { clusters: others.join(',') } };

@@ -26,14 +26,21 @@ test('an unusable repository is reported before a snapshot is due, until it is m
 test('a new cluster warns of the snapshots of another, unless it has objects of its own there', async () => {
   const repository = await temporaryDirectory();
   const flags = [`--snapshots-repository=${repository}`];
-  const lost = await startTestNode({ flags });
-  await expect.poll(() => findingsOf(lost)).toEqual([]);
+  const warnings: string[] = [];
+  let connections = 0;
+  const logger: Logger = {
+    ...noLogger,
+    info: (message) => void (connections += message === 'snapshot repository reached' ? 1 : 0),
+    warn: (message) => void warnings.push(message),
+    child: () => logger,
+  };
+  const lost = await startTestNode({ flags, start: { logger } });
+  await expect.poll(() => connections).toBe(1);
+  expect(await findingsOf(lost)).toEqual([]);
   await lost.node.api.call('CreateSnapshot', { partition: 1 }, {});
   const lostId = await clusterIdOf(lost);
   await lost.stop();
 
-  const warnings: string[] = [];
-  const logger: Logger = { ...noLogger, warn: (message) => void warnings.push(message), child: () => logger };
   const empty = await startTestNode({ flags, start: { logger } });
   await expect
     .poll(() => findingsOf(empty))
@@ -45,6 +52,7 @@ test('a new cluster warns of the snapshots of another, unless it has objects of 
   mkdirSync(own, { recursive: true });
   writeFileSync(path.join(own, 'document.json'), '{}');
   const again = await startTestNode({ flags, directory: empty.directory, start: { logger } });
-  await expect.poll(() => findingsOf(again)).toEqual([]);
+  await expect.poll(() => connections).toBe(3);
+  expect(await findingsOf(again)).toEqual([]);
   expect(warnings.filter((message) => message.includes('meant to restore'))).toHaveLength(1);
 });

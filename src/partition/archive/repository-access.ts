@@ -38,6 +38,7 @@ export interface RepositoryConnectionOptions {
 }
 
 const checksMissedMax = 3;
+const notReachedYet = 'the snapshot repository has not been reached yet';
 
 /** A repository that cannot be reached keeps no node from starting or serving: only snapshots and trimming wait for it. */
 export class RepositoryConnection implements RepositoryAccess {
@@ -49,7 +50,7 @@ export class RepositoryConnection implements RepositoryAccess {
   /** One a partition: it remembers what this process has uploaded. */
   readonly #archives = new Map<PartitionId, PartitionArchive>();
   readonly #missing = new Set<PartitionId>();
-  #problem = 'the snapshot repository has not been reached yet';
+  #problem = notReachedYet;
   #reachedMs = 0;
   #loop: Promise<void> | undefined;
 
@@ -61,6 +62,11 @@ export class RepositoryConnection implements RepositoryAccess {
 
   run(): void {
     this.#loop = this.#keepChecking();
+  }
+
+  /** The first check has neither succeeded nor failed. */
+  get isConnecting(): boolean {
+    return this.#problem === notReachedYet;
   }
 
   get verifiedId(): string {
