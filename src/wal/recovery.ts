@@ -7,7 +7,7 @@
  *
  * - An intact frame of a later group follows, or a later segment is in use. Then the invalid group had been synced, and
  *   may have been acknowledged. This is corruption, and the node refuses to start.
- * - Nothing follows. Then the group was the last one, and is truncated as a torn write that was never reported durable.
+ * - Neither exists. Then the group was the last one, and is truncated as a torn write that was never reported durable.
  *
  * The second case cannot be told from a disk that corrupts the last group after syncing it. A clean shutdown therefore
  * appends an empty group, so that the last group with data falls under the first case.

@@ -30,7 +30,7 @@
  *
  * Two cases break these assumptions: the object store executes a manifest's upload long after the writer gave up, or a
  * person deletes a chunk. They are detected, not prevented. The writer lists its chunks before it writes the manifest,
- * and `confirm` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
+ * and `readBack` lists them again afterwards, so a snapshot with a missing chunk is not marked archived. A restore that
  * misses a chunk fails, and its caller tries an older snapshot.
  *
  * The references of a manifest that is corrupt, or in a newer format, are unknown. No chunk is deleted while one

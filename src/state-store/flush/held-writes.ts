@@ -94,9 +94,9 @@ export class Generation {
 }
 
 /**
- * Buffers the writes that are applied but not yet in the databases: records values by LSN, and index writes in {@link
- * Generation}s. Readers check the buffer first. A value is removed only once its database has it, and a generation once
- * the index has all of it. So a reader never misses a write.
+ * Buffers the writes that are applied but not yet in the databases: records values by LSN, and index writes in
+ * {@link Generation}s. Readers check the buffer first. A value is removed only once its database has it, and a
+ * generation once the index has all of it. So a reader never misses a write.
  */
 export class HeldWrites {
   readonly #generationChargeMax: number;

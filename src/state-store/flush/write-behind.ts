@@ -57,8 +57,8 @@ const portionOperations = 1024;
  *
  * Nothing but step 3 makes index writes durable:
  *
- * - LevelDB flushes a memtable on its own only when it is full. This class starts a flush before that, when the upper
- *   bound `memtableCharge` reaches `indexMemtableBytesMax`.
+ * - LevelDB flushes a memtable on its own only when it is full. This class flushes before any generation that would
+ *   take the upper bound `memtableCharge` above `indexMemtableBytesMax`, which is below the memtable's size.
  * - Compaction only rewrites existing tables.
  * - LevelDB's log is deleted before every open.
  *

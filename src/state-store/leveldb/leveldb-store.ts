@@ -295,8 +295,8 @@ class LevelDbStore implements OrderedStore {
    * 3. So all those writes are durable once that log is gone. If it remains, or the check fails, the database has
    *    failed.
    *
-   * At each open, LevelDB switches to a new manifest by renaming CURRENT, without a sync. The next flush makes that
-   * rename durable, because LevelDB syncs the directory before it syncs a manifest.
+   * At each open, LevelDB switches to a new manifest by renaming CURRENT, without a sync. That rename is durable by now:
+   * opening the store syncs the directory, and so does LevelDB before it syncs a manifest.
    */
   async flush(): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;

@@ -39,7 +39,7 @@ export function addKubernetesCommands(program: Command, io: CommandIo): void {
     kubernetes
       .command(name)
       .description(description)
-      .option('--api-server <url>', "the Kubernetes API server (default: that of the pod's cluster)")
+      .option('--api-server <url>', "API server or kubectl proxy (default: that of the pod's cluster)")
       .addHelpText('after', help);
 
   // The steps are loaded late: other commands do not need them.
