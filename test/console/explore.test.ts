@@ -103,7 +103,7 @@ describe('with records', () => {
     await button(facet('host'), 'web-1 400').click();
     await expectTotal(page, '400 records');
     await button(page, 'order').click();
-    await facet('order').getByText('These are of the first 400 records').waitFor();
+    await facet('order').getByText('These counts cover the first 400 records').waitFor();
     await button(page, 'status').click();
     await button(facet('status'), '201 360').waitFor();
     await button(facet('status'), 'Exclude 201').click();

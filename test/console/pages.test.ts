@@ -211,7 +211,7 @@ test('a token sees only what it may, and is told what it may not', async () => {
   await textsOf(watcher.getByRole('heading', { level: 2 })).toEqual(['Groups', 'All agents', 'Loss ledger']);
   expect(await watcher.getByRole('link', { name: 'New pipeline' }).count()).toBe(0);
   await watcher.goto(`${node.url}/#/agents/new`);
-  await watcher.getByText('This token may not make pipelines').waitFor();
+  await watcher.getByText('This token may not create pipelines').waitFor();
 });
 
 test('the pages fit a phone', async () => {

@@ -26,7 +26,7 @@ export function AgentsPage(): JSX.Element {
   const denial = pipelines.error?.status === 403 ? pipelines.error : undefined;
   const known = denial === undefined ? (pipelines.data ?? []) : [];
   if (segments[1] === 'new') {
-    if (denial !== undefined) return <Denied title="This token may not make pipelines" error={denial} />;
+    if (denial !== undefined) return <Denied title="This token may not create pipelines" error={denial} />;
     return <Wizard groups={groupsOf(agents.data ?? [], known)} pipelines={known} />;
   }
   const mayManage = denial === undefined && pipelines.data !== undefined;
@@ -62,7 +62,7 @@ function Fleet({ agents, pipelines, group }: FleetProps): JSX.Element {
       <div class="card">
         <Empty icon="agents" title="No agent has reported">
           <p>
-            An agent follows files and containers on its machine. Those that name a group are listed here, and run the
+            An agent follows files and containers on its machine. Agents with a group are listed here, and run the
             pipelines that are attached to that group.
           </p>
           <CodeBlock code="logboom agent --group web --allow-path /var/log" />
@@ -87,7 +87,7 @@ function Fleet({ agents, pipelines, group }: FleetProps): JSX.Element {
       </Card>
       <Card
         title={title}
-        description="Lag is what an agent had seen and not yet stored, at its last heartbeat."
+        description="Lag is the bytes that an agent had seen but not yet stored at its last heartbeat."
         actions={group !== null && <a href={hrefOf(['agents'])}>Show all</a>}
         flush
       >

@@ -59,7 +59,7 @@ const columns: Column<Pipeline>[] = [
 
 export function PipelinesCard({ loaded }: { readonly loaded: Loaded<Pipeline[]> }): JSX.Element {
   const chosen = useRoute().params.get('pipeline');
-  const empty = 'No pipelines. One says which files to read, how to parse their lines, and which topic they go to.';
+  const empty = 'No pipelines. A pipeline defines the files to read, their parser and their topic.';
   return (
     <>
       <Card title="Pipelines" flush>
@@ -117,7 +117,7 @@ function PipelineDialog({ name, onChange }: { readonly name: string; readonly on
           <>
             {newest?.definition === undefined ? (
               <Notice tone="warn">
-                It is deleted, and agents no longer run it. Restore a version to bring it back.
+                This pipeline is deleted, and agents no longer run it. Restore a version to bring it back.
               </Notice>
             ) : (
               <CodeBlock code={definitionText({ ...newest.definition, groups: newest.groups })} />

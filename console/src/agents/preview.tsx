@@ -66,7 +66,7 @@ export function Preview({ loaded: { data, error, isLoading } }: { readonly loade
       {error !== undefined && <ErrorNotice error={error} />}
       {error === undefined && records.length === 0 && (
         <Empty icon="filter" title="Paste a few lines">
-          <p>Here you see the records and fields that an agent would make of them. Nothing is stored.</p>
+          <p>This shows the records and fields that an agent would produce. Nothing is stored.</p>
         </Empty>
       )}
       <ol class="parsed-records" aria-label="Parsed records">

@@ -119,7 +119,7 @@ function Parsing({ draft, bind, fieldNames }: StepProps & { readonly fieldNames:
           <Field label="Join lines">
             <select {...bind('multiline')}>
               {options([
-                ['', 'No: a record a line'],
+                ['', 'No: one record per line'],
                 ['java', 'Java stack traces'],
                 ['python', 'Python tracebacks'],
                 ['go', 'Go panics'],
@@ -135,17 +135,17 @@ function Parsing({ draft, bind, fieldNames }: StepProps & { readonly fieldNames:
         </Field>
       )}
       {isAccessLog && (
-        <Field label="Format" hint={`Paste your ${parser === 'nginx' ? 'log_format' : 'LogFormat'} if it is another.`}>
+        <Field label="Format" hint={`Paste your ${parser === 'nginx' ? 'log_format' : 'LogFormat'} if it differs.`}>
           <textarea rows={2} placeholder="combined" {...bind('format')} />
         </Field>
       )}
       {parser === 'csv' && (
-        <Field label="Columns" hint="With commas between. Without them, each file’s header names the fields.">
+        <Field label="Columns" hint="Comma-separated. If empty, each file’s header names the fields.">
           <input {...bind('columns')} />
         </Field>
       )}
       {parser !== 'csv' && draft.multiline === 'start' && (
-        <Field label="First line" hint="A line that matches begins a record. Others join the one before.">
+        <Field label="First line" hint="A matching line starts a record. Other lines continue it.">
           <input class="mono" required placeholder="^\d{4}-\d\d-\d\d" {...bind('start')} />
         </Field>
       )}
@@ -161,10 +161,10 @@ function Parsing({ draft, bind, fieldNames }: StepProps & { readonly fieldNames:
       )}
       {parser !== 'none' && draft.timeField !== '' && (
         <div class="wizard-fields">
-          <Field label="Layout" hint="Common ones are recognised.">
+          <Field label="Layout" hint="Common layouts are detected.">
             <input class="mono" placeholder="%d.%m.%Y %H:%M:%S" {...bind('layout')} />
           </Field>
-          <Field label="Zone" hint="For times without one. By default the agent’s.">
+          <Field label="Zone" hint="For times without a zone. Default: the agent’s zone.">
             <input placeholder="Europe/Berlin" {...bind('zone')} />
           </Field>
         </div>
@@ -183,7 +183,7 @@ function Attachment({ draft, bind, groups }: StepProps & { readonly groups: read
         <Field label="Topic">
           <input placeholder={draft.name.trim() || 'As the name'} {...bind('topic')} />
         </Field>
-        <Field label="Groups" hint="A new name makes a new group. Several go with commas between.">
+        <Field label="Groups" hint="Comma-separated. A new name creates a group.">
           <input required list="known-groups" autocomplete="off" {...bind('groups')} />
         </Field>
         <Field label="Read from">
@@ -197,11 +197,11 @@ function Attachment({ draft, bind, groups }: StepProps & { readonly groups: read
       </div>
       <datalist id="known-groups">{options(groups.map((group) => [group, visible(group)]))}</datalist>
       {draft.source === 'files' ? (
-        <Field label="Paths" hint="On the agents’ machines, one a line. They may have * and **.">
+        <Field label="Paths" hint="On the agents’ machines, one per line. Wildcards: * and **.">
           <textarea required rows={2} placeholder="/var/log/app/*.log" {...bind('paths')} />
         </Field>
       ) : (
-        <Field label="Container names" hint="With commas between; they may have *. Without any, all are read.">
+        <Field label="Container names" hint="Comma-separated; * is a wildcard. If empty, all are read.">
           <input {...bind('containers')} />
         </Field>
       )}
@@ -219,7 +219,7 @@ function Applied({ pipeline, draft }: { readonly pipeline: Pipeline; readonly dr
       </Notice>
       <Card
         title="Start an agent"
-        description="On each machine that has none, with --address for this cluster. One that runs already needs this --allow-path too."
+        description="On each machine without an agent, with --address for this cluster. Existing agents need this --allow-path too."
       >
         <CodeBlock code={agentCommandOf(draft)} />
       </Card>

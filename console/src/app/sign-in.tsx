@@ -26,7 +26,7 @@ export function SignIn({ refusal }: { readonly refusal: NonNullable<Session['ref
         <div>
           <h1>Sign in to Logboom</h1>
           <p class="muted">
-            This node needs a token. Its operator makes one with <code>logboom token create</code>.
+            This node needs a token. An operator creates one with <code>logboom token create</code>.
           </p>
         </div>
         {problem !== undefined && (

@@ -64,7 +64,7 @@ function Totals({ cluster: { nodes, partitions } }: { readonly cluster: Cluster 
     `${formatCount(some.length)} of ${formatCount(all.length)}`;
   return (
     <div class="stats">
-      <Stat label="Nodes that answer" value={share(nodes.filter(answers), nodes)} />
+      <Stat label="Reachable nodes" value={share(nodes.filter(answers), nodes)} />
       <Stat label="Partitions with a leader" value={share(led, partitions)} />
       <Stat label="Healthy replicas" value={share(well, replicas)} />
       <Stat label="Stored, all replicas" value={formatBytes(sumOf(replicas, (replica) => replica.store_bytes))} />

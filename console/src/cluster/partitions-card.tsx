@@ -23,7 +23,7 @@ const partitionsStep = 64;
 export function PartitionsCard({ cluster }: { readonly cluster: Cluster }): JSX.Element {
   const [shown, setShown] = useState(partitionsStep);
   const { partitions } = cluster;
-  const description = 'How far each replica has got in its partition’s log. Distances are on a logarithmic scale.';
+  const description = 'Each replica’s progress in its partition’s log. Distances are on a logarithmic scale.';
   return (
     <Card title="Partitions" description={description} flush>
       <ul class="lsn-legend row wrap">

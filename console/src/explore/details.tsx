@@ -99,7 +99,7 @@ function Body({ view, hit, mark }: DetailsProps & { readonly hit: Hit }): JSX.El
         </Button>
       )}
       {hit.line === undefined && (
-        <Notice tone="info">Some bytes of this line are not UTF-8. A download has them as they are.</Notice>
+        <Notice tone="info">Some bytes of this line are not UTF-8. A download preserves them.</Notice>
       )}
       <Values title="Labels" view={view} values={labelsOf(hit)} />
       {fields.length > 0 && <Values title="Fields" view={view} values={fields} />}

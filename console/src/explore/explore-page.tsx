@@ -68,7 +68,7 @@ function Welcome(): JSX.Element {
   const hasToken = session.value.token !== undefined;
   return (
     <Empty icon="topics" title={hasToken ? 'There are no topics that your token may see' : 'No logs yet'}>
-      <p>Fill the node with the logs of a made-up shop, and they appear here:</p>
+      <p>Fill the node with demo logs, and they appear here:</p>
       <CodeBlock code="logboom demo" />
       <p>
         In a checkout, that is <code>npx logboom demo</code>. Or drop a log file on this page.

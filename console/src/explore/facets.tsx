@@ -154,7 +154,7 @@ function Values({ run, view, field, sampleSize }: FacetProps): JSX.Element {
       )}
       {isSample && (
         <li class="facet-note" title={error.message}>
-          Too much to count. These are of the first {formatCount(sampleSize)} records.
+          Too many to count. These counts cover the first {formatCount(sampleSize)} records.
         </li>
       )}
     </ul>

@@ -34,7 +34,7 @@ export function SearchError({ view, error }: { readonly view: View; readonly err
       {mayBeOneShard && !view.allowsPartial && (
         <div>
           <Button small onClick={() => search(view, { allowsPartial: true })}>
-            Search the shards that answer
+            Search the available shards
           </Button>
         </div>
       )}

@@ -180,7 +180,7 @@ function Bars({ view, histogram }: HistogramProps): JSX.Element {
       ...rangeOf({ fromMs: fromMs + first * stepMs, toMs: Math.min(toMs, fromMs + (last + 1) * stepMs) }),
       live: 'off',
     });
-  const label = `Records by level, ${formatDuration(stepMs)} a bar`;
+  const label = `Records by level, ${formatDuration(stepMs)} per bar`;
   return <Chart kind="bars" height={124} hasLegend={false} onSelect={zoom} {...{ label, xs, series, stepMs }} />;
 }
 

@@ -32,7 +32,7 @@ export function FirstLine({ onFiles }: { readonly onFiles: OnFiles }): JSX.Eleme
         <CodeBlock code={`curl${header} -d 'hello from curl' ${urlOf('/v1/topics/hello/records').href}`} />
         <h3>Follow files</h3>
         <CodeBlock code="logboom agent --topic system '/var/log/*.log'" />
-        <h3>Or look at made-up logs first</h3>
+        <h3>Or try demo logs first</h3>
         <CodeBlock code="logboom demo" />
         <p class="muted">
           In a checkout, write <code>npx logboom</code>. Add <code>--address HOST:PORT</code> unless the node is at

@@ -74,7 +74,7 @@ export function GroupsCard({ topic }: { readonly topic?: string }): JSX.Element 
   );
   const empty = (
     <>
-      No groups. One begins with <code>logboom consume TOPIC --group NAME</code>, or with a Kafka consumer.
+      No groups. Start one with <code>logboom consume TOPIC --group NAME</code>, or with a Kafka consumer.
     </>
   );
   return (

@@ -64,7 +64,7 @@ function AllTopics(): JSX.Element {
   const whyEmpty =
     session.value.token === undefined
       ? 'Nothing has been sent yet. A topic is created with its first line.'
-      : 'There is no topic on which this token has a right.';
+      : 'This token has no permission on any existing topic.';
   return (
     <Page title="Topics" actions={actions}>
       {isEmpty && (
@@ -78,7 +78,7 @@ function AllTopics(): JSX.Element {
             <>
               <Totals topics={topics} rates={rates} note={isWhole ? undefined : 'of those below'} />
               <div class="card scroll-x">
-                <Table label="Topics" items={topics} columns={columnsOf(rates)} empty="No topic has such a name." />
+                <Table label="Topics" items={topics} columns={columnsOf(rates)} empty="No topic matches." />
                 {next + pageToken !== '' && (
                   <nav class="table-note row" aria-label="Pages of topics">
                     {pageToken !== '' && <a href={hrefOf(['topics'], { prefix })}>First page</a>}

@@ -76,7 +76,7 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
           <Text value={files.map(({ name }) => name).join(', ')} max={300} />{' '}
           <span class="muted nowrap">{formatBytes(totalBytes)}</span>
         </p>
-        <Field label="Topic" hint="It is created if need be. Each line gets the time of this upload.">
+        <Field label="Topic" hint="Created if missing. Each line gets the time of this upload.">
           <input
             required
             autofocus
@@ -87,8 +87,8 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
         </Field>
         {isRunning && <progress aria-label="Sent" max={totalBytes} value={progress?.readBytes ?? 0} />}
         {error !== undefined && <ErrorNotice error={error} />}
-        {mayBePartial && <Notice tone="warn">At least {stored} stored. Appending again repeats what is there.</Notice>}
-        {isDone && <Notice tone={progress ? 'good' : 'warn'}>{progress ? `Stored ${stored}.` : 'It is empty.'}</Notice>}
+        {mayBePartial && <Notice tone="warn">At least {stored} stored. Appending again creates duplicates.</Notice>}
+        {isDone && <Notice tone={progress ? 'good' : 'warn'}>{progress ? `Stored ${stored}.` : 'No lines to store.'}</Notice>}
         {progress !== undefined && progress.rejected > 0 && (
           <Notice tone="warn">
             Rejected {counted(progress.rejected, 'line')}. The first:{' '}
