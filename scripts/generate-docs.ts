@@ -1,9 +1,11 @@
-// Part of `npm run generate`: writes the pages of docs/ that are made from the code. test/tooling/docs.test.ts
-// fails while they are out of date.
-import { writeFile } from 'node:fs/promises';
+// Part of `npm run generate`: writes the pages of docs/ that are made from the code, and the tables that are made from
+// bench/peers/results.json. test/tooling/docs.test.ts fails while they are out of date.
+import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { format, resolveConfig } from 'prettier';
+import { withTables } from '../bench/peers/report/published.js';
+import type { Results } from '../bench/peers/report/results.js';
 import { configurationPage } from '../src/config/documentation.js';
 import { errorsPage } from './errors-page.js';
 import { metricsPage } from './metrics-page.js';
@@ -17,6 +19,9 @@ export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
     ['docs/errors.md', errorsPage()],
     ['docs/metrics.md', await metricsPage(path.join(root, 'src'))],
   ]);
+  const read = (file: string): Promise<string> => readFile(path.join(root, file), 'utf8');
+  const results = JSON.parse(await read('bench/peers/results.json')) as Results;
+  for (const file of ['README.md', 'docs/benchmarks.md']) pages.set(file, withTables(await read(file), results));
   for (const [file, text] of pages) {
     const options = await resolveConfig(path.join(root, file));
     pages.set(file, await format(text, { ...options, filepath: file }));

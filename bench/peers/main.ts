@@ -18,7 +18,7 @@ import type { Step, Turn } from './plan.js';
 import { profiled, requirePerf } from './profile.js';
 import { chart } from './report/chart.js';
 import { digits, report } from './report/markdown.js';
-import { merge } from './report/results.js';
+import { merge, resultsFile } from './report/results.js';
 import type { Failure, Results, Row } from './report/results.js';
 import { killAll, Servers } from './servers.js';
 import type { System, SystemName } from './systems/system.js';
@@ -146,7 +146,7 @@ async function emptyResults(parent: string, missing: Results['missing']): Promis
 
 function writeResults(results: Results, out: string): void {
   mkdirSync(out, { recursive: true });
-  writeFileSync(path.join(out, 'results.json'), `${JSON.stringify(results, undefined, 2)}\n`);
+  writeFileSync(path.join(out, 'results.json'), resultsFile(results));
 }
 
 interface TurnListener {

@@ -1,7 +1,11 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { noLogger, type Logger } from '../../src/base/ports/logger.js';
+import { noMetrics } from '../../src/base/ports/metrics.js';
+import { loadConfiguration } from '../../src/config/index.js';
+import { connectRepository } from '../../src/node/snapshots.js';
+import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../support/test-node.js';
 
@@ -21,6 +25,20 @@ test('an unusable repository is reported before a snapshot is due, until it is m
     .toMatchObject([{ code: 'REPOSITORY_UNUSABLE', severity: 'degraded', nodes: [1], details }]);
   rmSync(identity);
   await expect.poll(() => findingsOf(node)).toEqual([]);
+});
+
+test('the first connection is a problem only after 10 s', async () => {
+  const { configuration } = loadConfiguration({ flags: [`--snapshots-repository=${await temporaryDirectory()}`] });
+  const environment = { ...nodeEnvironmentParts, logger: noLogger, metrics: noMetrics };
+  const repository = connectRepository(environment, configuration, 'a-cluster')!;
+  onTestFinished(() => repository.stop());
+  // Nothing is awaited from here on, so the first check cannot end.
+  expect(repository.problem!()).toBeUndefined();
+  const laterMs = environment.clock.monotonicMs() + 10_001;
+  vi.spyOn(environment.clock, 'monotonicMs').mockReturnValue(laterMs);
+  const problem = repository.problem!();
+  vi.restoreAllMocks();
+  expect(problem).toMatchObject({ code: 'UNUSABLE' });
 });
 
 test('a new cluster warns of the snapshots of another, unless it has objects of its own there', async () => {

@@ -13,13 +13,13 @@ export function digits(value: number): string {
 
 const row = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
 
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
+export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   return [row(head), row(head.map(() => '---')), ...rows.map(row)].join('\n');
 }
 
 const codecText = ({ codec }: Best): string => (codec === 'none' ? '' : `, ${codec}`);
 
-function spreadText({ median, min, max, rounds }: Best): string {
+export function spreadText({ median, min, max, rounds }: Best): string {
   return rounds > 1 ? `${digits(median)} (${digits(min)}..${digits(max)})` : digits(median);
 }
 

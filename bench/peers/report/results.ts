@@ -30,9 +30,23 @@ export interface Results {
   readonly missing: Readonly<Partial<Record<SystemName, string>>>;
 }
 
+/** JSON with one line for each measurement. Figures keep five digits, and failures their first line; the progress output has the rest. */
+export function resultsFile({ rows, failures, ...run }: Results): string {
+  const shorten = (key: string, value: unknown): unknown => {
+    if (key.endsWith('UnixMs')) return undefined;
+    if (key === 'failed') return String(value).split('\n')[0];
+    return typeof value === 'number' ? Number(value.toPrecision(5)) : value;
+  };
+  const lines = (items: readonly object[]): string =>
+    `[\n${items.map((item) => JSON.stringify(item, shorten)).join(',\n')}\n]`;
+  return `${JSON.stringify(run).slice(0, -1)},\n"failures":${lines(failures)},\n"rows":${lines(rows)}}\n`;
+}
+
 export function merge(all: readonly Results[]): Results {
   const [first] = all;
   if (first === undefined) throw new Error('there are no results');
+  const other = all.find(({ commit }) => commit !== first.commit);
+  if (other !== undefined) throw new Error(`the results are of different commits: ${first.commit} and ${other.commit}`);
   return {
     ...first,
     rows: all.flatMap(({ rows }) => rows),

@@ -80,8 +80,8 @@ export function SqlView({ view, topics }: { readonly view: View; readonly topics
         <Empty icon="topics" title="Every topic is a table">
           <p>
             Its columns are <code>time</code>, <code>line</code>, <code>attributes</code>, <code>append_time</code>,{' '}
-            <code>shard</code> and <code>seq</code>, and the dialect is DuckDB’s. A result with a time or name column, then
-            numbers, also gets a chart.
+            <code>shard</code> and <code>seq</code>, and the dialect is DuckDB’s. A result with a time or name column,
+            then numbers, also gets a chart.
           </p>
         </Empty>
       ) : (

@@ -88,7 +88,9 @@ export function UploadDialog({ files, onClose, ...props }: UploadProps): JSX.Ele
         {isRunning && <progress aria-label="Sent" max={totalBytes} value={progress?.readBytes ?? 0} />}
         {error !== undefined && <ErrorNotice error={error} />}
         {mayBePartial && <Notice tone="warn">At least {stored} stored. Appending again creates duplicates.</Notice>}
-        {isDone && <Notice tone={progress ? 'good' : 'warn'}>{progress ? `Stored ${stored}.` : 'No lines to store.'}</Notice>}
+        {isDone && (
+          <Notice tone={progress ? 'good' : 'warn'}>{progress ? `Stored ${stored}.` : 'No lines to store.'}</Notice>
+        )}
         {progress !== undefined && progress.rejected > 0 && (
           <Notice tone="warn">
             Rejected {counted(progress.rejected, 'line')}. The first:{' '}

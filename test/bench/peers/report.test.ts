@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { chart } from '../../../bench/peers/report/chart.js';
 import { comparison, details, digits, report } from '../../../bench/peers/report/markdown.js';
-import { best, bestOf, leadOverBest, merge, timesAsGood } from '../../../bench/peers/report/results.js';
+import { best, bestOf, leadOverBest, merge, resultsFile, timesAsGood } from '../../../bench/peers/report/results.js';
 import type { Results, Row } from '../../../bench/peers/report/results.js';
 import { systems } from '../../../bench/peers/systems/catalogue.js';
 import { workloads } from '../../../bench/peers/workloads.js';
@@ -88,6 +88,16 @@ describe('results', () => {
     expect(merged.failures).toEqual([failure]);
     expect(merged.missing).toEqual({ kafka: 'no java' });
     expect(() => merge([])).toThrow('no results');
+    expect(() => merge([appends, results([], { commit: 'def' })])).toThrow('different commits: abc and def');
+  });
+
+  test('a results file keeps five digits of a figure, and no stack trace', () => {
+    const failure = { system: 'etcd', workload: 'tail', codec: 'none', round: 1 } as const;
+    const run = (figures: Row['figures'], failed: string) =>
+      results([...appends.rows, row('etcd', 'tail', 'none', 2, figures)], { failures: [{ ...failure, failed }] });
+    expect(JSON.parse(resultsFile(run({ p99Ms: 1.2345678, fromUnixMs: 1.7e12 }, 'timeout\n at /home/you')))).toEqual(
+      run({ p99Ms: 1.2346 }, 'timeout'),
+    );
   });
 });
 
@@ -178,7 +188,7 @@ describe('report', () => {
     expect(lines).toEqual([
       '| append-4k-text | Logboom | none | 3 | 6,000 | 60 |  |  |  |  |  |  |  |  |  |',
       '| append-4k-text | Logboom | zstd | 1 | 9,000 | 90 |  |  |  |  |  |  |  |  |  |',
-      '| append-4k-text | NATS JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |  |  |',
+      '| append-4k-text | JetStream | none | 1 | 2,000 | 20 |  |  |  |  |  |  |  |  |  |',
     ]);
   });
 });

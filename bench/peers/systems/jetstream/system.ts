@@ -63,17 +63,17 @@ cluster { name: bench, listen: 127.0.0.1:${at(node, 2)}, routes: [${routes}] }
 
 export const jetStreams: readonly System[] = [
   jetStream('jetstream', {
-    title: 'NATS JetStream',
+    title: 'JetStream',
     batching: 'none: a message and an acknowledgement a record, published without waiting for each other',
     syncAlways: false,
   }),
   jetStream('jetstream-sync', {
-    title: 'NATS JetStream, sync_interval: always',
+    title: 'JetStream with sync',
     batching: 'none: a message and an acknowledgement a record, published without waiting for each other',
     syncAlways: true,
   }),
   jetStream('jetstream-batch', {
-    title: 'NATS JetStream, atomic batches',
+    title: 'JetStream with batches',
     batching:
       'the records that wait for a stream go into one atomic batch of at most 1,000 messages; four batches in flight',
     syncAlways: false,

@@ -31,7 +31,7 @@ export const kafkas: readonly System[] = [
     'Kafka',
     'in the page cache of the leader and of one more broker at least (acks=all, min.insync.replicas=2), without fsync',
   ),
-  kafkaSystem('kafka-sync', 'Kafka, flush.messages=1', 'fsync on two of three brokers (acks=all, flush.messages=1)'),
+  kafkaSystem('kafka-sync', 'Kafka with sync', 'fsync on two of three brokers (acks=all, flush.messages=1)'),
 ];
 
 async function layOut({ directory, ports }: ClusterSettings): Promise<ClusterLayout> {

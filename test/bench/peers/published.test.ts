@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest';
+import { withTables } from '../../../bench/peers/report/published.js';
+import type { Results, Row } from '../../../bench/peers/report/results.js';
+import { systems } from '../../../bench/peers/systems/catalogue.js';
+import { workloads } from '../../../bench/peers/workloads.js';
+
+const medians: Record<string, number> = {
+  logboom: 40,
+  'logboom-no-index': 90,
+  'logboom-release': 100,
+  kafka: 80,
+  etcd: 20,
+  bare: 500,
+};
+
+const rows = [1, 2, 3].flatMap((round) =>
+  workloads.flatMap(({ name: workload, headline }) =>
+    systems.map(({ name: system }): Row => {
+      const figures = { [headline.figure]: (medians[system] ?? 10) + round - 2 };
+      return { system, workload, codec: 'none', round, figures };
+    }),
+  ),
+);
+const complete: Results = {
+  startedAt: '',
+  commit: 'abc',
+  command: 'run it',
+  machine: 'a machine',
+  textSource: 'made up',
+  rows,
+  failures: [],
+  missing: {},
+};
+
+const page = (name: string, results = complete) =>
+  withTables(`before\n<!-- peers:${name} -->\nstale\n<!-- /peers -->\nafter`, results);
+
+test('only the marked part of a page is replaced, the same way each time', () => {
+  expect(page('run')).toMatch(/^before\n.*run it.*3 rounds at commit abc, on a machine.*\nafter$/s);
+  expect(page('run')).not.toContain('stale');
+  expect(withTables(page('run'), complete)).toBe(page('run'));
+  expect(() => page('nothing')).toThrow('there is no table "nothing"');
+});
+
+test('a ratio is below 1 where Logboom loses, for rates and for times', () => {
+  expect(page('headlines')).toContain('log text | 40 MB/s | **0.50** (Kafka) | **2.0** (etcd) |');
+  expect(page('ratios')).toContain('| 40 ms p50 | **0.25** (JetStream) | **0.25** (JetStream with sync) |');
+  expect(page('builds')).toContain('| `append-1k-text`, MB/s | 100 (99..101) | 90 (89..91) | 0.90 | 0.40 |');
+});
+
+test('a failed round is shown, and a missing one is refused', () => {
+  const lost = rows.find(({ system, workload, round }) => system === 'kafka' && workload === 'tail' && round === 3)!;
+  const partial = { ...complete, rows: rows.filter((row) => row !== lost) };
+  expect(() => page('systems', partial)).toThrow('kafka has 2 rounds of tail; publishing needs 3');
+  const text = page('systems', { ...partial, failures: [{ ...lost, failed: 'timeout' }] });
+  expect(text).toContain('| 79.5 (79..80); 1 failed |');
+  expect(text).toContain('- Kafka failed `tail`: timeout');
+});
