@@ -10,8 +10,10 @@ const tryAgainMs = 200;
 export class CatchUp {
   readonly #clock: Clock;
   readonly #behind = new Set<PartitionId>();
-  readonly #stopping = new AbortController();
+  /** One for each replica, because Node.js warns of more than ten listeners on one signal. */
+  readonly #stops: AbortController[] = [];
   readonly #loops: Promise<void>[] = [];
+  #isStopped = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -19,7 +21,10 @@ export class CatchUp {
 
   watch(replica: NodeReplica): void {
     this.#behind.add(replica.partitionId);
-    this.#loops.push(this.#untilCaughtUp(replica));
+    if (this.#isStopped) return;
+    const stop = new AbortController();
+    this.#stops.push(stop);
+    this.#loops.push(this.#untilCaughtUp(replica, stop.signal));
   }
 
   /** The replica is removed. */
@@ -32,13 +37,13 @@ export class CatchUp {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
+    this.#isStopped = true;
+    for (const stop of this.#stops) stop.abort();
     await Promise.all(this.#loops);
   }
 
   /** A linearizable read says it: it waits until the leader's commit LSN of now is applied here. */
-  async #untilCaughtUp(replica: NodeReplica): Promise<void> {
-    const { signal } = this.#stopping;
+  async #untilCaughtUp(replica: NodeReplica, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && replica.stopped === undefined) {
       try {
         await replica.awaitLinearizable(signal);
