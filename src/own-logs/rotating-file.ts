@@ -1,6 +1,6 @@
 /** A log file that rotates. Any call may hang with its volume, so only the writer process uses it. */
 import { once } from 'node:events';
-import { open, stat } from 'node:fs/promises';
+import { open, stat, truncate } from 'node:fs/promises';
 import { createStream } from 'rotating-file-stream';
 import { lineBytesMax, rotationInterval } from './limits.js';
 import { deleteOldest, fileMode, rotatedName, tidyRotated } from './rotated-files.js';
@@ -37,7 +37,7 @@ export class RotatingFile {
   async write(bytes: Buffer): Promise<number> {
     try {
       // Somebody has deleted or moved the file.
-      if ((await this.#size()) === undefined) await this.#close();
+      if ((await this.#size()) === undefined) await this.close();
       const stream = this.#stream ?? (await this.#open());
       const rotations = this.#rotations;
       const before = await this.#size();
@@ -45,12 +45,13 @@ export class RotatingFile {
       const after = await this.#size();
       // The stream reports a partial write as complete, and a failed rotation as a failed write. The size tells what happened.
       const grown = (after ?? Number.NaN) - (before ?? Number.NaN);
+      if (!error && rotations !== this.#rotations && after === 0) return await this.#keptInRotated(bytes, before ?? 0);
       if (!error) return rotations === this.#rotations && grown > 0 ? Math.min(grown, bytes.length) : bytes.length;
       if (grown !== bytes.length) throw error;
-      await this.#close();
+      await this.close();
       return grown;
     } catch (error) {
-      await this.#close();
+      await this.close();
       const { code } = error as NodeJS.ErrnoException;
       if (code === 'ENOSPC' || code === 'EDQUOT') await deleteOldest(this.#options.file);
       throw error;
@@ -64,6 +65,16 @@ export class RotatingFile {
     this.#isTidy = true;
     // The rest is for the current file and its compressed copy.
     await tidyRotated(file, totalBytes - 2 * fileBytes);
+  }
+
+  /** How many bytes of a write at `offset` are in the file that it has rotated. Half a line is cut off, to go whole into the next file. */
+  async #keptInRotated(bytes: Buffer, offset: number): Promise<number> {
+    const rotated = rotatedName(this.#options.file, this.#rotatedMs);
+    const grown = ((await this.#size(rotated)) ?? 0) - offset;
+    if (grown <= 0 || grown >= bytes.length) return bytes.length;
+    const kept = bytes.lastIndexOf('\n', grown - 1) + 1;
+    await truncate(rotated, offset + kept);
+    return kept;
   }
 
   async #open(): Promise<RotatingFileStream> {
@@ -92,13 +103,13 @@ export class RotatingFile {
     return stream;
   }
 
-  async #close(): Promise<void> {
+  async close(): Promise<void> {
     const stream = this.#stream;
     this.#stream = undefined;
     if (stream && !stream.closed) await new Promise<void>((resolve) => stream.destroy().once('close', resolve));
   }
 
-  async #size(): Promise<number | undefined> {
-    return (await stat(this.#options.file).catch(() => undefined))?.size;
+  async #size(file: string = this.#options.file): Promise<number | undefined> {
+    return (await stat(file).catch(() => undefined))?.size;
   }
 }

@@ -1,7 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { RotatingFile } from '../../src/own-logs/rotating-file.js';
 import { rotationInterval } from '../../src/own-logs/limits.js';
 import { fillUp, mountSmallFileSystem } from '../integration/support/small-file-system.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
@@ -191,6 +192,25 @@ describe('a full volume', () => {
     const { lines } = linesOf(file).find(({ msg }) => msg === 'log lines were dropped') ?? {};
     expect(await logging.run("log.dropped.get('file')")).toBe(lines);
     await eventually(() => expect(logging.errors.split('\n').length - 1 - linesOf(file).length).toBe(lines));
+  });
+
+  test('loses no line when the write that fills it also rotates the file', async ({ skip }) => {
+    const volume = path.join(temporaryDirectory(), 'volume');
+    const refusal = mountSmallFileSystem(volume, 80 * kib);
+    if (refusal !== undefined) skip(refusal);
+    const file = path.join(volume, 'own.log');
+    const rotating = new RotatingFile(
+      { file, name: 'one', fileBytes: 128 * kib, fileAgeMs: 86_400_000, totalBytes: 384 * kib },
+      () => {},
+    );
+    onTestFinished(() => rotating.close());
+    const lines = upTo(90).map((n) => `${JSON.stringify({ n }).padEnd(999)}\n`);
+    const written: number[] = [];
+    for (const from of [0, 30, 60])
+      written.push(await rotating.write(Buffer.from(lines.slice(from, from + 30).join(''))));
+    expect(written).toEqual([30_000, 30_000, 21_000]);
+    expect(numbersOf(file)).toEqual(upTo(81));
+    expect(bytesOf(file)).toBe(81_000);
   });
 
   test('that is smaller than totalBytes loses its oldest files, not the newest lines', async ({ skip }) => {
