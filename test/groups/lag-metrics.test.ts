@@ -25,19 +25,19 @@ test('lag is the age of the oldest unread record of any shard; losses add up; me
   const { clock, call, gauges } = await withNode();
   await call('CreateTopic', { name: 't', shards: 2 });
   await call('CreateTopic', { name: 'u' });
-  // The records are 100 s, 70 s and 40 s old.
+  // The records are 50 s, 35 s and 20 s old. A jump of the clock by over a minute would pause retention.
   for (const [stream, count] of [
     ['t', 2],
     ['t#1', 3],
     ['t', 4],
   ] as const) {
     await append(call, stream, count);
-    clock.nowMs += 30_000;
+    clock.nowMs += 15_000;
   }
-  clock.nowMs += 10_000;
+  clock.nowMs += 5000;
   await commitAlone(call, 'g', { nextSeq: 2 });
   await commitAlone(call, 'g', { shard: 1, nextSeq: 1 });
-  const alone = gaugesOf('t', { lag_records: 6, lag_seconds: 70, lost_records: 0, members: 0 });
+  const alone = gaugesOf('t', { lag_records: 6, lag_seconds: 35, lost_records: 0, members: 0 });
   await expect.poll(gauges).toEqual({ ...alone, unreported_topics: 0 });
 
   const members = [['t'], ['t', 'u']].map((topics, id) => new TestMember(call, `m${id}`, { topics, sessionTimeoutMs }));
@@ -47,9 +47,9 @@ test('lag is the age of the oldest unread record of any shard; losses add up; me
     ...gaugesOf('u', { members: 1, lag_records: 0, lag_seconds: 0 }),
   });
 
-  await call('UpdateTopic', { name: 't', retentionAgeMs: 60_000 });
-  await expect.poll(gauges).toMatchObject(gaugesOf('t', { lag_records: 4, lag_seconds: 40, lost_records: 2 }));
   await call('UpdateTopic', { name: 't', retentionAgeMs: 30_000 });
+  await expect.poll(gauges).toMatchObject(gaugesOf('t', { lag_records: 4, lag_seconds: 20, lost_records: 2 }));
+  await call('UpdateTopic', { name: 't', retentionAgeMs: 15_000 });
   await expect.poll(gauges).toMatchObject(gaugesOf('t', { lag_records: 0, lag_seconds: 0, lost_records: 6 }));
 
   for (const member of members) await member.leave();
