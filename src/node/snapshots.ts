@@ -4,7 +4,7 @@ import { RepositoryConnection, type RepositoryAccess } from '../partition/index.
 import { onObjectStore, SnapshotRepository } from '../snapshot/index.js';
 import type { Environment } from '../base/ports/environment.js';
 import type { Configuration } from '../config/index.js';
-import type { Cause } from '../proto/generated/logboom/v1/cluster.js';
+import type { NodeFacts } from '../api/admin/cluster-service.js';
 
 const secondMs = 1000;
 const checkEveryMs = 60 * secondMs;
@@ -17,7 +17,7 @@ const besideOthers = 'this cluster is new to a repository that has snapshots of 
 export interface NodeRepository {
   readonly connection: RepositoryAccess;
   /** For the node's report. The simulator does without. */
-  problem?(): Cause | undefined;
+  problem?(): NodeFacts['repositoryProblem'];
   stop(): Promise<void>;
 }
 
