@@ -2,7 +2,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import { setInterval } from 'node:timers';
 import { stripVTControlCharacters } from 'node:util';
@@ -18,7 +18,8 @@ const vitest = 'node node_modules/vitest/vitest.mjs run';
 const fullRounds = `env LOGBOOM_TEST_SOAK=1 ${vitest} --reporter verbose`;
 const tsx = 'node --import tsx';
 // The simulator has its own clock, so it can take whatever processor time the real clusters leave.
-const sim = 'nice -n 15 node scripts/sim.mjs';
+const simulatorNiceness = 15;
+const sim = `nice -n ${simulatorNiceness} node scripts/sim.mjs`;
 const range = (profile, seeds, time) => `${sim} run --profile ${profile} --seeds ${seeds} --time ${time} --jobs 2`;
 
 /** The parts of one lane run one after another, and the lanes side by side. The lane `alone` runs when the others are done. */
@@ -200,6 +201,15 @@ function since(startedMs) {
 
 const say = (text) => console.log(`[${since(0)}] ${text}`);
 
+/** With autogrouping, Linux gives each session an equal share, and `nice` counts only within one. A detached child is a session. */
+function lowerSessionPriority(pid) {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(simulatorNiceness));
+  } catch {
+    // Without autogrouping, `nice` is enough.
+  }
+}
+
 /** Runs all commands of a part, also after one has failed. */
 async function runPart(name) {
   const startedMs = performance.now();
@@ -212,6 +222,7 @@ async function runPart(name) {
     const [file, ...args] = command.split(' ');
     // In a process group of its own, so that an interruption also reaches the workers and the servers that it has started.
     const child = spawn(file, args, { cwd: root, env: environment, stdio: ['ignore', log, log], detached: true });
+    if (command.startsWith(sim)) lowerSessionPriority(child.pid);
     running.set(name, child);
     const [code, signal] = await once(child, 'exit').catch((error) => [error.message]);
     running.delete(name);
