@@ -171,6 +171,7 @@ async function runTurn(
   execFileSync('sync');
   const [{ system, workload }] = turn;
   let servers: Servers | undefined;
+  let reported = 0;
   try {
     servers = await Servers.start(system, parent, workload.partitions);
     for (const step of turn) {
@@ -184,13 +185,14 @@ async function runTurn(
       } catch (error) {
         failed(step, { ...identity(step), failed: `${messageOf(error)}\n${servers.logs()}`.trim() });
       }
+      reported += 1;
       if (step.workload.kind === 'failover' && step !== turn.at(-1)) {
         await servers.spawnAll();
         await servers.untilReady();
       }
     }
   } catch (error) {
-    for (const step of turn) failed(step, { ...identity(step), failed: messageOf(error) });
+    for (const step of turn.slice(reported)) failed(step, { ...identity(step), failed: messageOf(error) });
   } finally {
     await servers?.stop();
   }
