@@ -64,10 +64,14 @@ const fetching: readonly DeadlyStep[] = [
   step(
     'it is renamed',
     'partition/install/installation.js',
-    'await disk.syncDirectory(parentOf(directory));\n}\n/**\n * Does',
+    'await disk.syncDirectory(parentOf(directory));\n}\nexport async function finishInstallation',
   ),
   step('the log is to begin anew', 'partition/install/installation.js', 'await resetLog(log, start, held);'),
-  step('the old store is to go', 'partition/install/installation.js', 'await disk.removeTree(directory);\n    // The'),
+  step(
+    'the old store is to go',
+    'partition/install/installation.js',
+    'await disk.removeTree(directory);\n    await disk.syncDirectory(parent);',
+  ),
   step('it is to take its name', 'partition/install/installation.js', 'await disk.rename(ready, directory);'),
   step('it has its name', 'partition/install/installation.js', 'await settle(disk, directory);\n    return true;'),
 ];

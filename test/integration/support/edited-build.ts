@@ -4,11 +4,12 @@ import path from 'node:path';
 import { temporaryDirectory } from './temporary-directory.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
+const commentLines = /^ *(\/\/.*|\/\*((?!\*\/)[^])*\*\/)\n/gm;
 
 export interface Edit {
   /** Below `dist`. */
   readonly file: string;
-  /** Occurs once. */
+  /** Occurs once in the code without its comment lines, so that rewording a comment breaks no test. */
   readonly from: string;
   readonly to: string;
 }
@@ -23,7 +24,7 @@ export function editedBuild(edits: readonly Edit[]): readonly string[] {
   symlinkSync(path.join(root, 'node_modules'), path.join(directory, 'node_modules'));
   for (const { file, from, to } of edits) {
     const place = path.join(directory, 'dist', file);
-    const parts = readFileSync(place, 'utf8').split(from);
+    const parts = readFileSync(place, 'utf8').replaceAll(commentLines, '').split(from);
     if (parts.length !== 2) throw new Error(`${file} has ${parts.length - 1} times: ${from}`);
     writeFileSync(place, parts.join(to));
   }
