@@ -3,7 +3,7 @@
  * system for its turn only, and stops everything it started, also on Ctrl-C. See README.md beside this file.
  */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { cpus, setPriority, tmpdir, totalmem } from 'node:os';
 import path from 'node:path';
@@ -16,9 +16,10 @@ import type { Options } from './options.js';
 import { expectedSeconds, plan, secondsLeft, secondsWithin, sizesOf } from './plan.js';
 import type { Step, Turn } from './plan.js';
 import { profiled, requirePerf } from './profile.js';
+import { readResults } from './read-results.js';
 import { chart } from './report/chart.js';
 import { digits, report } from './report/markdown.js';
-import { merge, resultsFile } from './report/results.js';
+import { resultsFile } from './report/results.js';
 import type { Failure, Results, Row } from './report/results.js';
 import { killAll, Servers } from './servers.js';
 import type { System, SystemName } from './systems/system.js';
@@ -34,7 +35,7 @@ async function main(): Promise<void> {
     return;
   }
   if (options.report.length > 0) {
-    finish(merge(options.report.map((file) => JSON.parse(readFileSync(file, 'utf8')) as Results)), options);
+    finish(readResults(options.report), options);
     return;
   }
   if (options.profile) requirePerf();
@@ -42,7 +43,9 @@ async function main(): Promise<void> {
   if (options.installOnly) return;
   // Inherited by all that is started from here on.
   if (options.niceness !== undefined) setPriority(options.niceness);
-  const parent = await mkdtemp(path.join(options.directory ?? tmpdir(), 'logboom-peers-'));
+  const parent = await mkdtemp(path.join(options.directory ?? tmpdir(), 'logboom-peers-')).catch((error: Error) => {
+    throw new UsageError(`--directory must name a directory that can be written: ${error.message}`);
+  });
   onWayOut(parent);
   const present = options.systems.filter(({ name }) => missing[name] === undefined);
   finish(await measureAll({ ...options, systems: present }, parent, missing), options);
