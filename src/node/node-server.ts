@@ -307,7 +307,7 @@ export class NodeServer {
     if (this.#freeSpace?.isFull) {
       return {
         code: 'DISK_FULL',
-        message: 'disk full: free space is below disk.lowWaterMarkBytes, appends are refused',
+        message: 'disk full: free space fell below disk.lowWaterMarkBytes, appends are refused',
       };
     }
     const refusal = this.#manager?.walHealth.appendsRefused();

@@ -125,11 +125,13 @@ export class NodeStorage {
   #directoryError(error: unknown): unknown {
     if (!isDiskError(error)) return error;
     const { dataDirectory } = this.#parts;
-    const reason = error.code === 'ENOSPC' ? 'DISK_FULL' : 'CONFIGURATION_INVALID';
+    const isFull = error.code === 'ENOSPC';
+    const remedy = isFull
+      ? 'Its disk is full'
+      : 'Make it a directory that this user may write to, or choose another one (dataDir)';
     return new LogboomError(
-      reason,
-      `the data directory ${dataDirectory} cannot be used: ${error.message}. Make it a directory that this user may ` +
-        'write to, or choose another one (dataDir)',
+      isFull ? 'DISK_FULL' : 'CONFIGURATION_INVALID',
+      `the data directory ${dataDirectory} cannot be used: ${error.message}. ${remedy}`,
       { facts: { directory: dataDirectory, code: error.code }, cause: error },
     );
   }

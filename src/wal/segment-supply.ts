@@ -43,6 +43,7 @@ export class SegmentSupply {
   private waiter: ((segment: Segment | undefined) => void) | undefined;
   private readonly stopping = new AbortController();
   private wakeRetry: (() => void) | undefined;
+  private hasLoggedUnreserved = false;
   private currentSpace: 'ok' | 'low' = 'ok';
   /** When the last step towards the segment that a commit group waits for was done, or the wait began. */
   private steppedMs = 0;
@@ -240,6 +241,7 @@ export class SegmentSupply {
         const isReserved = await file.reserve(segmentBytes);
         this.stepped();
         if (isReserved) return at;
+        this.logUnreserved();
       }
       const chunk = zeros.subarray(0, Math.min(zeros.length, segmentBytes - at));
       // Groups that come so fast are large, and go past the page cache as well; small ones find their pages in it.
@@ -257,6 +259,15 @@ export class SegmentSupply {
       isHurried = await this.pauseFill(startMs + (1000 * at) / zeroFillBytesPerSecond, at / segmentBytes);
     }
     return segmentBytes;
+  }
+
+  private logUnreserved(): void {
+    if (this.hasLoggedUnreserved) return;
+    this.hasLoggedUnreserved = true;
+    this.host.environment.logger.info(
+      'could not reserve a WAL segment, so it is filled with zeros, which slows large appends; reserving needs fallocate, and ext4 or XFS',
+      { path: this.host.directory },
+    );
   }
 
   /**

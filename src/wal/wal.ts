@@ -255,7 +255,12 @@ export class Wal implements WriteAheadLog {
     if (this.failure !== undefined) throw this.failure;
     this.isOpening = false;
     if (this.groupCommit.current !== undefined) return;
-    throw new LogboomError('DISK_FULL', 'there is no space for the first segment of the write-ahead log');
+    const { segmentBytes, minFreeBytes } = this.options;
+    throw new LogboomError(
+      'DISK_FULL',
+      `there is no space for the first segment of the write-ahead log: it takes ${segmentBytes} bytes, and ${minFreeBytes} more must stay free`,
+      { facts: { directory: this.directory, needed_bytes: segmentBytes + minFreeBytes } },
+    );
   }
 
   private enqueue(operation: Operation): void {

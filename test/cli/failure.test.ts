@@ -22,6 +22,13 @@ describe('a hint fits what happened', () => {
     expect(hintOf(new LogboomError('DATA_CORRUPT', 'a value is damaged'))).toMatch(/partition verify/);
   });
 
+  test('of a full disk: under a node that does not start, and under one that runs', () => {
+    expect(hintOf(new LogboomError('DISK_FULL', 'full', { facts: { directory: '/data' } }))).toMatch(
+      /run the command again/,
+    );
+    expect(hintOf(new LogboomError('DISK_FULL', 'full'))).toMatch(/resume automatically/);
+  });
+
   test('of a tokens file: no setting of a server', () => {
     const hint = (): string | undefined => {
       try {

@@ -241,7 +241,11 @@ describe('a full disk', () => {
   test('a new log is refused with DISK_FULL, and the next attempt finds a clean directory', () =>
     run(async (sim) => {
       sim.disk.capacityBytes = 0.5 * segmentBytes;
-      await expect(openWithOne(sim)).rejects.toMatchObject({ reason: 'DISK_FULL' });
+      await expect(openWithOne(sim)).rejects.toMatchObject({
+        reason: 'DISK_FULL',
+        message: expect.stringContaining(`takes ${segmentBytes} bytes`) as string,
+        facts: { directory },
+      });
       sim.disk.capacityBytes = 2.5 * segmentBytes;
       const { wal } = await openWithOne(sim);
       await wal.stop();

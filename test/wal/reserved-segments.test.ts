@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { settleLater } from '../../cluster-sim/simulated-clock.js';
 import type { DiskOperation } from '../../cluster-sim/simulated-disk.js';
 import { sleep } from '../../src/base/ports/clock.js';
+import { noLogger } from '../../src/base/ports/logger.js';
 import type { PartitionLog } from '../../src/wal/types.js';
 import { Wal } from '../../src/wal/wal.js';
 import {
@@ -26,6 +27,7 @@ interface Rig {
   readonly sim: Simulation;
   readonly wal: Wal;
   readonly log: PartitionLog;
+  readonly messages: readonly string[];
   /** Appends so many entries, each in a group of its own; answers what the disk was asked for meanwhile. */
   readonly append: (count: number, dataBytes: number) => Promise<DiskOperation[]>;
 }
@@ -34,7 +36,9 @@ interface Rig {
 function run(refusedReservationsPerMille: number, work: (rig: Rig) => Promise<void>): Promise<void> {
   const sim = simulation(3, { refusedReservationsPerMille });
   return settleLater(sim.world, async () => {
-    const wal = await Wal.open(sim.environment(), options, directory);
+    const messages: string[] = [];
+    const logger = { ...noLogger, info: (message: string) => void messages.push(message) };
+    const wal = await Wal.open({ ...sim.environment(), logger }, options, directory);
     const log = await wal.createPartition(partitionId(1), replicaId(1), confState(1));
     await sleep(sim.clock, 100);
     const append: Rig['append'] = async (count, dataBytes) => {
@@ -44,7 +48,7 @@ function run(refusedReservationsPerMille: number, work: (rig: Rig) => Promise<vo
         await appended(log, entries(log.lastLsn + 1, log.lastLsn + 1, 1, dataBytes));
       return operations;
     };
-    await work({ sim, wal, log, append });
+    await work({ sim, wal, log, messages, append });
     const contentOf = async (of: PartitionLog): Promise<string[]> =>
       (await readAll(of)).map(({ data }) => Buffer.from(data).toString());
     const before = await contentOf(log);
@@ -59,19 +63,21 @@ const writes = (operations: readonly DiskOperation[], suffix = ''): DiskOperatio
 const bytesOf = (operations: readonly DiskOperation[]): number => operations.reduce((sum, { bytes }) => sum + bytes, 0);
 
 test('large groups are written once, also with a few small ones between them', () =>
-  run(0, async ({ append }) => {
+  run(0, async ({ append, messages }) => {
     const operations: DiskOperation[] = [];
     for (let round = 0; round < 10; round++) operations.push(...(await append(10, large)), ...(await append(3, small)));
     expect(bytesOf(writes(operations))).toBeLessThan(1.15 * 100 * large);
+    expect(messages).toEqual([]);
   }));
 
 test('where space cannot be reserved, segments are filled with zeros, after one attempt each', () =>
-  run(1000, async ({ append }) => {
+  run(1000, async ({ append, messages }) => {
     const operations = await append(100, large);
     const attempts = operations.filter(({ kind }) => kind === 'reserve').map(({ path }) => path);
     expect(attempts.length).toBeGreaterThan(4);
     expect(new Set(attempts).size).toBe(attempts.length);
     expect(bytesOf(writes(operations, '.tmp'))).toBeGreaterThanOrEqual(attempts.length * segmentBytes);
+    expect(messages).toEqual([expect.stringContaining('fallocate')]);
   }));
 
 test('small groups get segments full of zeros, and write nothing but themselves', () =>

@@ -90,8 +90,8 @@ export function shuttingDown(): LogboomError {
 function diskFull({ freeBytes, lowWaterMarkBytes }: { freeBytes: number; lowWaterMarkBytes: number }): LogboomError {
   return new LogboomError(
     'DISK_FULL',
-    `the disk has ${freeBytes} bytes left, less than disk.lowWaterMarkBytes (${lowWaterMarkBytes}): appends are refused ` +
-      'until there is space; reads still work',
+    `free disk space fell below disk.lowWaterMarkBytes (${lowWaterMarkBytes}) and is now ${freeBytes} bytes: appends are ` +
+      'refused until it is a quarter above that mark; reads still work',
     { facts: { free_bytes: freeBytes, low_water_mark_bytes: lowWaterMarkBytes }, retryAfterMs: 5000 },
   );
 }

@@ -161,6 +161,9 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
   // A file of a data directory, which no running node could look at.
   if (reason === 'DATA_CORRUPT' && facts['file'] !== undefined)
     return 'Back up the data directory before you do anything else; see docs/recovery.md.';
+  // A start or a restore has failed, so there is no node to resume or to ask.
+  if (reason === 'DISK_FULL' && facts['directory'] !== undefined)
+    return 'Enlarge the volume or free space on it, then run the command again. Do not delete files in the data directory.';
   if (reason === 'CONFIGURATION_INVALID' && facts['setting'] === 'security.tokensFile')
     return 'See docs/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
   return hints[reason];
