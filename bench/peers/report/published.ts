@@ -22,6 +22,7 @@ const headlines = [
   'tail',
   'read-text',
   'failover',
+  'restart',
 ];
 
 const costs = [

@@ -1,6 +1,6 @@
 /**
  * The entries of the system stream `@groups`, indexed by group. A key is `KIND SUBJECT GROUP`, and only the group can have
- * spaces. A group exists while it has an entry. docs/decisions/0037-consumer-groups.md lists the kinds.
+ * spaces. A group exists while it has an entry. docs/formats/system-streams.md lists the kinds.
  */
 import type { TableEntries } from '../../api/streams/system-table.js';
 import { topicOfStream } from '../../base/shards.js';
