@@ -100,7 +100,7 @@ test('a node on a new disk, and damage wherever it looks', async () => {
   await cluster.ready();
   await cluster.beginAnew(away, client);
   const [partition] = await until(client, 'it says what it lacks', ({ replicas }) =>
-    replicas.some(({ nodeId, bootstrap }) => nodeId === away && (bootstrap?.problem ?? '').includes('which leads')),
+    replicas.some(({ nodeId, bootstrap }) => nodeId === away && (bootstrap?.problem ?? '').includes('from the leader')),
   );
   const { problem } = partition!.replicas.find(({ nodeId }) => nodeId === away)!.bootstrap!;
   expect(problem).toContain(chunks[0]!.name);
