@@ -23,9 +23,12 @@ function filesWith(pattern: RegExp): string[] {
 const unit = [
   'test/{base,bench,config,metadata,parsers,partition,pipelines,proto,raft,retention,snapshot,state-store,streams,wal}/**/*.test.ts',
 ];
-/** These need a process of their own: they replace modules, or look at state of the process that earlier files change. */
+/**
+ * These need a process of their own: they replace modules, or look at state of the process that earlier files change.
+ * Fake timers are such state, because they also catch the timers of whatever an earlier file has left running.
+ */
 const mocked = filesWith(
-  /\bvi\.(mock|doMock|resetModules)\(|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/,
+  /\bvi\.(mock|doMock|resetModules)\(|\bvi\.useFakeTimers\((\)|.*'set)|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/,
 );
 const integration = ['test/{integration,released}/**/*.test.ts'];
 const long = ['test/integration/**/*.long.test.ts'];
