@@ -18,7 +18,12 @@ export type Rows = readonly Readonly<Record<string, unknown>>[];
 
 const format = 1;
 
-/** @param field the name that the rows have in the file. @throws LogboomError DATA_CORRUPT */
+/**
+ * The rows are durable when it resolves.
+ *
+ * @param field the name that the rows have in the file
+ * @throws LogboomError DATA_CORRUPT
+ */
 export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
   const corrupt = (problem: string): LogboomError =>
     new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/recovery.md`, {
@@ -34,6 +39,9 @@ export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: s
   for (const { partition, replica } of rows as Rows) {
     if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(replica)) throw corrupt('names no replica');
   }
+  // The writer may have been killed between its rename and its sync. The caller deletes data because of these rows, so a
+  // power loss must not take them back.
+  await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
   return rows as Rows;
 }
 
