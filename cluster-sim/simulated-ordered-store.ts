@@ -233,8 +233,13 @@ export class SimulatedStoreProvider implements OrderedStoreProvider {
   /** A name for a database that is made in a directory: the directory, unless there is one of that name, open or not. */
   unusedName(directory: string): string {
     let name = directory;
-    for (let again = 2; this.#contents.has(name); again += 1) name = `${directory}~${again}`;
+    for (let again = 2; this.has(name); again += 1) name = `${directory}~${again}`;
     return name;
+  }
+
+  /** A database exists from its first opening on. */
+  has(name: string): boolean {
+    return this.#contents.has(name);
   }
 
   async open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore> {

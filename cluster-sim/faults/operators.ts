@@ -173,7 +173,7 @@ export class Operators {
     if (this.#isMember(node)) return this.#replace(node, 500);
     while (node.keptDown === undefined) await world.sleep(lookAgainMs);
     checker.nodeLost(node.id);
-    node.damaged = false;
+    node.endDamage();
     this.#budget.damaged.delete(node.id);
   }
 

@@ -34,6 +34,8 @@ const reasonOf: Readonly<Record<StorageFault, string>> = {
 };
 /** From a leader's look at who has proved that it sees the repository until the trim is committed, at most. */
 const proofMsMax = 30_000;
+/** How long an answer may be on its way to a client: the longest deadline that simulated clients set. */
+const answerAgeMsMax = 5000;
 
 export interface Election {
   readonly partition: number;
@@ -123,9 +125,10 @@ export class Cluster implements Surroundings {
     this.nodes = Array.from({ length: plan.nodes }, (_, index) => new SimulatedNode(this, index + 1));
   }
 
-  /** Whether some node may answer that its data is damaged. */
+  /** Whether a client may get the answer that data is damaged. Such an answer can still be on its way when the disk is replaced. */
   get hasDamage(): boolean {
-    return this.nodes.some((node) => node.damaged || node.keptDown !== undefined);
+    const sinceMs = this.world.nowMs - answerAgeMsMax;
+    return this.nodes.some((node) => node.damaged || node.keptDown !== undefined || node.damageEndedMs >= sinceMs);
   }
 
   random(subsystem: string): RandomStream {

@@ -33,6 +33,9 @@ export class NodeStores implements OrderedStoreProvider {
     if (name === undefined) {
       name = this.#provider.unusedName(directory);
       await replaceFile(disk, `${directory}/${databaseNameFile}`, new TextEncoder().encode(name));
+    } else if (!this.#provider.has(name)) {
+      // Its creator died, perhaps between the rename of this file and the sync.
+      await disk.syncDirectory(directory);
     }
     return mutatedStore(await this.#provider.open(name, options), this.#mutant);
   }

@@ -49,6 +49,8 @@ export class SimulatedNode implements Machine {
   manager: Manager | undefined;
   /** Its data was damaged on purpose: it may refuse to serve, and what it promised is void. */
   damaged = false;
+  /** Simulated time at which its damaged data was last given up. */
+  damageEndedMs = Number.NEGATIVE_INFINITY;
   /** It is not started again until this is undefined; why. */
   keptDown: string | undefined;
   /** Faults to come, each for the next operation of its kind. */
@@ -219,13 +221,18 @@ export class SimulatedNode implements Machine {
     this.nextFaults.clear();
     this.#cluster.checker.nodeLost(this.id);
     if (!keepsIdentity) this.replicaId += 100;
-    this.damaged = false;
+    this.endDamage();
     this.#cluster.count('wiped disks');
     this.#cluster.note(
       this.id,
       keepsIdentity ? 'disk wiped, same identity' : `disk wiped, now replica ${this.replicaId}`,
     );
     this.startAfter(downMs);
+  }
+
+  endDamage(): void {
+    if (this.damaged) this.damageEndedMs = this.#cluster.world.nowMs;
+    this.damaged = false;
   }
 
   startAfter(delayMs: number | undefined): void {

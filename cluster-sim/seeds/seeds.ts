@@ -197,4 +197,18 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 600_000,
     found: 'a change of a topic failed for good when the replica of a shard moved away meanwhile (topic-changes.ts)',
   },
+  {
+    seed: 12,
+    profile: 'wired',
+    durationMs: 600_000,
+    found:
+      'in the simulator: a process died before it synced the name of a new database, and no later one synced it (node-stores.ts)',
+  },
+  {
+    seed: 185,
+    profile: 'swarm',
+    durationMs: 600_000,
+    found:
+      'in the simulator: the error of a damaged node reached its client after the disk was replaced, and was taken for a bug (cluster.ts)',
+  },
 ];
