@@ -5,7 +5,7 @@ import type { Entry, LogStart, Message, Proposal } from './types.js';
 const noTerm = asTerm(0);
 const nothing: Message[] = [];
 
-/** Answers to what the receiver asked before; one from a stranger is dropped. */
+/** Responses to the receiver's own requests. One from an unknown replica is dropped. */
 export function isResponse(message: Message): boolean {
   switch (message.type) {
     case 'append-response':

@@ -518,7 +518,7 @@ export class RaftCore {
     this.#protocol.campaign(this.#state.preVote ? 'pre-vote' : 'election');
   }
 
-  /** Takes the leader for dead: this replica may vote for others at once. Not with leases, which rest on its patience. */
+  /** Takes the leader for dead, so this replica may vote at once. Not with leases: they rely on it waiting out the election timeout. */
   forgetLeader(): void {
     this.wake();
     if (this.#state.role === 'follower' && !this.#state.leases) this.#state.leader = noReplica;

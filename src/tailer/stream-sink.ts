@@ -7,14 +7,14 @@ import type { Appender, Labels, Limits, LogboomClient, ProducerState } from '../
 import type { Batch } from './batch.js';
 import type { Sink } from './sink.js';
 
-export interface Patience {
+export interface RetryPolicy {
   /** For one call; Infinity waits without end. */
   readonly giveUpAfterMs: number;
   readonly onInterruption: (error: Error) => void;
   readonly onResumption: () => void;
 }
 
-export interface StreamSinkOptions extends Patience {
+export interface StreamSinkOptions extends RetryPolicy {
   readonly stream: string;
   readonly producerId: string;
   readonly labels?: Labels | undefined;
@@ -54,9 +54,9 @@ export const lineBytesMaxOf = (limits: Limits, labels: Labels | undefined): numb
   Math.max(1, limits.recordBytes - encodingBytesMax - labelBytesOf(labels));
 
 /** Calls again while the server is absent or refuses for now. Only for calls that do no harm when they are repeated. */
-export async function patiently<Result>(
+export async function withRetries<Result>(
   call: () => Promise<Result>,
-  patience: Patience,
+  policy: RetryPolicy,
   signal: AbortSignal,
 ): Promise<Result> {
   const startedMs = performance.now();
@@ -64,16 +64,16 @@ export async function patiently<Result>(
   for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 2000))
     try {
       const result = await call();
-      if (isTold) patience.onResumption();
+      if (isTold) policy.onResumption();
       return result;
     } catch (error) {
       const waitedMs = performance.now() - startedMs;
       const mayPass = isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
-      if (!mayPass || waitedMs >= patience.giveUpAfterMs) throw error;
+      if (!mayPass || waitedMs >= policy.giveUpAfterMs) throw error;
       signal.throwIfAborted();
       if (!isTold && waitedMs >= quietMs) {
         isTold = true;
-        patience.onInterruption(error as Error);
+        policy.onInterruption(error as Error);
       }
       await sleep(pauseMs, undefined, { signal });
     }
@@ -102,7 +102,7 @@ export class StreamSink implements Sink {
 
   static async open(client: LogboomClient, options: StreamSinkOptions): Promise<StreamSink> {
     const { stream, producerId, signal } = options;
-    const [cluster, producer] = await patiently(
+    const [cluster, producer] = await withRetries(
       () => Promise.all([client.cluster.describe({ signal }), client.producer(stream, producerId, { signal })]),
       // Only a follower waits for a server that it has never seen.
       { ...options, giveUpAfterMs: options.giveUpAfterMs === Infinity ? Infinity : 0 },
@@ -143,14 +143,14 @@ export class StreamSink implements Sink {
     signal: AbortSignal,
   ): Promise<'stored' | 'forgotten'> {
     try {
-      await patiently(() => this.#append(firstRecordNumber, values, signal), this.#options, signal);
+      await withRetries(() => this.#append(firstRecordNumber, values, signal), this.#options, signal);
     } catch (error) {
       const next = isLogboomError(error) ? Number(error.facts['next_record_number']) : NaN;
       if (isLogboomError(error, 'PRODUCER_GAP') && next === 0) return 'forgotten';
       if (!isLogboomError(error, 'PRODUCER_OVERLAP') || !(next >= firstRecordNumber + values.length)) throw error;
       // An attempt whose answer was lost has stored them, and retention has deleted them since. Records that are still there
       // would have been answered as a repeat: they are another process's.
-      if (await patiently(() => this.#hasRecords(signal), this.#options, signal)) throw error;
+      if (await withRetries(() => this.#hasRecords(signal), this.#options, signal)) throw error;
     }
     this.appendedRecords += values.length;
     for (const value of values) this.appendedBytes += value.length;
@@ -191,7 +191,7 @@ export class StreamSink implements Sink {
   lastValues(): Promise<Buffer[]> {
     const { stream, signal } = this.#options;
     const lastSeq = this.lastSeq ?? this.#lastSeqAtOpen;
-    return patiently(() => lastValuesOf(this.#client, stream, lastSeq, signal), this.#options, signal);
+    return withRetries(() => lastValuesOf(this.#client, stream, lastSeq, signal), this.#options, signal);
   }
 
   async #append(firstRecordNumber: number, values: readonly Buffer[], signal: AbortSignal): Promise<void> {

@@ -148,10 +148,10 @@ export class CentralPipelines {
 
   async #accept({ tag, epoch, groupKnown, pipelines }: HeartbeatAnswer): Promise<void> {
     // A wrong address, or a restore from before the group's first pipeline, must not stop all collection.
-    const isStranger = !groupKnown && epoch !== this.#epoch && this.#slots.size > 0;
+    const isOtherCluster = !groupKnown && epoch !== this.#epoch && this.#slots.size > 0;
     const kept =
       'this cluster has never had a pipeline of the group; pipelines from another cluster, or from before a restore, keep running';
-    if (isStranger) this.#problems.cluster.set(kept);
+    if (isOtherCluster) this.#problems.cluster.set(kept);
     else {
       this.#problems.cluster.clear();
       this.#epoch = epoch;

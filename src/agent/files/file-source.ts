@@ -68,7 +68,7 @@ interface Run {
 }
 
 /** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to go on. */
-const buffered = { bytes: 4096, patience: 30 };
+const buffered = { bytes: 4096, waitFactor: 30 };
 /** A trail takes two kilobytes. With this gap between any two, many logs cost no more than few. */
 const trailGapMs = 200;
 
@@ -180,7 +180,7 @@ export class FileSource implements Source {
         skipsHoles: true,
         leavesTrail: true,
         halfLineMs: resources.timings.halfLineMs,
-        isComplete: (generation, file) => this.#isAtRest || this.#patienceMs(generation, file) <= 0,
+        isComplete: (generation, file) => this.#isAtRest || this.#lineFeedWaitMs(generation, file) <= 0,
         onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
       });
       const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
@@ -371,10 +371,10 @@ export class FileSource implements Source {
   }
 
   /** How much longer the end of a file waits for a line feed. A container's runtime always completes its line. */
-  #patienceMs({ entry }: Generation, file: LogFile): number {
+  #lineFeedWaitMs({ entry }: Generation, file: LogFile): number {
     const { format, resources } = this.#options;
     if (entry?.isLive && format !== 'plain') return Infinity;
-    const factor = entry?.isLive && file.facts.bytes % buffered.bytes === 0 ? buffered.patience : 1;
+    const factor = entry?.isLive && file.facts.bytes % buffered.bytes === 0 ? buffered.waitFactor : 1;
     return factor * resources.timings.lastLineMs - file.quietMs;
   }
 
@@ -385,7 +385,7 @@ export class FileSource implements Source {
     const waitsMs = tracker.readable().map((generation) => {
       const { file } = generation;
       if (!file || reading.incompleteBytes(generation) === 0) return Infinity;
-      return tracker.isSuperseded(generation) ? halfLineMs - file.quietMs : this.#patienceMs(generation, file);
+      return tracker.isSuperseded(generation) ? halfLineMs - file.quietMs : this.#lineFeedWaitMs(generation, file);
     });
     return Math.min(...waitsMs);
   }

@@ -12,22 +12,22 @@ import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../proto/codec.js';
 
 export class MembershipMethods {
-  readonly #desk: Membership;
+  readonly #membership: Membership;
   readonly #random: Random;
 
-  constructor(desk: Membership, random: Random) {
-    this.#desk = desk;
+  constructor(membership: Membership, random: Random) {
+    this.#membership = membership;
     this.#random = random;
   }
 
   async describe(): Promise<messages.DescribeMembershipResponse> {
-    const state = this.#desk.state();
+    const state = this.#membership.state();
     return {
       clusterId: state.clusterId,
       tableVersion: state.tableVersion,
       featureLevel: state.featureLevel,
       members: [...state.nodes.values()].map((node) => memberMessage(state, node)),
-      pending: this.#desk.pending().map(({ node, kind, because }) => ({
+      pending: this.#membership.pending().map(({ node, kind, because }) => ({
         id: node.id,
         name: node.name,
         kind,
@@ -41,7 +41,7 @@ export class MembershipMethods {
   }
 
   async add({ node }: messages.AddNodeRequest): Promise<Init<messages.Member>> {
-    await this.#settled(this.#desk.approve(node as NodeId));
+    await this.#settled(this.#membership.approve(node as NodeId));
     return this.#member(node);
   }
 
@@ -56,7 +56,7 @@ export class MembershipMethods {
   }
 
   async replace({ node }: messages.ReplaceNodeRequest): Promise<Init<messages.Member>> {
-    await this.#settled(this.#desk.replace(node as NodeId));
+    await this.#settled(this.#membership.replace(node as NodeId));
     return this.#member(node);
   }
 
@@ -88,11 +88,11 @@ export class MembershipMethods {
 
   async set({ name, value }: messages.SetClusterSettingRequest): Promise<messages.ClusterSetting> {
     await this.#propose({ type: 'set-setting', name, value, expectedVersion: undefined });
-    return settingMessage(this.#desk.state(), name);
+    return settingMessage(this.#membership.state(), name);
   }
 
   async #propose(command: MetadataCommand): Promise<void> {
-    await this.#settled(this.#desk.propose(command));
+    await this.#settled(this.#membership.propose(command));
   }
 
   /** Each of these changes is the same when it is made twice: when it is not known whether it was, the next leader makes it. */
@@ -111,19 +111,19 @@ export class MembershipMethods {
 
   #partition(id: number): PartitionView {
     if (id === metadataPartition) throw invalid('partition', 'partition 0 is the metadata, which is on every node');
-    const partition = this.#desk.state().partitions.get(id as PartitionId);
+    const partition = this.#membership.state().partitions.get(id as PartitionId);
     if (partition !== undefined) return partition;
     throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${id}`, { facts: { partition: id } });
   }
 
   #member(nodeId: number): Init<messages.Member> {
-    const state = this.#desk.state();
+    const state = this.#membership.state();
     const node = state.nodes.get(nodeId as NodeId);
     return node === undefined ? { id: nodeId } : memberMessage(state, node);
   }
 
   #placementMessage({ id, replicas }: PartitionView): messages.PartitionPlacement {
-    const waitsFor = this.#desk.waitReason(id);
+    const waitsFor = this.#membership.waitReason(id);
     return {
       partition: id,
       replicas: replicas.map(({ replicaId, nodeId: node, role, state }) => ({ replicaId, node, role, state })),

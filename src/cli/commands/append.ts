@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { isLogboomError } from '../../base/errors.js';
 import type { Labels, LogboomClient } from '../../client/index.js';
 import { historyOf, isAbsence } from '../../tailer/paths.js';
-import { patiently } from '../../tailer/stream-sink.js';
+import { withRetries } from '../../tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
 import { appendLines } from '../input/append-lines.js';
 import { longLinePolicies, parseEncoding } from '../input/content.js';
@@ -121,18 +121,18 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   const { messagePalette: palette } = context;
   const { interrupted: signal, env } = io;
   const waiting = follow ? 'retrying until the server is back' : 'retrying for up to a minute';
-  const patience = {
+  const retryPolicy = {
     onInterruption: (error: Error) => notice(palette.yellow(`${error.message}; ${waiting}`)),
     onResumption: () => notice(palette.green('resumed')),
   };
   const reading = { encoding, binary, longLines, complete: complete || files.at(-1) === devNull, onNotice: notice };
-  const settings = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...patience };
+  const settings = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...retryPolicy };
   const startedMs = performance.now();
   let failed = false;
   try {
     await withClient(options, async (client) => {
       const create = (): Promise<void> => createIfMissing(client, stream, signal);
-      if (options.create) await patiently(create, { ...patience, giveUpAfterMs: follow ? Infinity : 0 }, signal);
+      if (options.create) await withRetries(create, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
       if (options.progress && options.output === 'text') progress.start();
       if (history) await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
       else await appendLines(client, stream, sources, settings, totals);

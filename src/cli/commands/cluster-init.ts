@@ -10,8 +10,8 @@ import { formatTable } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 
-/** What passes by itself, such as a node that starts at this moment, is waited for as long. */
-const patienceMs = 10_000;
+/** How long a transient failure is retried, such as that of a node that is still starting. */
+const retryForMs = 10_000;
 const askAgainMs = 500;
 
 const examples = `
@@ -122,7 +122,7 @@ async function form(
 ): Promise<FormationRecord> {
   const founder = seen.map(({ node }) => node).find(({ id }) => chosen.includes(id));
   if (founder === undefined) throw new UsageError('--nodes names no node of cluster.nodes');
-  const untilMs = performance.now() + patienceMs;
+  const untilMs = performance.now() + retryForMs;
   for (;;) {
     const outcome = await operator.init(founder, chosen);
     if ('record' in outcome) return outcome.record;

@@ -6,7 +6,7 @@ import { noCheckpoints } from '../../tailer/checkpoints.js';
 import { MismatchError, TakenOverError } from '../../tailer/events.js';
 import type { Loss, TailerEvent } from '../../tailer/events.js';
 import type { History } from '../../tailer/paths.js';
-import { patiently, StreamSink } from '../../tailer/stream-sink.js';
+import { withRetries, StreamSink } from '../../tailer/stream-sink.js';
 import { tailFiles } from '../../tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
@@ -34,7 +34,7 @@ export async function appendFiles(
   const { producerId = `auto-${randomUUID()}`, follow, signal, onNotice } = options;
   const giveUpAfterMs = follow ? Infinity : 60_000;
   const source = { producerId: options.producerId, key: options.key, labels: options.labels };
-  const { stream, shard, shardCount, topicEpoch } = await patiently(
+  const { stream, shard, shardCount, topicEpoch } = await withRetries(
     () => client.shardOf(topic, source, { signal }),
     { ...options, giveUpAfterMs: follow ? Infinity : 0 },
     signal,

@@ -112,7 +112,7 @@ export function partitionManagerOptions(
     replica: {
       electionTicks: Math.round((ticksPerHeartbeat * cluster.electionTimeoutMs) / cluster.heartbeatMs),
       heartbeatTicks: ticksPerHeartbeat,
-      // As long as the others' patience: what comes again sooner need not wake a group.
+      // One election timeout, so that a group with more frequent traffic does not quiesce and wake all the time.
       quietAfterTicks: Math.round((ticksPerHeartbeat * cluster.electionTimeoutMs) / cluster.heartbeatMs),
       reads:
         cluster.leaseDriftBound === undefined ? {} : { readMode: 'lease', clockDriftBound: cluster.leaseDriftBound },

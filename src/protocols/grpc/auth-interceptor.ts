@@ -9,8 +9,8 @@ const openService = '/grpc.health.v1.Health/';
 const openRequestBytesMax = 1024;
 
 /**
- * Turns away calls without a valid token before anything of their requests is read: what strangers send must not fill the
- * memory of the node. Reflection, which has no rights of its own, is for everybody who passes here.
+ * Rejects calls without a valid token before their requests are read, so that unauthenticated callers cannot fill the
+ * node's memory. Reflection needs no permission: any valid token may use it.
  *
  * @param basicPaths of the methods that also take basic authentication
  */

@@ -59,7 +59,7 @@ export interface CallContext {
   readonly hello: Hello;
   /** Aborts when the caller is gone, its deadline has passed or this node stops; `reason` is the LogboomError. */
   readonly signal: AbortSignal;
-  /** What is left of the caller's patience as the call arrived; undefined when it has no end. */
+  /** The time left until the caller's deadline when the call arrived; undefined without a deadline. */
   readonly timeoutMs: number | undefined;
   /** Whether the caller's certificate is one for a host; undefined without TLS. */
   readonly isCertifiedFor: ((host: string) => boolean) | undefined;

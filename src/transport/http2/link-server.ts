@@ -86,7 +86,7 @@ export class LinkServer {
     this.#server.on('stream', (stream, headers) => this.#onStream(stream, headers));
     const { logger } = parts.environment;
     this.#server.on('sessionError', (error) => logger.debug('peer connection lost', { error }));
-    // Without a listener, a stranger's bytes would be an uncaught error.
+    // Without a listener, garbage from an unknown caller would be an uncaught error.
     this.#server.on('tlsClientError', (error) => logger.debug('a TLS handshake failed', { error }));
   }
 
@@ -198,8 +198,8 @@ export class LinkServer {
     const { host, tls } = this.#parts;
     const hello = readHello(headers);
     // Before anything that it says of itself is looked at.
-    const stranger = access === 'certified' ? undefined : tls && certificateRefusal(tls, certificate, hello);
-    if (stranger !== undefined) throw stranger;
+    const rejection = access === 'certified' ? undefined : tls && certificateRefusal(tls, certificate, hello);
+    if (rejection !== undefined) throw rejection;
     const disagreement = hellosDisagree(host.identity(), hello, access === 'members' ? 'members' : 'open');
     if (disagreement !== undefined) throw disagreement;
     const refusal = access === 'members' && isMember(hello) ? host.admit(hello) : undefined;

@@ -100,16 +100,16 @@ async function consume(
     onInterruption: (error) => context.note(palette.yellow(`${error.message}; resuming`)),
     onResumption: () => context.note(palette.green('resumed')),
   });
-  const impatience = new AbortController();
+  const outputTimeout = new AbortController();
   let timer: NodeJS.Timeout | undefined;
   const stop = (): void => {
     consumer.stop();
-    timer = setTimeout(() => impatience.abort(), outputGraceMs);
+    timer = setTimeout(() => outputTimeout.abort(), outputGraceMs);
   };
   if (signal.aborted) return;
   signal.addEventListener('abort', stop, { once: true });
   try {
-    await printAll(consumer, context, { ...options, hasSeveralTopics: topics.length > 1 }, impatience.signal);
+    await printAll(consumer, context, { ...options, hasSeveralTopics: topics.length > 1 }, outputTimeout.signal);
   } finally {
     signal.removeEventListener('abort', stop);
     clearTimeout(timer);
@@ -120,7 +120,7 @@ async function printAll(
   consumer: Consumer,
   context: CommandContext,
   options: ConsumeCommandOptions & { readonly hasSeveralTopics: boolean },
-  impatience: AbortSignal,
+  outputTimeout: AbortSignal,
 ): Promise<void> {
   const printer = new RecordPrinter(context, options);
   // A topic may grow at any time, so the shard is always shown.
@@ -129,11 +129,11 @@ async function printAll(
   for await (const page of consumer.pages({ recordsMax: pageRecords })) {
     const records = page.records.slice(0, left);
     const printing = printer.print(records, style).then(() => written(context.io.stdout));
-    await orAborted(printing, impatience).catch((error: unknown) => {
-      if (!impatience.aborted) throw error;
+    await orAborted(printing, outputTimeout).catch((error: unknown) => {
+      if (!outputTimeout.aborted) throw error;
     });
     const last = records.at(-1);
-    if (last === undefined || impatience.aborted || context.output.closed.aborted) return;
+    if (last === undefined || outputTimeout.aborted || context.output.closed.aborted) return;
     consumer.markProcessed(last);
     left -= records.length;
     if (left === 0) return;
