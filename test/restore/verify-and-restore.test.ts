@@ -51,12 +51,14 @@ test('verify fails as long as restore does, and restore says what is lost', asyn
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line) as { source_cluster_id: string; snapshot: { created_unix_ms: number } });
-  expect(plan).toMatchObject({ cluster_id: '', dry_run: true });
+  expect(plan).toMatchObject({ cluster_id: '', dry_run: true, data_directory: `${directory}/data` });
   const tried = await restore('--dry-run');
   expect(tried.text).toMatch(/^a new cluster \(a single node\), from snapshots/);
   const restored = await restore();
   expect(restored.text).toMatch(/^cluster [0-9a-f]{14} /);
+  expect(restored.errors).toContain(`restored in ${directory}/data.`);
   for (const { text } of [tried, restored]) {
+    expect(text.split('\n')[0]).toContain(`into the data directory ${directory}/data`);
     const loss = text.split('\n')[1];
     expect(loss).toContain('Everything written after these snapshots is lost');
     for (const at of [0, 2]) expect(loss).toContain(formatTime(partitions[at]!.snapshot.created_unix_ms));
@@ -78,6 +80,7 @@ test('restore says how to choose among clusters, and what to do with a directory
   const restore = (...args: string[]): Promise<CommandResult> => runHere(['snapshot', 'restore', ...flags, ...args]);
 
   await snapshotNewCluster();
+  expect((await restore('--dry-run', '--data-dir=relative')).text).toContain(`${process.cwd()}/relative\n`);
   await writeFile(`${directory}/node.json`, '{}');
   expect((await restore(`--data-dir=${directory}`)).errors).toMatch(
     /\(DATA_DIRECTORY_MISMATCH\)\n.*move its directory/,

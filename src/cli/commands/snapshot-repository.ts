@@ -1,4 +1,5 @@
 /** Commands that work on a snapshot repository itself, and ask no node: to verify it, and to begin anew from it. */
+import path from 'node:path';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { countArgument, makeContext, sizeArgument, toJsonLine } from '../common/context.js';
@@ -157,8 +158,7 @@ async function restoreRefusal(
 }
 
 async function configuredRepository(io: CommandIo, options: RepositoryOptions): Promise<string> {
-  const path = configPathOf(io, options);
-  const configuration = await readServerConfiguration(io, path, []);
+  const configuration = await readServerConfiguration(io, configPathOf(io, options), []);
   const { repository } = configuration.snapshots;
   if (repository !== '') return repository;
   throw new UsageError('no repository: give --repository, or --config of a node that has snapshots.repository');
@@ -277,6 +277,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   const url = configuration.snapshots.repository;
   if (url === '')
     throw new UsageError('no repository: give --repository, or a configuration with snapshots.repository');
+  const target = { nodeId: configuration.nodeId, dataDirectory: path.resolve(configuration.dataDir) };
   const { planRestore, restoreNode, withRepository } = await import('../../node/index.js');
   const work = withRepository(url, { signal, writes: options.dryRun !== true }, (repository, environment) =>
     withProgress(context, async (report, line) => {
@@ -286,10 +287,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         await written;
       };
       const onPlan = (plan: RestorePlan, isResumed: boolean): Promise<void> =>
-        show(
-          planText(plan, configuration.nodeId, url, isResumed) + lossText(plan),
-          planFacts(plan, configuration.nodeId, options.dryRun === true),
-        );
+        show(planText(plan, target, url, isResumed) + lossText(plan), planFacts(plan, target, options.dryRun === true));
       const onRestored = (partition: RestoredPartition): Promise<void> => show(partitionText(partition), partition);
       const request = {
         sourceClusterId: options.cluster,
@@ -310,7 +308,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         return;
       }
       const plan = await restoreNode(environment, repository, configuration, request);
-      context.note(nextSteps(plan, configuration.nodeId, options));
+      context.note(nextSteps(plan, target, options));
     }),
   );
   await work.catch((error: unknown) => {
@@ -326,15 +324,25 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   });
 }
 
-function planFacts({ partitions: _, ...plan }: RestorePlan, nodeId: number, dryRun: boolean): object {
-  return { nodeId, ...plan, dryRun };
+interface RestoreTarget {
+  readonly nodeId: number;
+  readonly dataDirectory: string;
 }
 
-function planText(plan: RestorePlan, nodeId: number, url: string, isResumed: boolean): string {
+function planFacts({ partitions: _, ...plan }: RestorePlan, target: RestoreTarget, dryRun: boolean): object {
+  return { ...target, ...plan, dryRun };
+}
+
+function planText(
+  plan: RestorePlan,
+  { nodeId, dataDirectory }: RestoreTarget,
+  url: string,
+  isResumed: boolean,
+): string {
   const { clusterId, sourceClusterId, nodes } = plan;
   const node = nodes.length === 1 ? 'a single node' : `node ${nodeId} of ${nodes.map(({ id }) => id).join(', ')}`;
   const cluster = clusterId === '' ? 'a new cluster' : `cluster ${clusterId}`;
-  return `${isResumed ? 'resuming the restore of ' : ''}${cluster} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}\n`;
+  return `${isResumed ? 'resuming the restore of ' : ''}${cluster} (${node}), from snapshots of cluster ${sourceClusterId} in ${url}, into the data directory ${dataDirectory}\n`;
 }
 
 function lossText({ partitions }: RestorePlan): string {
@@ -361,11 +369,16 @@ function partitionText({ id, snapshot, skipped, streams }: RestoredPartition): s
   return `${lines.join('\n')}\n`;
 }
 
-function nextSteps({ clusterId, nodes }: RestorePlan, nodeId: number, options: RestoreCommandOptions): string {
+function nextSteps(
+  { clusterId, nodes }: RestorePlan,
+  { nodeId, dataDirectory }: RestoreTarget,
+  options: RestoreCommandOptions,
+): string {
+  const restored = `is restored in ${dataDirectory}.`;
   const start = 'Start it with the same configuration.';
-  if (nodes.length === 1) return `The node is restored. ${start}`;
+  if (nodes.length === 1) return `The node ${restored} ${start}`;
   const others = nodes.filter(({ id }) => id !== nodeId).map(({ id }) => id);
-  if (options.join !== undefined || others.length === 0) return `Node ${nodeId} is restored. ${start}`;
+  if (options.join !== undefined || others.length === 0) return `Node ${nodeId} ${restored} ${start}`;
   const which = `${others.length === 1 ? 'node' : 'nodes'} ${others.join(', ')}`;
-  return `Node ${nodeId} is restored. Run the restore on ${which} with --join ${clusterId}; then start them all.`;
+  return `Node ${nodeId} ${restored} Run the restore on ${which} with --join ${clusterId}; then start them all.`;
 }
