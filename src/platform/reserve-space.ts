@@ -12,6 +12,8 @@ const trustedFileSystems: readonly number[] = [0xef53, 0x5846_5342, 0x0102_1994]
 const statBlockBytes = 512;
 /** A shell inherits the files that LevelDB has open, and their space is not freed before it ends. */
 const shellLifeMs = 60_000;
+/** Appends and the node's stop wait for a reservation. */
+const answerMsMax = 10_000;
 
 let shell: FallocateShell | undefined;
 
@@ -52,11 +54,14 @@ const script = 'while read -r size path; do if fallocate -l "$size" "$path"; the
 class FallocateShell {
   readonly #input: Socket;
   readonly #output: Socket;
+  readonly #pid: number | undefined;
   readonly #waiting: ((isDone: boolean) => void)[] = [];
 
   constructor() {
     const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin' };
-    const child = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'], env });
+    // In its own process group, so that it can be killed together with the program.
+    const child = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'], env, detached: true });
+    this.#pid = child.pid;
     // Whatever goes wrong, the output closes.
     child.on('error', () => {}).unref();
     this.#input = (child.stdin as Socket).on('error', () => {}).unref();
@@ -75,7 +80,17 @@ class FallocateShell {
     if (this.#output.destroyed) return Promise.resolve(false);
     this.#output.ref();
     this.#input.write(`${sizeBytes} ${path}\n`);
-    return new Promise((resolve) => this.#waiting.push(resolve));
+    // The answer still waits for the program's end: a late one could otherwise find another file under the descriptor.
+    const timer = setTimeout(() => this.#kill(), answerMsMax);
+    return new Promise<boolean>((resolve) => this.#waiting.push(resolve)).finally(() => clearTimeout(timer));
+  }
+
+  #kill(): void {
+    try {
+      if (this.#pid !== undefined) process.kill(-this.#pid, 'SIGKILL');
+    } catch {
+      // It has just ended by itself.
+    }
   }
 
   /** What was asked for is still answered. */

@@ -2,8 +2,9 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import type * as ChildProcesses from 'node:child_process';
 import { once } from 'node:events';
-import { statfsSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
@@ -39,7 +40,7 @@ async function useProgram(script: string | undefined): Promise<void> {
 describe.runIf(canReserve)('reserving space', () => {
   beforeEach(() => {
     vi.resetModules();
-    vi.useFakeTimers({ toFake: ['setTimeout'] });
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   });
   afterEach(() => {
     vi.runAllTimers();
@@ -73,6 +74,22 @@ describe.runIf(canReserve)('reserving space', () => {
     await useProgram(script);
     for (let round = 0; round < 2; round++) expect((await reserve(mib)).isReserved).toBe(false);
     expect(shells()).toHaveLength(1);
+  });
+
+  test('is refused when the program hangs, which is ended first so that it cannot reach a later file', async () => {
+    const begun = `${await temporaryDirectory()}/begun`;
+    await useProgram(`: > ${begun}; sleep 20; fallocate "$@"`);
+    const reserving = reserve(mib);
+    while (!existsSync(begun)) await pause(10);
+    vi.advanceTimersByTime(10_000);
+    expect(await reserving).toEqual({ isReserved: false, takenBytes: 0 });
+    // The program and its children have this output too.
+    expect(shells()[0]!.stdout!.readableEnded).toBe(true);
+  });
+
+  test('waits for a program that has lost its shell, so that its descriptor is not reused', async () => {
+    await useProgram('kill -9 $PPID; sleep 0.3; fallocate "$@"');
+    expect((await reserve(mib)).takenBytes).toBeGreaterThanOrEqual(mib);
   });
 
   test('is refused when there is no shell', async () => {
