@@ -35,6 +35,14 @@ const jsonOf = (result: CommandResult): Record<string, unknown>[] =>
   linesOf(result).map((line) => JSON.parse(line) as Record<string, unknown>);
 
 describe('search', () => {
+  test('the CR of a CRLF is part of the line, as in grep', async () => {
+    await fill('crlf', ['one x\r', 'two x']);
+    expect(await search('crlf', '-w', 'x')).toEqual(['one x\r', 'two x']);
+    expect(await search('crlf', '-E', 'x$')).toEqual(['two x']);
+    expect(await search('crlf', '-x', 'one x')).toEqual([]);
+    expect(await search('crlf', '-E', 'x\\r?$')).toEqual(['one x\r', 'two x']);
+  });
+
   test.each([
     ['web error', ['error: disk', 'errors -x']],
     ['web -iw error', ['error: disk', 'ERROR again']],
