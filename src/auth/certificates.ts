@@ -14,7 +14,16 @@ export interface OwnCertificate {
   readonly key: Buffer;
 }
 
+export type KeyUsage = keyof typeof usageIds;
+
+export interface CertificateProblem {
+  readonly code: 'USAGE_MISSING';
+  readonly message: string;
+  readonly details: Readonly<Record<string, string>>;
+}
+
 const issuersMax = 10;
+const usageIds = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2' };
 
 /** @throws LogboomError CONFIGURATION_INVALID naming the file and what to do */
 export function readOwnCertificate(
@@ -64,6 +73,38 @@ export function requireIssuedBy(
     file,
     `is not signed by a CA in ${authorityFile.path} (${authorityFile.setting}), so the other nodes would refuse it`,
   );
+}
+
+/**
+ * A certificate without an extended key usage allows everything. One with it allows only what it lists, and so does each CA
+ * above it; OpenSSL does not count anyExtendedKeyUsage.
+ *
+ * @param candidates the node's certificate, and then those that may be above it
+ * @param refusers who checks it, for the message
+ */
+export function findMissingUsage(
+  { setting, path }: NamedFile,
+  candidates: readonly X509Certificate[],
+  needed: readonly KeyUsage[],
+  refusers: string,
+): CertificateProblem | undefined {
+  let current = candidates[0];
+  for (let depth = 0; current !== undefined && depth < issuersMax; depth++) {
+    const certificate = current;
+    // Despite its name, this is the extended key usage.
+    const allowed = certificate.keyUsage as readonly string[] | undefined;
+    const missing = needed.filter((usage) => allowed?.includes(usageIds[usage]) === false);
+    if (missing.length > 0) {
+      const which = depth === 0 ? path : `${path}: its CA ${certificate.subject.replaceAll('\n', ', ')}`;
+      return {
+        code: 'USAGE_MISSING',
+        message: `${setting}: ${which} lacks the extended key usage ${missing.join(' and ')}, so ${refusers} refuse it`,
+        details: { setting, file: path, missing: missing.join(',') },
+      };
+    }
+    current = candidates.find((issuer) => issuer !== certificate && certificate.checkIssued(issuer));
+  }
+  return undefined;
 }
 
 /** What OpenSSL refuses, such as a key that is too short, is told now and not at the first connection. */

@@ -5,7 +5,14 @@ import type { ChannelCredentials } from '@grpc/grpc-js';
 import { LogboomError } from '../base/errors.js';
 import { Rounds } from '../base/rounds.js';
 import { isCertifiedFor } from '../transport/index.js';
-import { expiryOf, readAuthorities, readOwnCertificate, requireIssuedBy, requireUsable } from './certificates.js';
+import {
+  expiryOf,
+  findMissingUsage,
+  readAuthorities,
+  readOwnCertificate,
+  requireIssuedBy,
+  requireUsable,
+} from './certificates.js';
 import { openAuthenticator, TokenAuthenticator } from './authenticator.js';
 import { TokenTable } from './token-table.js';
 import { parseTokensFile } from './tokens-file.js';
@@ -15,7 +22,7 @@ import type { Gauge } from '../base/ports/metrics.js';
 import type { LinkTls } from '../transport/index.js';
 import { advertisedLinkAddress, isListed } from '../config/index.js';
 import type { Configuration, ListedNode } from '../config/index.js';
-import type { OwnCertificate } from './certificates.js';
+import type { CertificateProblem, KeyUsage, OwnCertificate } from './certificates.js';
 import type { Authenticator } from './authenticator.js';
 import type { NamedFile } from './watched-files.js';
 
@@ -25,15 +32,19 @@ const renewalWarningMs = 14 * 24 * 3600 * 1000;
 
 type SecurityEnvironment = Pick<Environment, 'clock' | 'disk' | 'logger' | 'metrics'>;
 
-/** Files of gRPC: certificate, key, authorities of clients, authorities of other nodes. */
-interface GrpcTls {
+interface CheckedCertificate {
   readonly own: OwnCertificate;
+  /** No reason to refuse it: a single node works with a certificate that other nodes would not take. */
+  readonly problem: CertificateProblem | undefined;
+}
+
+/** Files of gRPC: certificate, key, authorities of clients, authorities of other nodes. */
+interface GrpcTls extends CheckedCertificate {
   readonly clientCa: Buffer | undefined;
   readonly nodeCa: Buffer | undefined;
 }
 
-interface LinkCertificates {
-  readonly own: OwnCertificate;
+interface LinkCertificates extends CheckedCertificate {
   readonly certificateAuthority: Buffer;
 }
 
@@ -119,6 +130,11 @@ export class NodeSecurity {
     return credentials.createSsl(nodeCa ?? null, own.key, own.certificate);
   }
 
+  /** Of the certificates that are in force. */
+  get certificateProblems(): CertificateProblem[] {
+    return [this.#grpc?.tls.problem, this.#link?.problem].filter((problem) => problem !== undefined);
+  }
+
   /** Of links; undefined: plain. */
   get linkTls(): LinkTls | undefined {
     if (this.#link === undefined) return undefined;
@@ -178,6 +194,8 @@ export class NodeSecurity {
     const clientCa = { setting: 'tls.clientCaFile', path: clientCaFile };
     const nodeCa = { setting: 'tls.nodeCaFile', path: nodeCaFile };
     const optional = [clientCa, nodeCa].filter(({ path }) => path !== '');
+    const isAlsoClient = clientCaFile !== '' && isListed(this.#configuration);
+    const usages: KeyUsage[] = isAlsoClient ? ['serverAuth', 'clientAuth'] : ['serverAuth'];
     const files = this.#watch({
       what: 'tls',
       files: [certificate, key, ...optional],
@@ -189,7 +207,8 @@ export class NodeSecurity {
           if (found !== undefined) readAuthorities(file, found, this.#nowMs);
           return found;
         };
-        const tls = { own, clientCa: authority(clientCa), nodeCa: authority(nodeCa) };
+        const problem = findMissingUsage(certificate, own.chain, usages, 'clients or other nodes');
+        const tls = { own, problem, clientCa: authority(clientCa), nodeCa: authority(nodeCa) };
         requireUsable(certificate, contextOf(tls));
         return tls;
       },
@@ -197,13 +216,13 @@ export class NodeSecurity {
         if (this.#grpc === undefined) return;
         this.#grpc.tls = tls;
         this.#grpc.server.replace(contextOf(tls));
-        this.#noteExpiry('grpc', tls.own);
+        this.#noteInForce('grpc', tls);
         for (const callback of this.#onGrpcRenewal) callback();
       },
     });
     const tls = await files.load();
     this.#grpc = { tls, server: new ReplaceableCredentials(contextOf(tls), tls.clientCa !== undefined) };
-    this.#noteExpiry('grpc', tls.own);
+    this.#noteInForce('grpc', tls);
   }
 
   async #openLinkTls(): Promise<void> {
@@ -222,16 +241,18 @@ export class NodeSecurity {
         requireIssuedBy(certificate, own, ca, authorities);
         this.#requireOwnName(certificate, own);
         requireUsable(certificate, { cert: own.certificate, key: own.key, ca: certificateAuthority });
-        return { own, certificateAuthority };
+        const candidates = [...own.chain, ...authorities];
+        const problem = findMissingUsage(certificate, candidates, ['serverAuth', 'clientAuth'], 'other nodes');
+        return { own, problem, certificateAuthority };
       },
       apply: (link) => {
         this.#link = link;
-        this.#noteExpiry('links', link.own);
+        this.#noteInForce('links', link);
         for (const callback of this.#onLinkRenewal) callback();
       },
     });
     this.#link = await files.load();
-    this.#noteExpiry('links', this.#link.own);
+    this.#noteInForce('links', this.#link);
   }
 
   /** Otherwise the other nodes would refuse this one, each with a line in a log that nobody looks at. */
@@ -280,8 +301,14 @@ export class NodeSecurity {
     for (const reload of this.#reloads) await reload();
   }
 
-  #noteExpiry(listener: 'grpc' | 'links', { chain }: OwnCertificate): void {
-    const [leaf] = chain;
+  #noteInForce(listener: 'grpc' | 'links', { own, problem }: CheckedCertificate): void {
+    if (problem !== undefined) {
+      this.#environment.logger.warn(
+        'a certificate lacks a key usage: replace it with one that has extendedKeyUsage=serverAuth,clientAuth',
+        { listener, detail: problem.message },
+      );
+    }
+    const [leaf] = own.chain;
     if (leaf === undefined) return;
     const expiresMs = expiryOf(leaf);
     this.#expiry.set(expiresMs / 1000, { listener });

@@ -42,7 +42,9 @@ const leaveMs = 500;
 
 export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddresses' | 'holdsOf'> {
   readonly security: NodeStorageParts['security'] &
-    Pick<NodeSecurity, 'authenticator' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'>;
+    Pick<NodeSecurity, 'authenticator' | 'serverCredentials' | 'channelCredentials' | 'onGrpcRenewal'> &
+    // The simulator has no certificates.
+    Partial<Pick<NodeSecurity, 'certificateProblems'>>;
   readonly makeGrpcServer: MakeGrpcServer;
   /** For calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
@@ -331,6 +333,7 @@ export class NodeServer {
       memoryRssBytes: memoryRssBytes(),
       problem: this.#problem(),
       repositoryProblem: this.#storage.repository?.problem?.(),
+      certificateProblems: this.#parts.security.certificateProblems ?? [],
     };
   }
 

@@ -14,7 +14,11 @@ export interface CertificateOptions {
   readonly hosts?: readonly string[];
   readonly validFrom?: Date;
   readonly validTo?: Date;
+  /** The extended key usage; without it the certificate has no such extension. */
+  readonly usages?: readonly (keyof typeof usageIds)[];
 }
+
+const usageIds = { serverAuth: '1.3.6.1.5.5.7.3.1', clientAuth: '1.3.6.1.5.5.7.3.2', any: '2.5.29.37.0' };
 
 const dayMs = 24 * 3600 * 1000;
 
@@ -90,9 +94,15 @@ export class TestAuthority {
   #sign(
     subject: string,
     publicKey: KeyObject,
-    extensions: readonly Uint8Array[],
-    { validFrom = new Date(Date.now() - dayMs), validTo = new Date(Date.now() + 365 * dayMs) }: CertificateOptions,
+    given: readonly Uint8Array[],
+    {
+      validFrom = new Date(Date.now() - dayMs),
+      validTo = new Date(Date.now() + 365 * dayMs),
+      usages,
+    }: CertificateOptions,
   ): string {
+    const ids = usages?.map((usage) => objectId(usageIds[usage]));
+    const extensions = ids === undefined ? given : [...given, extension('2.5.29.37', sequence(...ids))];
     const content = sequence(
       der(0xa0, integer(Buffer.from([2]))),
       integer(Buffer.concat([Buffer.from([1]), randomBytes(15)])),

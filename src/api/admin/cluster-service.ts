@@ -41,6 +41,7 @@ export interface NodeFacts {
   /** What keeps the node from accepting appends; undefined: nothing. */
   readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
   readonly repositoryProblem: messages.Cause | undefined;
+  readonly certificateProblems: readonly messages.Cause[];
 }
 
 export interface ClusterParts {
@@ -127,6 +128,7 @@ export class ClusterMethods {
               state: facts.problem?.message ?? 'ok',
               problem: facts.problem,
               repositoryProblem: facts.repositoryProblem,
+              certificateProblems: facts.certificateProblems,
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],

@@ -20,6 +20,7 @@ export function clusterFindings(
 ): Finding[] {
   const findings = [
     ...nodes.filter(({ id }) => !explained.has(id)).flatMap(nodeFindings),
+    ...certificateFindings(nodes),
     ...quorumFindings(nodes, partitions),
     ...replicaFindings(nodes, partitions),
     ...repositoryFindings(nodes),
@@ -47,6 +48,25 @@ function nodeFindings(node: Node): Finding[] {
   return [finding({ ...about, code: 'NODE_REFUSES_APPENDS', severity: 'blocked', action, details })];
 }
 
+function certificateFindings(nodes: readonly Node[]): Finding[] {
+  return nodes.flatMap(({ id, name, certificateProblems }) =>
+    certificateProblems
+      .filter(({ code }) => code === 'USAGE_MISSING')
+      .map(({ message, details }) =>
+        finding({
+          code: 'CERTIFICATE_USAGE_MISSING',
+          // A single node has no peer that could refuse it.
+          severity: nodes.length > 1 ? 'degraded' : 'note',
+          what: `node ${id} (${name}): ${message}`,
+          action:
+            'Replace the certificate with one that has extendedKeyUsage=serverAuth,clientAuth. The node needs no restart.',
+          nodes: [id],
+          details,
+        }),
+      ),
+  );
+}
+
 function unreachableAction(node: Node, { details }: Cause): string {
   const address = node.advertisedAddresses[0] ?? 'its address';
   if (details['failure'] !== 'CERTIFICATE') {
@@ -55,7 +75,7 @@ function unreachableAction(node: Node, { details }: Cause): string {
       'If its disk is lost, see "A node is lost" in docs/recovery.md.'
     );
   }
-  const check = `Check that its certificate is valid for ${address}, and that tls.nodeCaFile on every other node has the CA that signed it.`;
+  const check = `Check that its certificate is valid for ${address} and allows serverAuth, and that tls.nodeCaFile on every other node has the CA that signed it.`;
   if (!runsUnseen(node)) return check;
   return `${check} It is running, but the node that you asked cannot forward requests to it or show its replicas.`;
 }

@@ -19,6 +19,7 @@ const node = (id: number, problem?: Cause): NodeInfo =>
     name: `n${id}`,
     state: problem?.message ?? 'ok',
     problem,
+    certificateProblems: [],
     advertisedAddresses: [`127.0.0.1:${7400 + id}`],
     walBytes: 64 << 20,
     diskFreeBytes: 50 * 2 ** 30,
@@ -89,6 +90,13 @@ describe('what a cluster lacks', () => {
     ]);
   });
 
+  test('a key usage in the certificate of one node of several', () => {
+    const certificateProblems = [{ code: 'USAGE_MISSING', message: 'it lacks it', details: { missing: 'clientAuth' } }];
+    expect(diagnose([node(1), node(2), { ...node(3), certificateProblems }], [whole])).toMatchObject([
+      { code: 'CERTIFICATE_USAGE_MISSING', severity: 'degraded', nodes: [3], what: 'node 3 (n3): it lacks it' },
+    ]);
+  });
+
   test('nothing', () => expect(diagnose([node(1), node(2), node(3)], [whole])).toEqual([]));
 
   test('trust in the certificate of a node that runs', () => {
@@ -97,6 +105,7 @@ describe('what a cluster lacks', () => {
     const [found] = diagnose([node(1), node(2), node(3, { ...unreachable, message, details })], [whole]);
     expect(found).toMatchObject({ code: 'NODE_UNREACHABLE', nodes: [3] });
     expect(found?.action).toMatch(/^Check that its certificate .* tls\.nodeCaFile /);
+    expect(found?.action).toContain('serverAuth');
   });
 
   test('the text of a failure chooses the advice only if the first release sent it', () => {

@@ -279,7 +279,11 @@ export interface Node {
   /** How much longer retention by age is paused because the node's clock jumped; 0 if it is not paused. */
   readonly retentionPausedMs: number;
   /** What the node has found in checking its snapshot repository: UNUSABLE or OTHER_CLUSTERS. Not set: nothing. */
-  readonly repositoryProblem: Cause | undefined;
+  readonly repositoryProblem:
+    | Cause
+    | undefined;
+  /** What is wrong with the node's own certificates: USAGE_MISSING. */
+  readonly certificateProblems: readonly Cause[];
 }
 
 /** The limits in effect, which clients use to size their batches. */
@@ -3009,6 +3013,7 @@ function createBaseNode(): Node {
     clockUnixMs: 0,
     retentionPausedMs: 0,
     repositoryProblem: undefined,
+    certificateProblems: [],
   };
 }
 
@@ -3067,6 +3072,9 @@ export const Node: MessageFns<Node> = {
     }
     if (message.repositoryProblem !== undefined) {
       Cause.encode(message.repositoryProblem, writer.uint32(146).fork()).join();
+    }
+    for (const v of message.certificateProblems) {
+      Cause.encode(v!, writer.uint32(154).fork()).join();
     }
     return writer;
   },
@@ -3228,6 +3236,14 @@ export const Node: MessageFns<Node> = {
             message.repositoryProblem = Cause.decode(reader, reader.uint32());
             continue;
           }
+          case 19: {
+            if (tag !== 154) {
+              break;
+            }
+
+            message.certificateProblems.push(Cause.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3267,6 +3283,7 @@ export const Node: MessageFns<Node> = {
     message.repositoryProblem = (object.repositoryProblem !== undefined && object.repositoryProblem !== null)
       ? Cause.fromPartial(object.repositoryProblem)
       : undefined;
+    message.certificateProblems = object.certificateProblems?.map((e) => Cause.fromPartial(e)) || [];
     return message;
   },
 };
