@@ -34,7 +34,10 @@ const full: S3ErrorMeaning = { code: 'FULL', passes: false };
 const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
   NoSuchKey: { code: 'NOT_FOUND', passes: false },
   NotFound: { code: 'NOT_FOUND', passes: false },
-  NoSuchBucket: { ...invalid, advice: 'create the bucket first; Logboom does not create it' },
+  NoSuchBucket: {
+    ...invalid,
+    advice: 'create the bucket first, or correct its name in the URL; Logboom does not create it',
+  },
   InvalidBucketName: invalid,
   AccessDenied: denied,
   AllAccessDisabled: denied,
@@ -115,6 +118,19 @@ export function adviceOnLack(error: unknown, { condition, checksum }: RequestFea
     ...(checksum === true ? [checksumAdvice] : []),
     ...(condition === true ? ['it may lack put-if-absent (If-None-Match: *), which snapshots need'] : []),
   ].join('; ');
+}
+
+/** For what an endpoint with the wrong scheme causes. Undefined for other errors. */
+export function adviceOnScheme(error: unknown, endpoint: string | undefined): string | undefined {
+  const { codes, status, message } = describeS3Error(error);
+  // How OpenSSL takes an answer in plain HTTP.
+  if (/wrong version number|packet length too long/.test(message))
+    return 'the store does not answer with TLS: if it speaks plain HTTP, use http:// for its endpoint';
+  if (endpoint?.startsWith('http:') !== true) return undefined;
+  // A server with TLS hangs up on a plain request, or answers 400 without an error code of S3.
+  const hangsUp = status === undefined && codes.some((code) => /^(ECONNRESET|EPIPE|HPE_\w+)$/.test(code));
+  const hasNoCode = status === 400 && codes.every((code) => code === 'Unknown');
+  return hangsUp || hasNoCode ? 'if the store expects TLS, use https:// for its endpoint' : undefined;
 }
 
 /**

@@ -30,6 +30,7 @@ import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } fro
 import { joined, pieces, totalBytes } from './parts.js';
 import {
   adviceOnLack,
+  adviceOnScheme,
   describeS3Error,
   meaningOfS3Error,
   type RequestFeatures,
@@ -87,6 +88,7 @@ export interface S3Options {
 export class S3ObjectStore implements ObjectStore {
   readonly description: string;
   readonly #client: S3Client;
+  readonly #endpoint: string | undefined;
   readonly #bucket: string;
   /** What every key begins with: empty, or with a `/` at its end. */
   readonly #above: string;
@@ -95,7 +97,8 @@ export class S3ObjectStore implements ObjectStore {
   readonly #multipartAboveBytes: number;
 
   constructor(options: S3Options, client = makeClient(options), multipartAboveBytes?: number) {
-    const { bucket, prefix } = options.location;
+    const { bucket, prefix, endpoint } = options.location;
+    this.#endpoint = endpoint;
     this.#limits = { ...defaultS3Limits, ...options.limits };
     if (this.#limits.partBytes < partBytesMin)
       throw new ObjectStoreError('INVALID', `partBytes is ${this.#limits.partBytes}, below the ${partBytesMin} of S3.`);
@@ -456,7 +459,7 @@ export class S3ObjectStore implements ObjectStore {
       passes,
       isOfCredentials,
       isThrottled = false,
-      advice = adviceOnLack(error, features),
+      advice = adviceOnLack(error, features) ?? adviceOnScheme(error, this.#endpoint),
     } = meaningOf(error);
     const said = [...codes, ...(status === undefined ? [] : [`HTTP ${status}`])].join(', ');
     const text = `${this.description}: ${what}: ${message}${said === '' ? '' : ` (${said})`}`;

@@ -29,6 +29,10 @@ describe('a hint fits what happened', () => {
     expect(hintOf(new LogboomError('DISK_FULL', 'full'))).toMatch(/resume automatically/);
   });
 
+  test('of a repository that a node could not open: waiting does not create a bucket', () => {
+    expect(hintOf(new LogboomError('REPOSITORY_UNAVAILABLE', 'no such bucket'))).toMatch(/^Fix the cause/);
+  });
+
   test('of a tokens file: no setting of a server', () => {
     const hint = (): string | undefined => {
       try {

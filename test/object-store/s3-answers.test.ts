@@ -4,11 +4,13 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
+import { createServer as createTlsServer } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { isObjectStoreError, openObjectStore, type ObjectStoreErrorCode } from '../../src/object-store/index.js';
 import type { S3Location } from '../../src/object-store/location.js';
 import { S3ObjectStore } from '../../src/object-store/s3.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
+import { TestAuthority } from '../support/certificates.js';
 
 interface Answer {
   readonly status: number;
@@ -78,7 +80,7 @@ test.each([
   [403, 'InvalidAccessKeyId', 'DENIED', 2, 'InvalidAccessKeyId'],
   [400, 'ExpiredToken', 'DENIED', 2, 'ExpiredToken'],
   [403, 'SomethingNew', 'DENIED', 1, 'SomethingNew'],
-  [404, 'NoSuchBucket', 'INVALID', 1, 'create the bucket first'],
+  [404, 'NoSuchBucket', 'INVALID', 1, 'create the bucket first, or correct its name'],
   [404, 'SomethingElse', 'INVALID', 1, 'SomethingElse'],
   [400, 'AuthorizationHeaderMalformed', 'INVALID', 1, 'parameter `region`'],
   [301, 'PermanentRedirect', 'INVALID', 1, 'parameter `region`'],
@@ -101,6 +103,40 @@ test.each([
     'so says the store',
   );
   expect(requests).toEqual(Array.from({ length: attempts }, () => 'PUT /bucket/prefix/name?x-id=PutObject'));
+});
+
+/** The store at the same address, with the other scheme. */
+function storeAt(location: S3Location, endpoint: string): S3ObjectStore {
+  const store = new S3ObjectStore({ location: { ...location, endpoint }, ...nodeEnvironmentParts, ...options });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+test('https:// for a store that speaks plain HTTP is named', async () => {
+  const { location } = await serve(() => ({ status: 200 }));
+  const store = storeAt(location, location.endpoint!.replace('http:', 'https:'));
+  await expectCode(store.get('name', { bytesMax: 1 }), 'UNAVAILABLE', 'use http:// for its endpoint');
+});
+
+test('http:// for a store that speaks TLS is named, whether it hangs up or answers', async () => {
+  const advice = 'use https:// for its endpoint';
+  for (const body of [
+    'Client sent an HTTP request to an HTTPS server.\n',
+    '<html><body>Bad Request<hr></body></html>',
+  ]) {
+    const { store } = await serve(() => ({ status: 400, body }));
+    await expectCode(store.get('name', { bytesMax: 1 }), 'INVALID', advice);
+  }
+
+  const { location, store } = await serve(() => failure(400, 'InvalidArgument'));
+  await expect(store.get('name', { bytesMax: 1 })).rejects.not.toThrow(advice);
+
+  const { certificate: cert, key } = new TestAuthority().issue('store');
+  const server = createTlsServer({ cert, key }).listen(0, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  await once(server, 'listening');
+  const plain = storeAt(location, `http://127.0.0.1:${(server.address() as AddressInfo).port}`);
+  await expectCode(plain.get('name', { bytesMax: 1 }), 'UNAVAILABLE', advice);
 });
 
 test('credentials that were replaced in their file are read again', async () => {

@@ -382,7 +382,8 @@ export const logReasons = {
   REPOSITORY_UNAVAILABLE: {
     status: GrpcStatus.unavailable,
     retryable: true,
-    explanation: 'The snapshot repository is unreachable or timed out.',
+    explanation:
+      'The snapshot repository is unreachable, timed out, or the node cannot open it. The message has the cause.',
   },
   REPOSITORY_REFUSED: {
     status: GrpcStatus.failedPrecondition,

@@ -99,7 +99,8 @@ const hints: Readonly<Record<string, string>> = {
   PARTITION_NOT_FOUND: 'See `logboom partition list`.',
   REPOSITORY_NOT_CONFIGURED:
     'Set snapshots.repository on every node, to one location that all nodes can access; see docs/snapshots.md.',
-  REPOSITORY_UNAVAILABLE: 'The node retries automatically. See its log and docs/object-storage.md.',
+  REPOSITORY_UNAVAILABLE:
+    'Fix the cause, unless it passes by itself; the node keeps retrying. See docs/object-storage.md.',
   REPOSITORY_REFUSED: 'See docs/object-storage.md for the permissions and features that the object store must provide.',
   SNAPSHOT_NOT_CONFIRMED:
     'A majority of the replicas must have applied the LSN of the snapshot: see `logboom cluster status`, and try again.',
