@@ -334,6 +334,7 @@ export class NodeServer {
       problem: this.#problem(),
       repositoryProblem: this.#storage.repository?.problem?.(),
       certificateProblems: this.#parts.security.certificateProblems ?? [],
+      disconnectedPeers: this.#storage.member?.view.silentNodes ?? [],
     };
   }
 

@@ -42,6 +42,7 @@ export interface NodeFacts {
   readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
   readonly repositoryProblem: messages.Cause | undefined;
   readonly certificateProblems: readonly messages.Cause[];
+  readonly disconnectedPeers: readonly number[];
 }
 
 export interface ClusterParts {
@@ -129,6 +130,7 @@ export class ClusterMethods {
               problem: facts.problem,
               repositoryProblem: facts.repositoryProblem,
               certificateProblems: facts.certificateProblems,
+              disconnectedPeers: facts.disconnectedPeers,
               memoryRssBytes: facts.memoryRssBytes,
             },
       ],

@@ -3,6 +3,7 @@ import type { Cause, Node, Partition } from '../../proto/generated/logboom/v1/cl
 import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
 import { clockFindings } from './clock-findings.js';
 import { finding, worstFirst, type Finding } from './finding.js';
+import { peerFindings } from './peer-findings.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
 import { problemOf, runsUnseen } from './reports.js';
@@ -21,6 +22,7 @@ export function clusterFindings(
   const findings = [
     ...nodes.filter(({ id }) => !explained.has(id)).flatMap(nodeFindings),
     ...certificateFindings(nodes),
+    ...peerFindings(nodes),
     ...quorumFindings(nodes, partitions),
     ...replicaFindings(nodes, partitions),
     ...repositoryFindings(nodes),

@@ -4,6 +4,7 @@ import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
 export type FindingCode =
   | 'NODE_UNREACHABLE'
   | 'NODE_REFUSES_APPENDS'
+  | 'PEER_DISCONNECTED'
   | 'CERTIFICATE_USAGE_MISSING'
   | 'LOG_FILLS_DISK'
   | 'LOG_GROWS_UNBOUNDED'

@@ -20,6 +20,7 @@ const node = (id: number, problem?: Cause): NodeInfo =>
     state: problem?.message ?? 'ok',
     problem,
     certificateProblems: [],
+    disconnectedPeers: [],
     advertisedAddresses: [`127.0.0.1:${7400 + id}`],
     walBytes: 64 << 20,
     diskFreeBytes: 50 * 2 ** 30,
@@ -95,6 +96,24 @@ describe('what a cluster lacks', () => {
     expect(diagnose([node(1), node(2), { ...node(3), certificateProblems }], [whole])).toMatchObject([
       { code: 'CERTIFICATE_USAGE_MISSING', severity: 'degraded', nodes: [3], what: 'node 3 (n3): it lacks it' },
     ]);
+  });
+
+  test('peer connections between nodes that answer', () => {
+    const lost = (...peers: number[][]) =>
+      peers.map((disconnectedPeers, at) => ({ ...node(at + 1), disconnectedPeers }));
+    const about = (id: number, peers: string) => ({ code: 'PEER_DISCONNECTED', nodes: [id], details: { peers } });
+    expect(diagnose(lost([3], [3], [1, 2]), [whole])).toMatchObject([
+      {
+        ...about(3, '1,2'),
+        severity: 'degraded',
+        what: 'node 3 (n3) is running, but has no peer connection with n1, n2',
+      },
+    ]);
+    // One direction is enough, and a node of the first release reports nothing itself.
+    expect(diagnose(lost([3], [3], []), [whole])).toMatchObject([about(3, '1,2')]);
+    expect(diagnose(lost([], [1], []), [whole])).toMatchObject([about(1, '2')]);
+    expect(diagnose(lost([2, 3], [1, 3], [1, 2]), [whole])).toMatchObject([about(1, '2,3'), about(2, '3')]);
+    expect(diagnose([...lost([3], [3]), node(3, unreachable)], [whole])).toMatchObject([{ code: 'NODE_UNREACHABLE' }]);
   });
 
   test('nothing', () => expect(diagnose([node(1), node(2), node(3)], [whole])).toEqual([]));

@@ -387,8 +387,12 @@ test('a leader that is cut off: another one leads and appends go on; healed, it 
   await expect.poll(async () => (await replicaOn(old, old))?.role).not.toBe('leader');
   const silent = await fetch(`${nodes[old - 1]?.http}/readyz`).then((response) => response.text());
   expect(silent).toContain(`nodes that do not answer this one: ${others.join(', ')}`);
+  const disconnected = async (): Promise<unknown[]> =>
+    (await through.cluster.diagnose()).findings.filter(({ code }) => code === 'PEER_DISCONNECTED');
+  await expect.poll(disconnected).toMatchObject([{ nodes: [old], details: { peers: others.join(',') } }]);
 
   expect(await cluster.act('heal', `n${old}`)).toMatchObject({ state: 'running', pid: nodes[old - 1]?.pid });
+  await expect.poll(disconnected).toEqual([]);
   await expect.poll(async () => (await replicaOn(old, old))?.role).toBe('follower');
   const content = async (): Promise<string> =>
     (await run(['read', 's', '--output', 'raw'], nodes[old - 1]?.grpc)).toString();

@@ -284,6 +284,8 @@ export interface Node {
     | undefined;
   /** What is wrong with the node's own certificates: USAGE_MISSING. */
   readonly certificateProblems: readonly Cause[];
+  /** The members to which this node has no peer connection. Empty from a server of the first release. */
+  readonly disconnectedPeers: readonly number[];
 }
 
 /** The limits in effect, which clients use to size their batches. */
@@ -3014,6 +3016,7 @@ function createBaseNode(): Node {
     retentionPausedMs: 0,
     repositoryProblem: undefined,
     certificateProblems: [],
+    disconnectedPeers: [],
   };
 }
 
@@ -3075,6 +3078,13 @@ export const Node: MessageFns<Node> = {
     }
     for (const v of message.certificateProblems) {
       Cause.encode(v!, writer.uint32(154).fork()).join();
+    }
+    if (message.disconnectedPeers.length !== 0) {
+      writer.uint32(162).fork();
+      for (const v of message.disconnectedPeers) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     return writer;
   },
@@ -3244,6 +3254,24 @@ export const Node: MessageFns<Node> = {
             message.certificateProblems.push(Cause.decode(reader, reader.uint32()));
             continue;
           }
+          case 20: {
+            if (tag === 160) {
+              message.disconnectedPeers.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 162) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.disconnectedPeers.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3284,6 +3312,7 @@ export const Node: MessageFns<Node> = {
       ? Cause.fromPartial(object.repositoryProblem)
       : undefined;
     message.certificateProblems = object.certificateProblems?.map((e) => Cause.fromPartial(e)) || [];
+    message.disconnectedPeers = object.disconnectedPeers?.map((e) => e) || [];
     return message;
   },
 };
