@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import { DeliveryBook } from '../../cluster-sim/checkers/delivery-book.js';
-import { GroupCheckpointBook, type Reset } from '../../cluster-sim/checkers/group-checkpoint-book.js';
-import { LeaseBook } from '../../cluster-sim/checkers/lease-book.js';
-import { Verdict } from '../../cluster-sim/checkers/verdict.js';
+import { DeliveryBook } from '../../../cluster-sim/checkers/delivery-book.js';
+import { GroupCheckpointBook, type Reset } from '../../../cluster-sim/checkers/group-checkpoint-book.js';
+import { LeaseBook } from '../../../cluster-sim/checkers/lease-book.js';
+import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
 
 function watched<Book>(make: (verdict: Verdict) => Book) {
   const verdict = new Verdict(

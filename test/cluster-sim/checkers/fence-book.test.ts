@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { FenceBook } from '../../cluster-sim/checkers/fence-book.js';
-import { Verdict } from '../../cluster-sim/checkers/verdict.js';
+import { FenceBook } from '../../../cluster-sim/checkers/fence-book.js';
+import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
 
 /** Generation 1 has stored seq 0, and its successor seq 5. */
 function afterTakeOver() {

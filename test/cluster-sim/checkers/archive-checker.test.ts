@@ -2,13 +2,13 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
-import { asLsn } from '../../src/base/ids.js';
-import { ChunkBuilder } from '../../src/snapshot/format/chunk.js';
-import { ArchiveChecker } from '../../cluster-sim/checkers/archive-checker.js';
-import { PartitionTruth } from '../../cluster-sim/checkers/partition-truth.js';
-import { Verdict } from '../../cluster-sim/checkers/verdict.js';
-import { SharedObjects } from '../../cluster-sim/nodes/shared-objects.js';
-import { compressRuns } from '../../cluster-sim/simulated-compressor.js';
+import { asLsn } from '../../../src/base/ids.js';
+import { ChunkBuilder } from '../../../src/snapshot/format/chunk.js';
+import { ArchiveChecker } from '../../../cluster-sim/checkers/archive-checker.js';
+import { PartitionTruth } from '../../../cluster-sim/checkers/partition-truth.js';
+import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
+import { SharedObjects } from '../../../cluster-sim/nodes/shared-objects.js';
+import { compressRuns } from '../../../cluster-sim/simulated-compressor.js';
 
 const applied = new Map([
   [3, Uint8Array.of(1, 2, 3)],

@@ -1,10 +1,14 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { checkLinearizable, type Operation, type SequentialModel } from '../../cluster-sim/checkers/linearizability.js';
-import { judgeHistories } from '../../cluster-sim/checkers/judge-histories.js';
-import { checkStream } from '../../cluster-sim/checkers/stream-model.js';
-import { Verdict } from '../../cluster-sim/checkers/verdict.js';
-import type { StreamCall, StreamOperation, StreamOutcome } from '../../cluster-sim/clients/history.js';
+import {
+  checkLinearizable,
+  type Operation,
+  type SequentialModel,
+} from '../../../cluster-sim/checkers/linearizability.js';
+import { judgeHistories } from '../../../cluster-sim/checkers/judge-histories.js';
+import { checkStream } from '../../../cluster-sim/checkers/stream-model.js';
+import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
+import type { StreamCall, StreamOperation, StreamOutcome } from '../../../cluster-sim/clients/history.js';
 
 /** A register: writes answer nothing, reads what was written last. */
 type RegisterCall = { readonly write: number } | 'read';

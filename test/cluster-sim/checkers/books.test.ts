@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { StreamBooks } from '../../cluster-sim/checkers/stream-books.js';
-import { Verdict } from '../../cluster-sim/checkers/verdict.js';
-import { Walk } from '../../cluster-sim/clients/readers.js';
+import { StreamBooks } from '../../../cluster-sim/checkers/stream-books.js';
+import { Verdict } from '../../../cluster-sim/checkers/verdict.js';
+import { Walk } from '../../../cluster-sim/clients/readers.js';
 
 function booksWith(...values: string[]): { books: StreamBooks; broken: () => string | undefined } {
   const verdict = new Verdict(
