@@ -88,7 +88,7 @@ export class RunningPipelines {
     });
   }
 
-  /** Waits for a change that is under way, and makes none after it. */
+  /** Waits for a change that is in progress, and makes none after it. */
   close(): Promise<void> {
     return this.#inTurn(() => Promise.resolve((this.#settings = undefined)));
   }

@@ -1,4 +1,4 @@
-/** Who is let in, and what they may do. */
+/** Authenticates callers by their tokens, and checks their permissions. */
 import { LogboomError, outcomeUnknown } from '../base/errors.js';
 import { topicOfStream } from '../base/shards.js';
 import { LogRate } from '../transport/common/log-rate.js';
@@ -28,11 +28,11 @@ export interface Caller {
 export interface Authenticator {
   /** Tokens are off. */
   readonly isOpen: boolean;
-  /** Why whoever shows this is not let in at all; undefined when they are. */
+  /** The error for a caller with this header; undefined if authentication succeeds. */
   refusalOf(method: string, authorization: string | undefined): LogboomError | undefined;
   /**
    * @param authorization the header of that name
-   * @param end ends the call with an error, when its token is withdrawn, expires, or loses a right that it was let in by
+   * @param end ends the call with an error, when its token is withdrawn, expires, or loses a permission that the call needs
    * @throws LogboomError TOKEN_MISSING, TOKEN_INVALID, TOKEN_EXPIRED
    */
   enter(method: string, authorization: string | undefined, end: (error: LogboomError) => void): Caller;
@@ -105,7 +105,7 @@ export class TokenAuthenticator implements Authenticator {
     return this.#hasExpired(entry) ? { refusal: tokenExpired(entry) } : { digest, entry };
   }
 
-  /** Another tokens file is in force: calls under way that it does not allow any more end at once. */
+  /** Another tokens file is in force: calls in progress that it does not allow any more end at once. */
   replace(table: TokenTable): void {
     this.#table = table;
     this.#tokens.set(table.size);
@@ -163,7 +163,7 @@ class TokenCaller implements Caller {
   readonly refused: (error: LogboomError) => LogboomError;
   readonly leave: () => void;
   entry: TokenEntry;
-  /** What the whole call was let in by. */
+  /** The permission that the whole call depends on. */
   #condition: { readonly requirement: Requirement; readonly stream: string } | undefined;
   /** Streams on which messages of the session were allowed. */
   readonly #allowed = new Set<string>();

@@ -24,7 +24,7 @@ export class Rounds {
     this.#running = this.#repeat(first);
   }
 
-  /** Resolves when no round is under way any more. */
+  /** Resolves when no round is in progress any more. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#running;

@@ -406,7 +406,7 @@ export class LogboomClient {
 
   /**
    * Closes appenders, waiting for what is pending in them, and consumers, and then the connections. Tails and verifications
-   * end with CLOSED; a request under way may still be answered, and is not sent again. Rejects with the first failure of an
+   * end with CLOSED; a request in flight may still be answered, and is not sent again. Rejects with the first failure of an
    * appender that nobody was told of before, closed all the same.
    */
   async close(): Promise<void> {

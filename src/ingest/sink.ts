@@ -167,13 +167,13 @@ export class Sink {
     this.#metrics.rejected(protocol, error.reason, records, { cause: error.message });
   }
 
-  /** Refuses further writes; resolves when those under way have ended. */
+  /** Refuses further writes; resolves when those in progress have ended. */
   async drain(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#writes);
   }
 
-  /** Ends what is under way with SHUTTING_DOWN. */
+  /** Ends what is in progress with SHUTTING_DOWN. */
   stop(): void {
     this.#isClosed = true;
     this.#stop.abort(shuttingDown());

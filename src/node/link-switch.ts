@@ -14,7 +14,7 @@ import type {
 
 /**
  * Links that can be taken away. While they are cut, nothing listens for other nodes, every connection to and from them is closed,
- * and what is sent is lost and reported, as when the other machines cannot be reached. Whole links are stopped and made anew,
+ * and what is sent is lost and reported, as when the other machines cannot be reached. Whole links are stopped and re-created,
  * so that those of every other node need to know nothing of it.
  */
 export class SwitchedLinks implements NodeLinks {

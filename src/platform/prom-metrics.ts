@@ -85,7 +85,7 @@ export class PromMetrics implements Metrics {
   #collectProcessMetrics(): void {
     // It is a timer of its own, which at prom-client's default of 10 ms would cost an idle node more than all else it does.
     collectDefaultMetrics({ register: this.registry, eventLoopMonitoringPrecision: 100 });
-    // Three of its gauges end in _total, which Prometheus keeps for counters. Dashboards know these names, so the type gives way.
+    // Three of its gauges end in _total, which Prometheus keeps for counters. Dashboards know these names, so the type changes instead.
     for (const metric of this.registry.getMetricsAsArray()) {
       if (metric instanceof Gauge && metric.name.endsWith('_total')) Object.assign(metric, { type: 'untyped' });
     }

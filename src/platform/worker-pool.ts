@@ -117,7 +117,7 @@ export class WorkerPool implements Workers {
     throw new LogboomError(reason, message, { facts });
   }
 
-  /** Tasks under way are rejected. */
+  /** Tasks in progress are rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([...this.#threads].map((worker) => this.#end(worker)));

@@ -143,7 +143,7 @@ export class ZstdCompressor implements Compressor {
     }
   }
 
-  /** Ends the threads; jobs under way are rejected. */
+  /** Ends the threads; jobs in progress are rejected. */
   async stop(): Promise<void> {
     this.#stopped = true;
     const threads = this.#threads.splice(0);

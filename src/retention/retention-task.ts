@@ -78,7 +78,7 @@ export class RetentionTask {
   readonly #deletedBatches: Counter;
   readonly #oldest: OldestBatches = new Map();
   #producersCheckedMs: number;
-  /** Of the round under way; the first. */
+  /** Of the round in progress; the first. */
   #failure: LogboomError | undefined;
   /** Of the wall clock, to the monotonic one. */
   #clockOffsetMs: number;
@@ -105,7 +105,7 @@ export class RetentionTask {
     );
   }
 
-  /** Begins a round unless one is under way; answers how many streams it looks at in one go. */
+  /** Begins a round unless one is in progress; answers how many streams it looks at in one go. */
   beginRound(): number {
     if (this.#underWay !== undefined || this.#isStopping) return 0;
     this.#underWay = this.#round().finally(() => (this.#underWay = undefined));

@@ -25,7 +25,7 @@ export interface Checkpoints {
   /**
    * Durable when it resolves.
    *
-   * @param isDue the former checkpoint stays until this resolves, and for good if it is false
+   * @param isDue the former checkpoint stays until this resolves, and is kept if it resolves to false
    * @throws TakenOverError
    */
   save(checkpoint: Checkpoint, isDue?: Promise<boolean>): Promise<void>;

@@ -5,13 +5,13 @@ import type { TrackedFiles } from './tracker.js';
 
 /** A part is closed by the line that takes it to this size. */
 const partBytes = 1024 * 1024;
-/** So is a batch. Nothing is under way between two batches, and each costs a synced checkpoint. */
+/** So is a batch. Nothing is in flight between two batches, and each costs a synced checkpoint. */
 export const batchBytes = 16 * partBytes;
 /** How many times the sink's `batchLinesMax` a batch may have. */
 export const partsMax = 16;
 
 /**
- * Numbers batches and brings them to the sink, one at a time, each after its checkpoint. A batch goes in parts that are under way
+ * Numbers batches and brings them to the sink, one at a time, each after its checkpoint. A batch goes in parts that are in flight
  * together. It is always cut at the same lines, so that the sink knows a part that an earlier run has sent.
  */
 export class Delivery {
@@ -25,7 +25,7 @@ export class Delivery {
   readonly #signal: AbortSignal;
   #last: Promise<void> = Promise.resolve();
 
-  /** @param signal gives up on the batch that is under way */
+  /** @param signal gives up on the batch that is in flight */
   constructor(sink: Sink, checkpoints: Checkpoints, signal: AbortSignal) {
     this.#sink = sink;
     this.#checkpoints = checkpoints;
@@ -57,7 +57,7 @@ export class Delivery {
   }
 
   /**
-   * May be called while the batch before is under way: the checkpoint is written meanwhile, and takes effect when that one is
+   * May be called while the batch before is in flight: the checkpoint is written meanwhile, and takes effect when that one is
    * stored. An empty batch only saves the positions.
    */
   deliver(batch: Batch, files: TrackedFiles): Promise<void> {

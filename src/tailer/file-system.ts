@@ -20,7 +20,7 @@ const localTypes = new Set([0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f520
 /** Paths that last led to a disk of this machine, where a call cannot hang. They skip the thread pool, which costs ten times the call. */
 const localPaths = new Set<string>();
 const isLocalByDevice = new Map<bigint, boolean>();
-/** Both are learned anew after this time: a path may be gone for good, and the number of a device is used again. */
+/** Both caches are cleared after this time, because paths disappear and device numbers are reused. */
 const rememberMs = 10 * 60_000;
 let forgetAtMs = 0;
 

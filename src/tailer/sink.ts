@@ -19,7 +19,7 @@ export interface Sink {
   send(firstNumber: number, values: readonly Buffer[], signal: AbortSignal): Promise<'stored' | 'forgotten'>;
 
   /**
-   * The quick way for several parts: all are under way at once, each as `send` would send it. It does not wait long for a server.
+   * The quick way for several parts: all are in flight at once, each as `send` would send it. It does not wait long for a server.
    *
    * @returns how many parts were acknowledged. The others may be stored or not, and `send` tells why.
    */

@@ -236,7 +236,7 @@ class Run implements LineConsumer {
     return !follow && givenIndex !== undefined && (isComplete || !isLast);
   }
 
-  /** Hands the batch over, and waits until the one before it is stored. The next one is read while this one is under way. */
+  /** Hands the batch over, and waits until the one before it is stored. The next one is read while this one is in flight. */
   async #send(): Promise<void> {
     const { pollMs = 200, signal } = this.#options;
     const { batch } = this;

@@ -171,7 +171,7 @@ export class CentralPipelines {
     this.#tag = tag;
   }
 
-  /** Runs `edit` when no other change is under way, starts what is wanted after it, and saves what is good. */
+  /** Runs `edit` when no other change is in progress, starts what is wanted after it, and saves what is good. */
   #change(edit: () => Promise<void> | undefined): Promise<void> {
     const change = this.#lastChange.then(async () => {
       if (this.#isClosed) return;

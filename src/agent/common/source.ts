@@ -37,10 +37,13 @@ export interface Loss {
   readonly detail?: string | undefined;
 }
 
-/** `more`: it wants another turn. `idle`: not before it wakes. `ended`: it is gone for good, and its checkpoint can go; delivery closes it. */
+/**
+ * `more`: the source wants another turn. `idle`: no turn until it wakes. `ended`: it is permanently gone, so delivery
+ * closes it and its checkpoint can be deleted.
+ */
 export type TurnOutcome = 'more' | 'idle' | 'ended';
 
-/** One ordered origin of lines. Delivery never has two calls of one source under way. */
+/** One ordered origin of lines. Delivery never calls one source concurrently. */
 export interface Source {
   /** The same in every run, whatever the pipeline and the topic: `file:/var/log/app.log`. */
   readonly id: string;

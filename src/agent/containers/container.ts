@@ -50,7 +50,7 @@ export interface Container extends ContainerFacts {
 export interface ContainerEvents {
   /** It is new, or has changed. */
   seen(container: Container): void;
-  /** It is gone for good. */
+  /** The container was removed permanently. */
   removed(key: string): void;
   /** It ran, and was gone before its output could be opened. */
   missed(facts: ContainerFacts, recordLabels: Labels): void;

@@ -196,7 +196,7 @@ export class Delivery implements SourceRegistry {
 
   /**
    * A source is restored only from a checkpoint that nothing can overtake: the feed before it is done, and neither its lane nor the
-   * one that it comes from has anything of it under way.
+   * one that it comes from has anything of it in flight.
    */
   #claim(feed: Feed): Position | undefined {
     const { source, lane } = feed;

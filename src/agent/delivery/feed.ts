@@ -35,7 +35,7 @@ export interface FeedParts {
 
 /** So long a source waits for the server's checkpoint, before it is given the local copy to follow its files meanwhile. */
 const localCopyAfterMs = 500;
-/** So long a removal waits for a call of the source that is under way, and for its `close`. */
+/** How long a removal waits for the source's current call, and for its `close`. */
 const removalMsMax = 2000;
 const hangingMs = 10_000;
 const retryLimits = { minMs: 200, maxMs: 10_000 };
@@ -92,7 +92,7 @@ export class Feed implements SourceHandle, TurnTaker {
         resolve();
       });
       if (this.state !== 'done') this.state = 'removed';
-      // A turn that is under way is committed first.
+      // A turn that is in progress is committed first.
       void Promise.resolve(this.#turn)
         .then(() => (this.state === 'removed' ? this.#finish() : this.#closing))
         .then(() => resolve(timer.cancel()));

@@ -51,7 +51,7 @@ interface Session {
   readonly batcher: Batcher;
   /** By id. */
   readonly entries: Map<string, SourceEntries>;
-  /** By id, of the sources that have turns under way. */
+  /** By id, of the sources that have turns in progress. */
   readonly pending: Map<string, { turns: number; valueBytes: number }>;
 }
 

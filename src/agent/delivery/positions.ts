@@ -107,7 +107,7 @@ export class Positions {
     return checkpoints;
   }
 
-  /** The source goes to `topic`, which was reconciled, from now on. Nothing of it may be under way to the topic that it had. */
+  /** The source goes to `topic`, which was reconciled, from now on. Nothing of it may be in flight to the topic that it had. */
   claim(id: string, topic: string): Position {
     let position = this.#positions.get(id);
     if (position?.topic !== topic) {

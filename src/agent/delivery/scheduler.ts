@@ -45,7 +45,7 @@ export class Scheduler {
     this.#onTurnOver = onTurnOver;
   }
 
-  /** Whether turns are under way that are not overdue. */
+  /** Whether turns are in progress that are not overdue. */
   get isRunning(): boolean {
     return this.#runningCount > 0;
   }

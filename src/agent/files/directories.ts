@@ -84,7 +84,7 @@ export class Directories {
     this.#files = files;
   }
 
-  /** No older than this call. Those who ask while a look is under way share the next one. */
+  /** No older than this call. Those who ask while a look is in progress share the next one. */
   list(directory: string): Promise<DirectoryListing> {
     if (this.#cached.size >= cachedMax) this.#cached.clear();
     const cached = this.#cached.get(directory) ?? { stampSeenAtMs: 0, isSettled: false, running: Promise.resolve() };

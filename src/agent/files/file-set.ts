@@ -73,7 +73,7 @@ export class FileSet {
   #rules: readonly FileRule[] = [];
   #finder: FileFinder | undefined;
   #appliedAtMs = 0;
-  /** The rules whose first search is under way. */
+  /** The rules whose first search is in progress. */
   #newRules: readonly FileRule[] = [];
   #work: Promise<unknown> = Promise.resolve();
   #isFinished = false;

@@ -14,7 +14,7 @@ export interface CsvOptions {
   readonly delimiter: number | undefined;
 }
 
-/** A writer's buffer may end within a row. A stray quote must not hold back the rows behind it for good. */
+/** A writer's buffer may end within a row. A stray quote must not hold back the rows after it forever. */
 const openQuoteMs = 10_000;
 /** The header is in every checkpoint of its source. */
 const headerBytesMax = 64 * 1024;

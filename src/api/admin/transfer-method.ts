@@ -27,7 +27,7 @@ export interface TransferParts {
   readonly nodeOf: (partitionId: PartitionId, replicaId: ReplicaId) => NodeId | undefined;
 }
 
-/** For all of it: the successor to catch up (1 s), appends under way to end (1 s), and an election timeout. */
+/** For all of it: the successor to catch up (1 s), appends in progress to end (1 s), and an election timeout. */
 const transferMs = 5000;
 
 export class TransferMethod {

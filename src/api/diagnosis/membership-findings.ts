@@ -96,7 +96,7 @@ function pendingFinding({ id, name, kind, linkAddress, because }: PendingNode): 
   }
 }
 
-/** An upgrade under way, or one that is held back. */
+/** An upgrade in progress, or one that is held back. */
 function featureLevelFindings({ members, featureLevel }: Membership): Finding[] {
   const present = members.filter(({ state }) => state !== 'removed');
   const highest = Math.max(featureLevel, ...present.map((member) => member.featureLevel));

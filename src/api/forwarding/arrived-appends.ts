@@ -15,8 +15,9 @@ export interface ArrivedAppendsParts {
 }
 
 /**
- * Appends of a session that another node has sent here: carried out here or refused. Not before this node serves as the leader:
- * until it has applied what its predecessors acknowledged, it may not know the stream, and would say for good that there is none.
+ * Session appends that another node forwarded. They are executed here or rejected, but only once this node serves as
+ * the leader. Until it has applied the entries that earlier leaders acknowledged, it may not know the stream, and would
+ * report it as missing, which clients do not retry.
  */
 export class ArrivedAppends implements SessionAppends {
   readonly #parts: ArrivedAppendsParts;

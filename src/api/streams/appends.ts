@@ -86,7 +86,7 @@ export class Appender {
    * Appends what an encoded AppendRequest says. Answers when the batch is durable on a quorum and applied here; a caller
    * that gives up before the proposal keeps it from being made.
    *
-   * @param bytes not changed as long as the append is under way
+   * @param bytes not changed as long as the append is in flight
    * @throws LogboomError
    */
   async append(bytes: Uint8Array, signal: AbortSignal, turn?: AppendTurn): Promise<AppendedResult> {

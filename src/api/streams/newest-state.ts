@@ -1,8 +1,8 @@
-/** What is refused because of the state that a replica shows, and may be owed to its age alone. */
+/** Checks errors that a deposed leader's stale state could cause, before a client sees them. */
 import { isLogboomError, type Reason } from '../../base/errors.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
-/** Refusals for good that a newer state may lift. */
+/** Errors that clients do not retry, but that stale state can cause. */
 const liftedByNews: ReadonlySet<Reason> = new Set([
   'STREAM_NOT_FOUND',
   'STREAM_EPOCH_MISMATCH',
@@ -13,10 +13,10 @@ const liftedByNews: ReadonlySet<Reason> = new Set([
 export const mayBeLiftedByNews = (error: unknown): boolean => isLogboomError(error) && liftedByNews.has(error.reason);
 
 /**
- * What `make` answers for the state of a replica that leads. One that was replaced and has not heard of it yet lacks what others
- * have acknowledged since: what it refuses is refused only when a majority has confirmed that its state is the newest.
+ * Runs `make` on the leader's state. A deposed leader that does not know it yet lacks the records that its successor
+ * acknowledged. So these errors are reported only if they recur after a majority has confirmed the leadership.
  *
- * Answers at once where it can: an append of many a second waits for no promise.
+ * Returns synchronously where it can, so that the append path does not wait for a promise.
  *
  * @throws LogboomError as `make` does; NOT_LEADER and others of a replica that cannot be confirmed
  */

@@ -1,6 +1,6 @@
 /**
  * `limits.producersPerStream` counts the producers that have appended within `producers.expiryMs`. Idle ones are remembered for as
- * long as their records, so counting them too would close a stream without retention to new producers for good.
+ * long as their records, so counting them too would close a stream without retention to new producers forever.
  *
  * An append carries its limit into the log, so the leader adds the idle producers to it and all replicas decide alike.
  */

@@ -29,7 +29,7 @@ export async function callLeaderOf<Name extends ShardMethodName>(
 /** Bounds what one topic asks of the cluster at a time. */
 const shardsAtOnce = 32;
 
-/** Calls `visit` for shards 1 to `count` - 1. After a failure no call is under way any more. */
+/** Calls `visit` for shards 1 to `count` - 1. After a failure no call is in progress any more. */
 export async function eachFurtherShard<Result>(
   count: number,
   { signal }: CallContext,

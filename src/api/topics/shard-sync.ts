@@ -37,9 +37,10 @@ export class ShardSync {
   }
 
   /**
-   * The shard is looked at before the plan. So a shard of another topic id than the plan's is of a topic that is gone for good,
-   * never of a newer one; and a change that is conditional on the shard as it was seen cannot undo a newer plan. Both are looked
-   * at again after every change, so that a shard which was created while its topic was deleted does not stay.
+   * The shard is read before the plan, so the plan is at least as new. A shard whose topic id differs from the plan's
+   * therefore belongs to a deleted topic, never to a newer one, and a change that is conditional on the shard as read
+   * cannot undo a newer plan. Both are read again after every change, which removes a shard that was created while its
+   * topic was being deleted.
    */
   async sync(name: string, context: CallContext): Promise<void> {
     if (shardIndexOf(name) === 0) {

@@ -46,7 +46,7 @@ export async function appendLines(
   totals: AppendTotals,
 ): Promise<void> {
   const { producerId, key, labels, fencingToken, codec, signal, onInterruption, onResumption } = options;
-  // A new epoch fences what an earlier run, killed a moment ago, may still have under way.
+  // A new epoch fences what an earlier run, killed a moment ago, may still have in flight.
   const producer: AppenderOptions['producer'] =
     producerId === undefined ? undefined : { id: producerId, takeOver: true };
   const lineBytesMax = lineBytesMaxOf(await client.cluster.limits(), labels);

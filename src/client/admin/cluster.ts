@@ -122,7 +122,7 @@ export class Cluster {
   }
 
   /**
-   * Takes a snapshot of a partition, or joins the one that is under way, and resolves when it is complete in the repository,
+   * Takes a snapshot of a partition, or joins the one that is in flight, and resolves when it is complete in the repository,
    * confirmed by a quorum and committed. Takes as long as there is new data, so it has no deadline unless one is given;
    * `partitions` tells how far it is.
    *
@@ -195,7 +195,7 @@ export class Cluster {
     return this.#connection.unary(methods.DrainNode, { node, cancel }, { ...bounds, idempotent: true });
   }
 
-  /** Takes an empty node out for good. @throws LogboomError NODE_NOT_FOUND, NODE_HAS_REPLICAS, QUORUM_WOULD_BE_LOST, ... */
+  /** Permanently removes a node without replicas. @throws LogboomError NODE_NOT_FOUND, NODE_HAS_REPLICAS, QUORUM_WOULD_BE_LOST, ... */
   async removeNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
     return this.#connection.unary(methods.RemoveNode, { node }, { ...options, idempotent: true });
   }

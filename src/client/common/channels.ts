@@ -1,4 +1,4 @@
-/** gRPC connections by address: made at the first use, and made anew when one has failed for good. */
+/** gRPC connections by address: opened on first use, and replaced after a permanent failure. */
 import type { EventEmitter } from 'node:events';
 import { Client, connectivityState } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
@@ -104,7 +104,7 @@ export class Channels {
     return channel;
   }
 
-  /** The credentials have changed: further calls connect anew, those under way end where they are. */
+  /** The credentials have changed: further calls connect anew, those in flight end where they are. */
   renew(): void {
     this.close();
   }

@@ -7,7 +7,7 @@ import type { Reason } from '../../base/errors.js';
  * What can go wrong between the caller and a server, as opposed to what a server answers (a {@link LogboomError}).
  *
  * - `UNREACHABLE` no address could be connected to; the request was never sent
- * - `CONNECTION_LOST` the connection broke while a request was under way
+ * - `CONNECTION_LOST` the connection broke while a request was in flight
  * - `OUTCOME_UNKNOWN` an append without a producer id met a lost connection: it may or may not be stored
  * - `APPENDER_FULL` more is pending than the appender's limits allow; await `ready()` while it is `full`
  * - `CLOSED` the client or the appender was closed

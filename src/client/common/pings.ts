@@ -1,7 +1,7 @@
 /**
  * Keepalive pings on a connection that is being closed.
  *
- * After a GOAWAY the calls under way go on, and HTTP/2 allows pings as before (RFC 9113, 6.8). Node refuses to send one, and
+ * After a GOAWAY the calls in flight go on, and HTTP/2 allows pings as before (RFC 9113, 6.8). Node refuses to send one, and
  * grpc-js takes that for a peer that is gone: a ping that falls due while a node drains would cut off every call of its
  * connection, with an unknown outcome. Both its clients and its servers do so.
  */

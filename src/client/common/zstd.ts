@@ -134,7 +134,7 @@ export class ZstdCompressor implements Compressor {
     throw new CompressionError(`the frame declares ${declared} bytes and holds ${content.length}`);
   }
 
-  /** Ends the worker. What is under way is refused. */
+  /** Ends the worker. What is in flight is refused. */
   close(): void {
     this.#closed = true;
     this.#fail(new CompressionError('the compressor was closed'));

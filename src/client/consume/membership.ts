@@ -176,7 +176,7 @@ export class Membership {
     for (const lease of this.leases) this.#lose(lease);
     await this.#leave();
     while (this.#listener.isHung() && !this.#isClosed) await this.#changed.wait();
-    // Nothing that the earlier member still has under way can then be taken for this one's.
+    // Nothing that the earlier member still has in flight can then be taken for this one's.
     this.memberId = ports.makeId();
   }
 

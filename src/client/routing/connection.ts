@@ -213,7 +213,7 @@ export class Connection {
     });
   }
 
-  /** Runs `attempt` until it succeeds, fails for good, or attempts or time are used up. */
+  /** Runs `attempt` until it succeeds, fails permanently, or attempts or time are used up. */
   async retrying<Result>(
     call: {
       readonly what: string;

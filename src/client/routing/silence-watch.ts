@@ -12,7 +12,7 @@ interface Examiner {
 }
 
 /**
- * Watches over a request under way, for nodes that stand still or are cut off: their connections last for a long time, and
+ * Watches over a request in flight, for nodes that stand still or are cut off: their connections last for a long time, and
  * the leader is another one by then. A node that is merely slow answers a question in between, and is waited for.
  */
 export class SilenceWatch {

@@ -22,7 +22,7 @@ export class Suspects {
   }
 
   failed(address: string): void {
-    // Calls that were under way together fail together: that is one failure.
+    // Calls that were in flight together fail together: that is one failure.
     if (this.has(address)) return;
     const failures = (this.#suspects.get(address)?.failures ?? 0) + 1;
     const forMs = backoffMs(suspectLimits, failures);

@@ -3,7 +3,7 @@
  *
  * Against floods of resets (CVE-2023-44487) nghttp2 allows a client 1,000 of them and 33 more a second, and then fails the connection
  * with all its calls. Proxies and forwarding nodes get there in ordinary use, and Node 20 has no setting for it. A graceful GOAWAY
- * ends that count: calls under way go on, and the client makes new ones on another connection. A flood is still stopped, since no
+ * ends that count: calls in flight go on, and the client makes new ones on another connection. A flood is still stopped, since no
  * further call is accepted on the old one.
  */
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';

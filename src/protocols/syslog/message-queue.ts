@@ -1,4 +1,4 @@
-/** Gathers the messages of all senders into few writes. One write is under way at a time, which keeps their order. */
+/** Gathers the messages of all senders into few writes. One write is in flight at a time, which keeps their order. */
 import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';

@@ -47,7 +47,7 @@ export class StreamIndex {
   #checked: Checked | undefined;
   /** Ascending. Replaced, never changed: searches hold it. */
   #segments: readonly FiledSegment[] = [];
-  /** Paths that could not be read. Their names are in order, so they would be taken for good again. */
+  /** Paths that could not be read. Their names are valid, so they would otherwise be loaded again. */
   readonly #discarded = new Set<string>();
   /** Until when, by path. */
   readonly #spared = new Map<string, number>();

@@ -11,7 +11,7 @@ import type { Place } from './stage.js';
 
 /** Of all regular expressions of a query: about 30 MB. One large allocation beyond a thread's heap ends the whole process. */
 const queryStepsMax = 100_000;
-/** The table of a class such as `\pL` takes as much memory as so many instructions, and is made anew each time. */
+/** The table of a class such as `\pL` takes as much memory as this many instructions, and is built for each use. */
 const unicodeClassSteps = 100;
 const stepsMin = 250;
 /** A search for groups keeps the places of all of them at each instruction. */

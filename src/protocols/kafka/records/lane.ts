@@ -35,7 +35,7 @@ const isSurprise = (error: unknown): boolean => isLogboomError(error) && surpris
 const attemptsMax = 3;
 
 export class Lane {
-  /** Batches under way. */
+  /** Batches in flight. */
   users = 0;
   /** It has told the client to send a batch again, and must still know that when the batch comes. */
   awaitsRetry = false;

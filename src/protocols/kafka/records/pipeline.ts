@@ -1,4 +1,4 @@
-/** The appends of one connection. They share an append session, which is open while any of them is under way. */
+/** The appends of one connection. They share an append session, which is open while any of them is in flight. */
 import { orAborted } from '../../../base/abort.js';
 import type { Api, AppendSession, RequestContext } from '../../../api/api.js';
 import type { RequestInit, ResponseOf } from '../../../proto/methods.js';
