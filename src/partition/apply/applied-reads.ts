@@ -1,4 +1,4 @@
-/** Reads with a bound: each waits until its replica has applied an LSN, whoever leads and whether or not anybody does. */
+/** Bounded reads: each waits until the local replica has applied an LSN. They need no leader. */
 import { LogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId } from '../../base/ids.js';
 import { notReadable } from '../common/errors.js';
@@ -11,16 +11,16 @@ interface Waiting {
 
 export interface AppliedReadsParts {
   readonly partitionId: PartitionId;
-  /** Readers that may wait. */
+  /** Maximum number of waiting reads. */
   readonly readersMax: number;
   readonly appliedLsn: () => Lsn;
-  /** Why nothing more is applied for now. */
+  /** The error that currently blocks applies, if any. */
   readonly heldUp: () => LogboomError | undefined;
-  /** The state is to be replaced by a snapshot: it is older than anything that the rest of the group still has in its logs. */
+  /** Whether the replica is fetching or installing a snapshot, because the entries that it needs were trimmed. */
   readonly isBootstrapping: () => boolean;
 }
 
-/** Every reader ends: the LSN is applied, the caller gives up, the replica cannot get there now, or it stops. */
+/** A read ends when its LSN is applied or cannot be reached for now, the caller aborts, or the replica stops. */
 export class AppliedReads {
   readonly #parts: AppliedReadsParts;
   readonly #waiting = new Set<Waiting>();
@@ -34,10 +34,10 @@ export class AppliedReads {
   }
 
   /**
-   * Resolves when the LSN is applied; 0 is at once.
+   * Resolves when the LSN is applied. LSN 0 needs no wait.
    *
-   * @throws LogboomError REPLICA_LAGGING while the replica fetches a snapshot; STATE_STORE_FAILED when nothing more is applied
-   * now; QUEUE_FULL; the signal's reason
+   * @throws LogboomError REPLICA_LAGGING while the replica fetches a snapshot; STATE_STORE_FAILED while applies are
+   * blocked; QUEUE_FULL; the signal's reason
    */
   async wait(lsn: Lsn, signal?: AbortSignal): Promise<void> {
     const { readersMax, appliedLsn } = this.#parts;
@@ -54,7 +54,7 @@ export class AppliedReads {
     await this.#join(lsn, signal);
   }
 
-  /** The applied LSN moved, or will not for some time. */
+  /** Call when the applied LSN advances, or when applies become blocked. */
   applied(): void {
     const appliedLsn = this.#parts.appliedLsn();
     for (const waiting of [...this.#waiting]) {
@@ -101,7 +101,7 @@ export class AppliedReads {
   }
 }
 
-/** Those who wait until an LSN is applied. */
+/** Promises that resolve when a given LSN is applied. */
 export class AppliedWaiters {
   #waiters: { readonly lsn: Lsn; readonly resolve: () => void }[] = [];
 

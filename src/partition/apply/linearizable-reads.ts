@@ -1,4 +1,4 @@
-/** Linearizable reads of one replica (ReadIndex): all that arrive in one turn of the event loop share one confirmation. */
+/** Linearizable reads of one replica (ReadIndex). Reads of the same event loop turn share one confirmation. */
 import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
 import type { Lsn } from '../../base/ids.js';
@@ -12,29 +12,29 @@ interface Batch {
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
   readers: number;
-  /** Since it was asked for, as long as another replica is to confirm it. */
+  /** Ticks since the request was sent. Counted only while this replica is not the leader. */
   ticks: number;
   confirmedLsn: Lsn | undefined;
 }
 
 export interface LinearizableReadsParts {
-  /** Readers that may wait, for their confirmation or for it to be applied. */
+  /** Maximum number of reads that wait for their confirmation, or for the confirmed LSN to be applied. */
   readonly readersMax: number;
-  /** After so many ticks without an answer of the leader, the request or the answer counts as lost. */
+  /** A request that the leader has not answered within this many ticks is considered lost. */
   readonly answerTicksMax: number;
   readonly random: Random;
-  /** Asks the core; throws when the replica has stopped. */
+  /** Sends a ReadIndex request to the Raft core. Throws if the replica has stopped. */
   readonly request: (context: number) => RequestResult;
-  /** No answer to this request is waited for any more. */
+  /** Tells the core that this request was abandoned. */
   readonly forget: (context: number) => void;
   readonly appliedLsn: () => Lsn;
-  /** Why nothing more is applied for now. */
+  /** The error that currently blocks applies, if any. */
   readonly heldUp: () => LogboomError | undefined;
   readonly refused: (refusal: Refusal) => LogboomError;
   readonly notLeader: () => LogboomError;
 }
 
-/** Every reader ends: confirmed and applied, refused, dropped by the core, given up here, or with the replica. */
+/** A read waits until it is confirmed and applied, the core rejects or drops it, it times out, or the replica stops. */
 export class LinearizableReads {
   readonly #parts: LinearizableReadsParts;
   /**
@@ -43,7 +43,7 @@ export class LinearizableReads {
    */
   #nextContext: number;
   #collecting: Batch | undefined;
-  /** Also the one that still collects. */
+  /** Includes the batch that is still collecting readers. */
   readonly #batches = new Map<number, Batch>();
   #readers = 0;
 
@@ -57,10 +57,10 @@ export class LinearizableReads {
   }
 
   /**
-   * Resolves when what was acknowledged before the call is readable.
+   * Resolves when all appends that were acknowledged before the call are readable.
    *
-   * @throws LogboomError QUEUE_FULL; NOT_LEADER when nobody can confirm it now; STATE_STORE_FAILED when what was
-   * acknowledged cannot be applied here now; the signal's reason
+   * @throws LogboomError QUEUE_FULL; NOT_LEADER if no leader can confirm the read now; STATE_STORE_FAILED if this
+   * replica cannot apply the acknowledged entries now; the signal's reason
    */
   wait(signal?: AbortSignal): Promise<void> {
     const joined = this.#join();
@@ -89,7 +89,7 @@ export class LinearizableReads {
     this.applied();
   }
 
-  /** The applied LSN moved, or will not for some time. */
+  /** Call when the applied LSN advances, or when applies become blocked. */
   applied(): void {
     const appliedLsn = this.#parts.appliedLsn();
     const heldUp = this.#parts.heldUp();
@@ -104,7 +104,7 @@ export class LinearizableReads {
     this.#take(context)?.reject(this.#parts.notLeader());
   }
 
-  /** A tick in which another replica leads: the network may have lost a request or its answer, and tells nobody. */
+  /** Called on non-leaders. Times out unanswered requests, because the network can silently lose messages. */
   tick(): void {
     for (const batch of this.#batches.values()) {
       if (batch.confirmedLsn !== undefined || batch === this.#collecting) continue;
@@ -131,13 +131,13 @@ export class LinearizableReads {
     this.#nextContext += 1;
     const batch: Batch = { context, promise, resolve, reject, readers: 0, ticks: 0, confirmedLsn: undefined };
     this.#batches.set(context, batch);
-    // Readers that come in the same turn join; the request itself must come after all of them.
+    // Readers of the same turn join this batch. The request must be sent after all of them have arrived.
     queueMicrotask(() => this.#ask(batch));
     return batch;
   }
 
   #ask(batch: Batch): void {
-    // Ended with the replica meanwhile: nobody would ever answer.
+    // The replica stopped meanwhile and rejected the batch. A request would never be answered.
     if (this.#collecting !== batch) return;
     this.#collecting = undefined;
     try {
@@ -156,7 +156,7 @@ export class LinearizableReads {
   }
 }
 
-/** Contexts stay below 2^53, which is what a message can carry. */
+/** Keeps contexts below 2^53, the limit of the message format. */
 const contextsOfOneProcess = 2 ** 20;
 
 /**

@@ -26,19 +26,19 @@ import {
 import type { Watermarks } from '../common/watermarks.js';
 
 export interface ProcessorOptions {
-  /** One group of applied entries is cut at these. */
+  /** Limits of one apply group. */
   readonly groupEntriesMax: number;
   readonly groupBytesMax: number;
-  /** And, at the end of an entry, at this much index: a group is one write, which has to fit a memtable. */
+  /** A group also ends after the entry that reaches this many index bytes: it is one write, and must fit a memtable. */
   readonly groupIndexBytesMax: number;
-  /** Waiting times between attempts to reopen a failed store, and before one that cannot be read is reopened. */
+  /** Backoff between attempts to reopen a failed store, and before reopening an unreadable one. */
   readonly reopenDelayMsMin: number;
   readonly reopenDelayMsMax: number;
-  /** A store that so often could not be read for the same entries ends the processor: their part of the disk is lost. */
+  /** The processor stops after more read failures than this at one LSN: that part of the disk is considered lost. */
   readonly readFailuresMax: number;
-  /** A failed store is reopened when this much is free beside what has to be written again. */
+  /** Free space required to reopen a failed store, in addition to the unflushed bytes that must be written again. */
   readonly reopenFreeBytesMin: number;
-  /** How often the free space is looked at meanwhile. */
+  /** How often free space is checked while waiting for it. */
   readonly spaceRetryMs: number;
 }
 
@@ -53,25 +53,28 @@ export const defaultProcessorOptions: ProcessorOptions = {
   spaceRetryMs: 500,
 };
 
-/** What the replica around the processor is told, in this order for each group. */
+/** Callbacks to the replica. For each apply group they are called in this order. */
 export interface ProcessorEvents<Result> {
-  /** Above the memory for unflushed state: wait here before writing more. A promise only when there is something to wait for. */
+  /** Backpressure: returns a promise to await while unflushed state exceeds the memory budget, otherwise undefined. */
   awaitRoom(): Promise<void> | undefined;
-  /** A configuration entry takes effect; answers the configuration in force after it, on a replay the same once more. */
+  /** Applies a configuration entry and returns the resulting configuration. A replay returns the same one again. */
   onConfChange(entry: Entry): ConfState;
   /** Effects up to `appliedLsn` are readable. */
   onApplied(appliedLsn: Lsn, topics: Iterable<number>): void;
   onResult(lsn: Lsn, term: Term, result: Result): void;
   /**
-   * A command of the partition itself is applied. Behind a checkpoint the store is exactly at `entry.lsn` during the call, on
-   * every replica.
+   * A partition command was applied. For a checkpoint, the store is exactly at `entry.lsn` during the call, on every
+   * replica.
    */
   onPartitionCommand(entry: Entry, command: PartitionCommand): void;
-  /** The store has failed, and the disk has no room to open it again: what is applied is readable, nothing more is applied. */
+  /**
+   * Applies are blocked, because the store has failed and cannot be reopened yet. If it is waiting for disk space, the
+   * applied state stays readable.
+   */
   onHeldUp(error: LogboomError): void;
-  /** The store failed and was opened again at this LSN; what comes after is applied once more. */
+  /** The store failed and was reopened at this LSN. Later entries are applied again. */
   onStoreReopened(appliedLsn: Lsn): void;
-  /** The processor has stopped for good, and why. */
+  /** The processor has stopped permanently with this error. */
   onFault(error: Error): void;
 }
 
@@ -105,20 +108,20 @@ export class Processor<Result> {
   #heldUp: LogboomError | undefined;
   /** Readers have seen the state of this LSN. */
   #shownLsn = asLsn(0);
-  /** How often the store could not be read for what comes after this LSN. */
+  /** Number of read failures while applying the entries after this LSN. */
   #unreadable = { afterLsn: asLsn(0), failures: 0 };
   #target: Lsn;
   #appliedBytes = 0;
-  /** The last work; undefined when there is none. */
+  /** The most recently queued task; undefined when idle. */
   #running: Promise<void> | undefined;
-  /** Counts works, so that one that ends knows whether it is the last. */
+  /** Numbers the tasks, so that a finishing task can tell whether it is the last one queued. */
   #works = 0;
-  /** No further group is to be applied. */
+  /** Once set, no further group is applied. */
   #stopping = false;
-  /** Aborted when a failed store need not be opened again: at a stop, or because another is to take its place. */
+  /** Aborted when a failed store no longer needs reopening: the processor stops, or a snapshot replaces the store. */
   #reopeningEnds = new AbortController();
 
-  /** `store` is open and `machine` loaded from it. */
+  /** `store` must be open, and `machine` loaded from it. */
   constructor(parts: {
     environment: Environment;
     options: ProcessorOptions;
@@ -126,7 +129,7 @@ export class Processor<Result> {
     machine: StateMachine<Result>;
     store: StateStore;
     openStore: () => Promise<StateStore>;
-    /** Of the file system that the store is on. */
+    /** Free space on the store's file system. */
     freeBytes: () => Promise<number>;
     watermarks: Watermarks;
     metrics: PartitionMetrics;
@@ -156,7 +159,7 @@ export class Processor<Result> {
     return this.#store;
   }
 
-  /** The same for those who read the machine. */
+  /** The check of `store`, for callers that read the state machine's memory. */
   throwIfBehind(): void {
     if (!this.#closed && this.#watermarks.applied >= this.#shownLsn) return;
     throw new LogboomError('STATE_STORE_FAILED', 'the state store of the partition is being reopened', {
@@ -164,12 +167,12 @@ export class Processor<Result> {
     });
   }
 
-  /** Why nothing is applied: a failed store waits for space. Undefined when that is not so. */
+  /** The error that blocks applies while a failed store cannot be reopened; otherwise undefined. */
   get heldUp(): LogboomError | undefined {
     return this.#heldUp;
   }
 
-  /** The instance that is, or was last, in use: for figures, and for closing it. */
+  /** The current or most recent store instance, which may be closed. For statistics, and for closing it. */
   get lastStore(): StateStore {
     return this.#store;
   }
@@ -182,7 +185,7 @@ export class Processor<Result> {
     return this.#reopening ? nothingUnflushed : this.#store.stats;
   }
 
-  /** Bytes of the entries applied since the start, those of a replay included and the partition's own commands not. */
+  /** Bytes of the entries applied since startup. Includes replays, and excludes partition commands. */
   get appliedBytes(): number {
     return this.#appliedBytes;
   }
@@ -200,19 +203,19 @@ export class Processor<Result> {
     this.#reopeningEnds.abort();
   }
 
-  /** Finishes the group under way and applies no further one; the store stays open. */
+  /** Finishes the current group and applies no further one. The store stays open. */
   async stop(): Promise<void> {
     this.halt();
     await this.#running;
   }
 
-  /** `failed` has failed outside of an apply (in a flush): it is replaced before the next group. */
+  /** Reopens a store that failed outside an apply (in a flush), before the next group is applied. */
   async reopenStore(failed: StateStore, cause: Error): Promise<void> {
     if (this.#store !== failed || this.#reopening || this.#stopping) return;
-    // Ends the groups under way, after the present one.
+    // Stops the apply loop after the current group.
     this.#reopening = true;
     await this.#run(async () => {
-      // A write that failed at the same time has replaced it already.
+      // A concurrent write failure may have reopened the store already.
       if (this.#store === failed) await this.#reopen(cause);
     });
   }
@@ -251,7 +254,7 @@ export class Processor<Result> {
     return isInUse;
   }
 
-  /** One work at a time, after the one under way; `stop` waits for all. The first that fails is the last. */
+  /** Runs tasks one at a time, in order; `stop` waits for all of them. After one fails, no further task runs. */
   #run(work: () => Promise<void>): Promise<void> {
     this.#works += 1;
     this.#running = this.#runAfter(this.#running, work, this.#works);
@@ -260,7 +263,7 @@ export class Processor<Result> {
 
   /** Does not reject. */
   async #runAfter(before: Promise<void> | undefined, work: () => Promise<void>, number: number): Promise<void> {
-    // Without anything before: what is committed in this turn of the event loop joins the first group.
+    // Yields even if `before` is undefined, so that entries committed in this event loop turn join the first group.
     await before;
     try {
       if (!this.#stopping) await work();
@@ -279,7 +282,7 @@ export class Processor<Result> {
     let turnStartedMs = clock.monotonicMs();
     while (this.#watermarks.applied < this.#target && !this.#stopping && !this.#reopening) {
       await this.#applyGroup();
-      // Nothing of this need wait for a disk: others must get their turn all the same.
+      // This loop may never wait for I/O, so it yields periodically to let other work run.
       if (this.#watermarks.applied === this.#target || clock.monotonicMs() - turnStartedMs < turnMsMax) continue;
       await sleep(clock, 0);
       turnStartedMs = clock.monotonicMs();
@@ -288,7 +291,7 @@ export class Processor<Result> {
 
   async #applyGroup(): Promise<void> {
     const from = asLsn(this.#watermarks.applied + 1);
-    // A replay first comes back to where readers were: they must not wait for an entry after it that cannot be applied.
+    // A replay ends a group at the LSN that readers have seen, so a later entry that fails to apply cannot block them.
     const last = from <= this.#shownLsn ? this.#shownLsn : this.#target;
     const to = asLsn(Math.min(last + 1, from + this.#options.groupEntriesMax));
     const entries =
@@ -329,7 +332,7 @@ export class Processor<Result> {
     if (storeRoom !== undefined) await storeRoom;
   }
 
-  /** As many of them as make one group, which a checkpoint ends. */
+  /** Applies as many of the entries as fit in one group. A checkpoint ends the group. */
   #applyEntries(entries: readonly Entry[], transaction: ApplyTransaction): AppliedEntry<Result>[] {
     const applied = [];
     for (const entry of entries) {
@@ -368,7 +371,7 @@ export class Processor<Result> {
    */
   async #reopenUnreadable(cause: LogboomError): Promise<void> {
     const { reopenDelayMsMin, reopenDelayMsMax, readFailuresMax } = this.#options;
-    // A replay that comes as far as before is no progress.
+    // A replay that only reaches the previous LSN does not count as progress.
     const afterLsn = asLsn(Math.max(this.#shownLsn, this.#watermarks.applied));
     const failures = afterLsn === this.#unreadable.afterLsn ? this.#unreadable.failures + 1 : 1;
     this.#unreadable = { afterLsn, failures };
@@ -398,7 +401,7 @@ export class Processor<Result> {
     if (store !== undefined) this.#adopt(store);
   }
 
-  /** Again and again, as long as it fails for what may pass; undefined when the store is not needed any more. */
+  /** Retries for as long as the failure may be transient. Returns undefined if the store is no longer needed. */
   async #openWithRetries(read?: (store: StateStore) => void): Promise<StateStore | undefined> {
     const { logger, clock } = this.#environment;
     const limits = { minMs: this.#options.reopenDelayMsMin, maxMs: this.#options.reopenDelayMsMax };
@@ -406,7 +409,7 @@ export class Processor<Result> {
       try {
         return await this.#openAndLoad(read);
       } catch (error) {
-        // A full disk passes. Damage does not, and a broken invariant is not to be carried on with.
+        // A full disk is transient. Corruption is not, and a broken invariant must stop the replica.
         if (!isLogboomError(error, 'STATE_STORE_FAILED')) throw error;
         const delayMs = backoffMs(limits, attempt);
         logger.error('the state store cannot be reopened yet', { error: error.message, retryInMs: delayMs });
@@ -422,7 +425,7 @@ export class Processor<Result> {
     return undefined;
   }
 
-  /** A store as of its last flush, and the machine as the store has it. */
+  /** Opens the store at its last flush, and loads the state machine from it. */
   async #openAndLoad(read: (store: StateStore) => void = () => {}): Promise<StateStore> {
     const store = await this.#openStore();
     try {
@@ -430,7 +433,7 @@ export class Processor<Result> {
       read(store);
       return store;
     } catch (error) {
-      // Left open, it would keep the next attempt from opening it.
+      // An open store would make the next attempt to open it fail.
       await store.close({ flush: false }).catch((failure: unknown) => {
         this.#environment.logger.warn('state store failed to load, and could not be closed', {
           error: String(failure),
@@ -445,18 +448,18 @@ export class Processor<Result> {
     this.#shownLsn = asLsn(Math.max(this.#shownLsn, this.#watermarks.applied));
     this.#watermarks.storeReopened(store.appliedLsn);
     this.#events.onStoreReopened(store.appliedLsn);
-    // When another store is to take the place of this one, nothing more is applied to it.
+    // If a snapshot is about to replace this store, apply nothing more to it.
     this.#reopening = this.#reopeningEnds.signal.aborted;
     this.#closed = false;
     this.#heldUp = undefined;
     this.#environment.logger.info('state store reopened', { appliedLsn: store.appliedLsn, target: this.#target });
   }
 
-  /** Resolves when there is room to open the store again and to write anew what it had not flushed. */
+  /** Resolves when there is enough disk space to reopen the store and to rewrite its unflushed data. */
   async #awaitSpace(): Promise<void> {
     const { reopenFreeBytesMin, spaceRetryMs } = this.#options;
     while (!this.#reopeningEnds.signal.aborted) {
-      // Unknown is no reason to wait: the attempt will tell.
+      // If the free space is unknown, try to reopen anyway.
       const free = await this.#freeBytes().catch(() => Number.POSITIVE_INFINITY);
       const needed = reopenFreeBytesMin + this.#store.stats.dirtyBytes;
       if (free >= needed) return;
@@ -483,15 +486,15 @@ export class Processor<Result> {
 
 interface AppliedEntry<Result> {
   readonly entry: Entry;
-  /** Undefined for entries that are none of the state machine's. */
+  /** Undefined for entries that are not state machine commands. */
   readonly result: Result | undefined;
   readonly command: PartitionCommand | undefined;
 }
 
-/** A group holds the JavaScript thread, and a small entry may look up thousands of keys without writing any. */
+/** Bounds how long a group blocks the event loop: a small entry may look up thousands of keys without writing any. */
 const groupLookupsMax = 4096;
 
-/** How long a replay may hold the JavaScript thread at once, about. */
+/** Approximate time for which a replay may block the event loop before it yields. */
 const turnMsMax = 10;
 
 const nothingUnflushed: StateStoreStats = { dirtyBytes: 0, flushingBytes: 0, dirtySinceMs: undefined, heldBytes: 0 };

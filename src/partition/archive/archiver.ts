@@ -28,7 +28,7 @@ import type { GarbageCollection } from './garbage-collection.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
 import type { SnapshotThrottle } from './snapshot-throttle.js';
 
-/** A state of exactly one LSN, to be closed. */
+/** A view of the state at exactly one LSN. The receiver must close `state`. */
 export interface Checkpoint {
   readonly state: StateSnapshot;
   readonly lsn: Lsn;
@@ -66,12 +66,12 @@ export class Archiver {
     return this.#underWay;
   }
 
-  /** Why the last snapshot failed; empty when it did not. */
+  /** Error message of the last snapshot; empty if it did not fail. */
   get lastFailure(): string {
     return this.#failure?.message ?? '';
   }
 
-  /** What keeps snapshots from being archived. */
+  /** The reasons why no snapshot can be archived now. */
   get holds(): readonly TrimHold[] {
     const problem = this.#parts.repository?.problem ?? '';
     const holds = problem === '' ? [] : [trimHolds.repositoryProblem(problem)];
@@ -100,14 +100,15 @@ export class Archiver {
   }
 
   /**
-   * Takes a snapshot and has it confirmed, or joins the one that is under way.
+   * Takes a snapshot and has it confirmed, or joins the one in progress.
    *
-   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, REPOSITORY_UNAVAILABLE, STATE_DIVERGED, SNAPSHOT_NOT_CONFIRMED, ...
+   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, REPOSITORY_UNAVAILABLE, STATE_DIVERGED, SNAPSHOT_NOT_CONFIRMED,
+   * ...
    */
   async snapshot(): Promise<ArchiveState> {
     while (this.#job !== undefined) {
       if (!this.#job.abort.signal.aborted) return this.#job.done;
-      // Of a leadership that was lost; the one that asks now has come since.
+      // This job was aborted when an earlier leadership ended. Wait for it to finish, then start a new one.
       await this.#job.done.catch(() => {});
     }
     return this.#begin();
@@ -168,7 +169,8 @@ export class Archiver {
     const { replica, repository, facts, options, environment, metrics, throttle, committed } = this.#parts;
     if (repository === undefined) throw noRepository(this.#parts.partitionId);
     const archive = repository.archive(this.#parts.partitionId);
-    // One thing at a time is done to what is archived of a partition. No other partition waits for this.
+    // A partition's snapshot does not overlap its garbage collection. Wait before taking a slot, so that no other
+    // partition waits too.
     await this.#parts.collection.ended();
     const release = await repository.takeSlot(signal);
     try {
@@ -184,7 +186,7 @@ export class Archiver {
           signal,
           bytesPerSecondMax: options.bytesPerSecondMax,
           share: () => throttle.share,
-          // What nobody has confirmed may be of a replica that diverged.
+          // Reuse only the archived snapshot: an unconfirmed one may come from a diverged replica.
           mayReuse: (name) => name === committed.state.manifest,
           onProgress: (progress) => (this.#underWay = { lsn, progress }),
         });
@@ -201,12 +203,12 @@ export class Archiver {
       }
       const manifest = await archive.readBack(name, { signal });
       await this.#parts.agreement.confirmState(lsn, signal);
-      // Before the group relies on it, so that every LSN that was trimmed can be had from a confirmed snapshot.
+      // Confirm before committing the archived LSN, so that a confirmed snapshot covers every trimmed entry.
       await archive.confirm(manifest, name, { signal });
       signal.throwIfAborted();
       await committed.propose({ archivedLsn: lsn, manifest: name, trimPoint: committed.state.trimPoint });
       repository.noteArchived(this.#parts.partitionId, true);
-      // Whether they see it: by the next look at the log they have said so.
+      // Ask the other replicas now whether they can read the snapshot, so that the next trim check has their reports.
       this.#parts.agreement.ask(lsn, undefined);
       return committed.state;
     } finally {

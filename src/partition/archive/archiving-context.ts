@@ -1,4 +1,4 @@
-/** What the classes of this folder share for one replica. */
+/** Dependencies that the classes of this folder share for one replica. */
 import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { ConfState, RaftStatus } from '../../raft/types.js';
@@ -7,7 +7,7 @@ import type { ArchivingOptions } from '../common/snapshot-options.js';
 import type { CommittedArchive } from './committed-archive.js';
 import type { RepositoryAccess } from './repository-access.js';
 
-/** What archiving needs to know of its replica, and does with it. */
+/** The view of a replica that archiving needs. */
 interface ArchivedReplica {
   readonly replicaId: ReplicaId;
   readonly isLeader: boolean;
@@ -15,9 +15,9 @@ interface ArchivedReplica {
   readonly raftStatus: RaftStatus;
   readonly persistedLsn: Lsn;
   readonly appliedBytes: number;
-  /** Of its own log. */
+  /** Trim point of this replica's own log. */
   readonly trimPoint: Lsn;
-  /** Its state is wrong, and it must not serve any more. */
+  /** Stops the replica, for example because its state is wrong. */
   fail(error: unknown): void;
 }
 
@@ -30,7 +30,7 @@ export interface ArchivingContext {
   readonly committed: CommittedArchive;
   /** Undefined: no repository is configured. */
   readonly repository: RepositoryAccess | undefined;
-  /** Whether the log is trimmed by what is archived. */
+  /** Whether the trim mode is `archived`. */
   readonly trims: boolean;
   /** 0.8 to 1.2: spreads the work of partitions that were started together. */
   readonly jitter: number;

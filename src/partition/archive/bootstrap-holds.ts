@@ -1,4 +1,4 @@
-/** Replicas that fetch a snapshot, and for how long each keeps the log from being trimmed: pure. */
+/** Tracks which replicas are fetching a snapshot, and how long each may block trimming. No I/O. */
 import type { Lsn, ReplicaId } from '../../base/ids.js';
 import type { RaftStatus } from '../../raft/types.js';
 import type { BootstrapHold } from './trim.js';
@@ -6,11 +6,11 @@ import type { BootstrapHold } from './trim.js';
 interface Fetching {
   readonly sinceMs: number;
   readonly holdMs: number;
-  /** What the replica had when it was sent to the snapshot. */
+  /** The replica's match LSN when the leader told it to fetch a snapshot. */
   readonly match: Lsn;
 }
 
-/** At 30 minutes for the first snapshot, 32 hours. */
+/** With a limit of 30 minutes for the first snapshot, the longest hold is 32 hours. */
 const growthMax = 64;
 
 /**
@@ -22,12 +22,12 @@ export class BootstrapHolds {
   readonly #holdMs: number;
   #fetching = new Map<ReplicaId, Fetching>();
 
-  /** @param holdMs for the first snapshot; 0: none, whatever comes of it */
+  /** @param holdMs time limit for the first snapshot; 0 disables holds entirely */
   constructor(holdMs: number) {
     this.#holdMs = holdMs;
   }
 
-  /** As the leader sees its followers, about once a second. */
+  /** Call about once a second with the leader's view of its followers. */
   note(progress: RaftStatus['progress'], nowMs: number): void {
     const before = this.#fetching;
     this.#fetching = new Map();
@@ -39,7 +39,7 @@ export class BootstrapHolds {
     }
   }
 
-  /** Of another term: what was seen of the followers before it says nothing. */
+  /** Call when leadership changes: follower progress from an earlier term is no longer valid. */
   clear(): void {
     this.#fetching.clear();
   }

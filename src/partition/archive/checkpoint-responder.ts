@@ -1,4 +1,4 @@
-/** Handles the messages about checkpoints on every replica: answers with its state hash and the repository that it can read. */
+/** Handles checkpoint messages on every replica. Reports its state hash and the repository that it can read. */
 import type { ReplicaId } from '../../base/ids.js';
 import { membersOf } from '../../raft/index.js';
 import { equalStateHashes } from '../../state-store/index.js';
@@ -26,7 +26,7 @@ export class CheckpointResponder {
     if (message?.type === 'disputed') {
       if (replica.raftStatus.leader === from) replica.fail(noMajority(partitionId, message.lsn));
     } else if (message?.type === 'report') {
-      // Of members only: no more reports are kept than the group has replicas.
+      // Accept reports from members only, so that the group's size bounds the stored reports.
       if (replica.isLeader && membersOf(replica.confState).includes(from))
         this.#parts.agreement.reports.add(from, message, environment.clock.monotonicMs());
     } else if (message !== undefined) {
@@ -39,7 +39,7 @@ export class CheckpointResponder {
     return this.#probe.ended();
   }
 
-  /** What this replica has at a checkpoint, and the repository it sees. */
+  /** Reports this replica's state hash at a checkpoint, and the repository that it can read. */
   #answer(to: ReplicaId, request: CheckpointRequest): void {
     const { replica } = this.#parts;
     const hashBefore = this.#parts.agreement.hashBefore(request.lsn);

@@ -1,4 +1,4 @@
-/** The archived LSN and the trim point that the group has committed, and whether the snapshot they rely on is still in the repository. */
+/** The group's committed archived LSN and trim point, and whether their snapshot is still in the repository. */
 import { isLogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId } from '../../base/ids.js';
 import type { StateReader } from '../../base/state-machine.js';
@@ -7,7 +7,7 @@ import type { RepositoryAccess } from './repository-access.js';
 
 export interface CommittedArchiveParts {
   readonly partitionId: PartitionId;
-  /** Resolves when it is applied. @throws LogboomError */
+  /** Resolves when the entry is applied. @throws LogboomError */
   readonly propose: (archive: ArchiveState) => Promise<void>;
   readonly signal: AbortSignal;
 }
@@ -26,7 +26,7 @@ export class CommittedArchive {
     this.#state = decodeArchive(reader.getIndex(archiveKey));
   }
 
-  /** As applied here; a new object after every update. */
+  /** As applied on this replica. Every update creates a new object. */
   get state(): ArchiveState {
     return this.#state;
   }
@@ -41,26 +41,26 @@ export class CommittedArchive {
     this.#watchers.push(onArchived);
   }
 
-  /** The replicated state may have changed: by an entry, or with the whole state. */
+  /** Rereads the archive state, after an entry was applied or a snapshot replaced the store. */
   update(reader: StateReader): void {
     const before = this.#state;
     const after = decodeArchive(reader.getIndex(archiveKey));
-    // The log is replayed into a store that was reopened: what the group has committed since holds.
+    // A reopened store replays older entries. Keep the newer values, which the group has committed.
     if (after.archivedLsn < before.archivedLsn || after.trimPoint < before.trimPoint) return;
     this.#state = after;
     if (after.archivedLsn === before.archivedLsn) return;
     for (const onArchived of this.#watchers) onArchived(after.archivedLsn);
   }
 
-  /** Reads an archived snapshot back. One that is lost makes a new one due. @throws LogboomError */
+  /** Reads an archived snapshot back. If it is missing or corrupt, a new snapshot becomes due. @throws LogboomError */
   async verify(repository: RepositoryAccess, { archivedLsn, manifest }: ArchiveState): Promise<void> {
     const { signal } = this.#parts;
     const archived = repository.archive(this.#parts.partitionId);
     try {
       const found = await archived.readBack(manifest, { signal });
-      // The group has committed that it was confirmed: what says so may be written again.
+      // The group has committed that this snapshot was confirmed, so a lost confirmation may be written again.
       await archived.confirm(found, manifest, { signal });
-      // A leader is asked by nobody: what it may have missed before it led is here now.
+      // No replica asks the leader to probe the repository, so clear here any miss that it recorded as a follower.
       repository.noteArchived(this.#parts.partitionId, true);
     } catch (error) {
       const isLost = isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');

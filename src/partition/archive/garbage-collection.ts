@@ -17,10 +17,12 @@ export interface GarbageCollectionParts extends ArchivingContext {
 export class GarbageCollection {
   readonly #parts: GarbageCollectionParts;
   readonly #memory = new CollectionMemory();
-  /** Where nothing is deleted: seldom, for all manifests are read, but well within half the grace period. */
+  /**
+   * Interval of scans that delete nothing. Long, as a scan reads all manifests, but well below half the grace period.
+   */
   readonly #scanEveryMs: number;
   #nextMs: number;
-  /** While a snapshot is under way. */
+  /** When the next scan is due while a snapshot is in progress. */
   #nextScanMs: number;
   #underWay: Promise<void> | undefined;
 
@@ -39,7 +41,7 @@ export class GarbageCollection {
     const dueMs = isSnapshotUnderWay ? this.#nextScanMs : this.#nextMs;
     if (nowMs < dueMs || this.#underWay !== undefined || repository.problem !== '') return;
     this.#nextScanMs = nowMs + this.#scanEveryMs;
-    // A look puts off no collection that is due when the snapshot has ended.
+    // A scan during a snapshot does not postpone the collection that is due after the snapshot.
     if (!isSnapshotUnderWay) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextScanMs;
     this.#underWay = this.#collect(repository, isSnapshotUnderWay || !replica.isLeader)
       .catch((error: unknown) => {
@@ -58,7 +60,7 @@ export class GarbageCollection {
     else this.#forgetNames();
   }
 
-  /** Resolves when nothing is under way. */
+  /** Resolves when no collection is in progress. */
   async ended(): Promise<void> {
     await this.#underWay;
   }
@@ -73,7 +75,7 @@ export class GarbageCollection {
     environment.logger.debug('snapshot garbage collection finished', { ...report });
   }
 
-  /** Before a leader deletes. A snapshot that is lost is taken again; what is left is collected all the same. */
+  /** Runs before a leader deletes. A lost archived snapshot makes a new one due, and the collection continues. */
   async #verifyArchived(repository: RepositoryAccess): Promise<void> {
     const { committed } = this.#parts;
     if (committed.state.archivedLsn === 0) return;
@@ -101,7 +103,7 @@ export class GarbageCollection {
     this.#nextScanMs = Math.min(this.#nextScanMs, soonMs);
   }
 
-  /** Names of chunks, of which there may be very many: only a leader comes back to them soon. */
+  /** Drops the cache of chunk names on non-leaders: it can be very large, and only a leader needs it again soon. */
   #forgetNames(): void {
     if (this.#underWay === undefined && !this.#parts.replica.isLeader) this.#memory.named.clear();
   }

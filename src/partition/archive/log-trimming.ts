@@ -1,6 +1,6 @@
 /**
- * How far one replica's own log goes (safety rules "LSN order", "A cluster trims only what is archived" and
- * "A replica keeps what it must replay"): decides, asserts, and trims.
+ * Trims one replica's own log: decides the trim point, asserts that it is safe, and applies it (safety rules
+ * "LSN order", "A cluster trims only what is archived" and "A replica keeps what it must replay").
  */
 import { assert } from '../../base/assert.js';
 import type { Lsn } from '../../base/ids.js';
@@ -21,7 +21,7 @@ export interface LogTrimmingParts {
   readonly observer: ReplicaObserver | undefined;
   readonly confHistory: () => ConfHistory;
   readonly archive: () => ArchiveState;
-  /** What keeps this replica, as the leader, from archiving or from proposing to trim; empty: nothing. */
+  /** The reasons why this replica, as leader, cannot archive or propose a trim; empty if there are none. */
   readonly leaderHolds: () => readonly TrimHold[];
   readonly nodesKnown: () => number;
 }
@@ -33,7 +33,7 @@ export class LogTrimming {
     this.#parts = parts;
   }
 
-  /** @param leaderHolds what keeps this replica, as the leader, from archiving or from proposing to trim; empty: nothing */
+  /** @param leaderHolds the reasons why this replica, as leader, cannot archive or propose a trim */
   decide(leaderHolds = this.#parts.leaderHolds()): TrimDecision {
     const { mode, hasRepository, log, watermarks, archive, nodesKnown } = this.#parts;
     return decideTrim({
@@ -47,7 +47,7 @@ export class LogTrimming {
     });
   }
 
-  /** As far as is safe now, with the configuration in force there. */
+  /** Trims as far as is safe now, and stores the configuration in force at the new trim point. */
   trim(): void {
     const { mode, log, watermarks, observer, archive, confHistory } = this.#parts;
     const { trimPoint } = this.decide();

@@ -1,4 +1,4 @@
-/** The snapshot repository of a node, as its replicas use it: reached when it can be, and asked again whether it is still the same. */
+/** A node's access to the snapshot repository. It connects when it can, and periodically rechecks the id. */
 import { backoffMs } from '../../base/backoff.js';
 import { LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
@@ -8,7 +8,7 @@ import { Slots } from '../../base/slots.js';
 import type { PartitionArchive, SnapshotRepository } from '../../snapshot/index.js';
 
 export interface RepositoryAccess {
-  /** Identity of the repository that the node has lately proved to see; empty: none. */
+  /** Id of the repository to which the node has recently verified access; empty if there is none. */
   readonly verifiedId: string;
   /**
    * The repository id to record in the metadata, where it counts while this node is unreachable. It equals
@@ -16,21 +16,21 @@ export interface RepositoryAccess {
    * alone proves too little, because a copy of the repository has the same id.
    */
   readonly recordableId: string;
-  /** Whether the snapshot that a partition has archived was found when it was looked for. */
+  /** Records whether a check found the partition's archived snapshot in the repository. */
   noteArchived(partitionId: PartitionId, isThere: boolean): void;
-  /** Why it cannot be used now; empty when it can. */
+  /** Why the repository cannot be used now; empty if it can. */
   readonly problem: string;
   /** @throws LogboomError REPOSITORY_UNAVAILABLE */
   archive(partitionId: PartitionId): PartitionArchive;
-  /** Waits for one of the node's places for snapshots; answers what gives it back. Rejects when `signal` aborts. */
+  /** Waits for one of the node's snapshot slots, and returns its release function. Rejects when `signal` aborts. */
   takeSlot(signal: AbortSignal): Promise<() => void>;
 }
 
 export interface RepositoryConnectionOptions {
   readonly clusterId: string;
-  /** Opens it anew; reads its identity. */
+  /** Opens the repository again and reads its id. */
   readonly open: (signal: AbortSignal) => Promise<SnapshotRepository>;
-  /** The identity is read this often. */
+  /** How often the repository's id is read. */
   readonly checkEveryMs: number;
   readonly retryMsMin: number;
   readonly retryMsMax: number;
@@ -40,14 +40,14 @@ export interface RepositoryConnectionOptions {
 const checksMissedMax = 3;
 const notReachedYet = 'the snapshot repository has not been reached yet';
 
-/** A repository that cannot be reached keeps no node from starting or serving: only snapshots and trimming wait for it. */
+/** An unreachable repository does not stop a node from starting or serving. Only snapshots and trimming wait for it. */
 export class RepositoryConnection implements RepositoryAccess {
   readonly #environment: Environment;
   readonly #options: RepositoryConnectionOptions;
   readonly #stopping = new AbortController();
   readonly #slots: Slots;
   #repository: SnapshotRepository | undefined;
-  /** One a partition: it remembers what this process has uploaded. */
+  /** One archive per partition is kept, because it remembers the chunks that this process has uploaded. */
   readonly #archives = new Map<PartitionId, PartitionArchive>();
   readonly #missing = new Set<PartitionId>();
   #problem = notReachedYet;
@@ -84,7 +84,7 @@ export class RepositoryConnection implements RepositoryAccess {
 
   get problem(): string {
     if (this.#problem !== '') return this.#problem;
-    // A check that never returns says nothing: what was proved long ago does not count.
+    // A hung check reports no failure, so the last successful check must expire.
     const sinceMs = this.#environment.clock.monotonicMs() - this.#reachedMs;
     if (sinceMs <= checksMissedMax * this.#options.checkEveryMs) return '';
     return `the snapshot repository has not answered for ${Math.floor(sinceMs)} ms`;
@@ -131,7 +131,7 @@ export class RepositoryConnection implements RepositoryAccess {
       const repository = await this.#options.open(signal);
       const before = this.#repository;
       if (before !== undefined && before.id !== repository.id) {
-        // What was archived is not here: somebody put another repository in its place.
+        // A different repository is now at this location, and it lacks the archived snapshots.
         this.#complain(
           `the id of the snapshot repository has changed from ${before.id} to ${repository.id}; if its file ` +
             'system was not mounted yet when this node started, restart the node',
@@ -150,7 +150,7 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   #complain(problem: string): void {
-    // Once for each problem: this is tried again and again.
+    // Log each problem once, because the check is retried indefinitely.
     if (problem !== this.#problem) this.#environment.logger.warn('the snapshot repository cannot be used', { problem });
     this.#problem = problem;
   }

@@ -9,11 +9,11 @@ import type { Lsn, PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { RepositoryAccess } from './repository-access.js';
 
-/** What was seen longer ago is looked for again: a leader may ask long after the snapshot was archived, when its trim comes due. */
+/** An older result is checked again: a leader may ask long after archiving the snapshot, when its trim becomes due. */
 const seenMsMax = 120_000;
-/** Where no trim relies on it any more, its manifest stands for the rest of the snapshot for so long. */
+/** Once no further trim relies on a snapshot, only its manifest is checked, for this long after a full check. */
 const wholeMsMax = 3_600_000;
-/** Before what is missing is looked for again; doubled each time. A leader that waits for it asks every second. */
+/** Exponential backoff before a missing snapshot is checked again. A waiting leader asks every second. */
 const retryLimits = { minMs: 1000, maxMs: 30_000 };
 
 /**
@@ -27,7 +27,7 @@ interface ProbeResult {
   readonly repositoryId: string;
   readonly lsn: Lsn;
   readonly atMs: number;
-  /** When all of it was seen. */
+  /** Time of the last full check, which includes the chunks. */
   readonly wholeAtMs: number;
 }
 
@@ -41,7 +41,7 @@ export class RepositoryProbe {
   #missed: { readonly lsn: Lsn; readonly count: number; readonly untilMs: number } | undefined;
   #probing: Promise<void> | undefined;
 
-  /** @param onBug told of what no repository is to blame for */
+  /** @param onBug called with unexpected errors, that is, those not caused by the repository */
   constructor(
     partitionId: PartitionId,
     repository: RepositoryAccess | undefined,
@@ -83,7 +83,7 @@ export class RepositoryProbe {
     return this.#seen?.repositoryId === repositoryId && this.#seen.lsn === lsn ? this.#seen : undefined;
   }
 
-  /** Resolves when nothing is under way any more, after the signal was aborted. */
+  /** Resolves when no check is in progress any more, after the signal has aborted. */
   async ended(): Promise<void> {
     await this.#probing;
     this.#repository?.noteArchived(this.#partitionId, true);
@@ -92,7 +92,7 @@ export class RepositoryProbe {
   async #probe(repository: RepositoryAccess, lsn: Lsn, use: SnapshotUse): Promise<boolean> {
     const isThere = await this.#find(repository, lsn, use);
     const count = this.#missed?.lsn === lsn ? this.#missed.count + 1 : 1;
-    // What is only to be archived may come at any moment.
+    // No backoff for a snapshot that is not archived yet: it may appear at any moment.
     const isMissed = !isThere && use !== 'none';
     this.#missed = isMissed
       ? { lsn, count, untilMs: this.#clock.monotonicMs() + backoffMs(retryLimits, count) }
@@ -117,7 +117,7 @@ export class RepositoryProbe {
       if (isThere || use !== 'none') repository.noteArchived(this.#partitionId, isThere);
       return isThere;
     } catch (error) {
-      // A repository that is away is not seen; the node's log has said so.
+      // An unreachable repository counts as "not found". The node has already logged the problem.
       if (!this.#signal.aborted && !isLogboomError(error)) this.#onBug(error);
       return false;
     }

@@ -1,4 +1,4 @@
-/** When the leader of a partition takes its next snapshot: by the bytes applied since the last one, by its age, or on request. */
+/** Decides when a leader takes its next snapshot: by bytes applied since the last one, by its age, or on request. */
 import type { Lsn } from '../../base/ids.js';
 import type { ArchivingContext } from './archiving-context.js';
 
@@ -25,11 +25,14 @@ export class SnapshotSchedule {
     return this.#parts.replica.appliedBytes - this.#archivedBytes;
   }
 
-  /** A snapshot is due at the next tick, though little has come since the last one: its part of the log holds much else. */
+  /**
+   * Makes a snapshot due at the next tick, even after few writes, because this partition's entries retain shared WAL
+   * segments.
+   */
   request(): void {
     const { replica, options } = this.#parts;
     const { archivedLsn } = this.#parts.committed.state;
-    // What is archived already only waits for its trim.
+    // No new snapshot is needed if an archived one still waits for its trim, or covers everything applied.
     const isAllArchived = archivedLsn > replica.trimPoint || archivedLsn >= replica.raftStatus.applied;
     if (replica.isLeader && options.automatic && !isAllArchived) this.#isWanted = true;
   }
@@ -48,15 +51,15 @@ export class SnapshotSchedule {
   get isDue(): boolean {
     const { replica, options, environment, committed, trims, jitter } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
-    // Also of an idle partition: whoever needs it could not be brought back.
+    // Replace a lost snapshot even if the partition is idle: a replica that needs it could not be recovered.
     if (committed.isLost) return true;
-    // The log of a group that was restored begins behind what it began with, which no repository has of it yet.
+    // A restored group's log begins after its initial state, and the repository has no snapshot of this group yet.
     if (trims && committed.state.archivedLsn === 0 && replica.trimPoint > 0) return true;
     if (this.#isWanted) return true;
     const bytes = this.unarchivedBytes;
     if (bytes >= options.logBytes * jitter) return true;
     const isAged = nowMs - this.#lastArchivedMs >= options.ageMs * jitter;
-    // What was applied before this process began counts as well: it may never have been archived.
+    // Before the first snapshot, entries applied by an earlier process count too: they were never archived.
     return isAged && (bytes > 0 || committed.state.archivedLsn === 0) && replica.raftStatus.applied > 0;
   }
 }

@@ -11,16 +11,16 @@ import type { ArchivingOptions } from '../common/snapshot-options.js';
 
 export type ThrottleOptions = Pick<ArchivingOptions, 'logBytes' | 'busyBytesPerSecond' | 'busyShare'>;
 
-/** Snapshots work all the time when those that wait owe the log so many times the bytes at which one is due ... */
+/** Snapshots run unthrottled once the unarchived bytes of pending snapshots reach this multiple of `logBytes` ... */
 const fullSpeedDues = 16;
-/** ... and begin to hurry at this part of it. */
+/** ... and begin to speed up at this fraction of that amount. */
 const hurryFrom = 1 / 4;
 const measureMs = 200;
 
 /**
- * Part of the time, from `busyShare` to 1.
+ * The fraction of time for which snapshots may work, from `busyShare` to 1.
  *
- * @param owedBytes of log entries that wait for snapshots which are due
+ * @param owedBytes unarchived log bytes of the partitions whose snapshots are queued or in progress
  */
 export function snapshotShare(owedBytes: number, bytesPerSecond: number, options: ThrottleOptions): number {
   const { logBytes, busyBytesPerSecond, busyShare } = options;
@@ -29,7 +29,7 @@ export function snapshotShare(owedBytes: number, bytesPerSecond: number, options
   return busyShare + (1 - busyShare) * Math.min(1, Math.max(0, hurry));
 }
 
-/** Of all replicas of a node: they share its processors and disks. */
+/** Shared by all replicas of a node, because they share its CPUs and disks. */
 export class SnapshotThrottle {
   readonly #clock: Clock;
   readonly #options: ThrottleOptions;
@@ -43,14 +43,14 @@ export class SnapshotThrottle {
     this.#options = options;
   }
 
-  /** A replica has applied, and sent to readers, so many bytes so far. Answers what ends that it counts. */
+  /** Registers a replica's running total of bytes applied and served. Returns a function that unregisters it. */
   watch(movedBytes: () => number): () => void {
     return added(this.#moved, movedBytes);
   }
 
-  /** A snapshot is due of a partition that has so many bytes of log since the last one. Answers what ends it. */
+  /** Registers a pending snapshot with its partition's unarchived bytes. Returns a function that unregisters it. */
   begin(owedBytes: () => number): () => void {
-    // Until it was measured, the node counts as busy: the first steps of a snapshot are not in the way of anybody then.
+    // The node counts as busy until its load is measured, so that a snapshot's first steps do not slow down clients.
     if (this.#owed.size === 0) [this.#measured, this.#bytesPerSecond] = [undefined, Number.POSITIVE_INFINITY];
     return added(this.#owed, owedBytes);
   }
@@ -65,14 +65,14 @@ export class SnapshotThrottle {
     this.#measured ??= { atMs, bytes };
     const sinceMs = atMs - this.#measured.atMs;
     if (sinceMs < measureMs) return;
-    // A replica that is removed takes what it has applied out of the sum.
+    // The sum can decrease when a replica is removed.
     this.#bytesPerSecond = (Math.max(0, bytes - this.#measured.bytes) * 1000) / sinceMs;
     this.#measured = { atMs, bytes };
   }
 }
 
 function added(all: Set<() => number>, one: () => number): () => void {
-  // Of its own, whatever else is the same function.
+  // A unique wrapper, so that the same function can be registered twice.
   const entry = (): number => one();
   all.add(entry);
   return () => void all.delete(entry);

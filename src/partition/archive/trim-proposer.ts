@@ -16,18 +16,21 @@ import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from '.
 export interface TrimProposerParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'holds'>;
   readonly bootstrapHolds: BootstrapHolds;
-  /** Of the node of another replica, as recorded; empty: nothing. */
+  /** The repository id that the metadata records for another replica's node; empty if there is none. */
   readonly recordedRepository: (replica: ReplicaId) => string;
 }
 
-/** What counts of what nodes have said: of which snapshot, since when, and whether one that is silent is taken for away. */
+/**
+ * Selects the reports that count: those on the snapshot of `lsn`, received since `sinceMs`. With `isAway`, a node
+ * without such a report is considered unreachable, and its record in the metadata is used instead.
+ */
 interface HeardOf {
   readonly lsn: Lsn;
   readonly sinceMs: number;
   readonly isAway: boolean;
 }
 
-/** A leader waits so long for the word of a node before it takes it for away. */
+/** How long a leader waits for a node's report before it considers the node unreachable. */
 const silenceMs = 5000;
 
 export class TrimProposer {
@@ -52,12 +55,12 @@ export class TrimProposer {
     });
   }
 
-  /** What keeps this leader from archiving or trimming; empty on other replicas. */
+  /** The reasons why this leader cannot archive or trim; empty on other replicas. */
   get holds(): readonly TrimHold[] {
     return this.#holdsWith(this.#trimHeld);
   }
 
-  /** @param trimHeld what keeps the log from being trimmed to what is archived */
+  /** @param trimHeld the reasons why the log cannot be trimmed to the archived LSN */
   #holdsWith(trimHeld: readonly TrimHold[]): readonly TrimHold[] {
     const { replica, repository, archiver } = this.#parts;
     if (!replica.isLeader || repository === undefined) return [];
@@ -85,7 +88,7 @@ export class TrimProposer {
     await this.#trimming;
   }
 
-  /** Trims as far as may be, now; with `dryRun` only says how far that is. Answers the group's trim point then, and `holds`. */
+  /** Trims as far as allowed now; `dryRun` only computes how far. Returns the group's trim point and the holds. */
   async trim(dryRun: boolean): Promise<TrimProposal> {
     const { repository } = this.#parts;
     if (repository === undefined) return { trimPoint: this.#parts.committed.state.trimPoint, holds: this.holds };
@@ -120,7 +123,7 @@ export class TrimProposer {
     const unverified = this.#unverified(repository.verifiedId);
     const { trimPoint, holds } = this.#decideTrim(repository, unverified);
     const heldBefore = this.#trimHeld;
-    // What a trim that is to be tried again was held by counts until it has come about.
+    // While a failed trim is retried, keep reporting its earlier holds until it succeeds.
     if (trimPoint <= archive.trimPoint) this.#trimHeld = holds;
     if (unverified.length > 0 || nowMs >= this.#nextVerifyMs) {
       this.#nextVerifyMs = nowMs + options.verifyAccessMs;
@@ -129,15 +132,15 @@ export class TrimProposer {
     if (trimPoint <= archive.trimPoint) return;
     let failed = trimHolds.snapshotNotReadable;
     try {
-      // What a node has said before may have changed since.
+      // Earlier reports may be out of date, so ask again.
       const heard = await this.#askAgain(repository.verifiedId, archive.archivedLsn);
-      // That takes its time: a newer snapshot may be archived by now, of which no node has said yet that it sees it.
+      // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `heard.lsn`.
       const relied = this.#parts.committed.state;
       const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
       const seenTo = asLsn(Math.min(proposed.trimPoint, heard.lsn));
       // The snapshot may have been lost since it was archived, so verify it again before trimming.
       if (seenTo > relied.trimPoint) await this.#parts.committed.verify(repository, relied);
-      // A voter may have come, or a repository gone, meanwhile.
+      // Decide again: a voter may have been added, or a node may have lost its repository, during the verification.
       const decided = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
       if (this.#parts.committed.state !== relied || seenTo <= relied.trimPoint || decided.trimPoint < seenTo) {
         this.#trimHeld = decided.holds;
@@ -150,12 +153,12 @@ export class TrimProposer {
       if (this.#parts.signal.aborted) return;
       this.#trimHeld = [failed(error instanceof Error ? error.message : String(error))];
       const reason = holdsText(this.#trimHeld);
-      // Once for each reason: this is tried again about every second.
+      // Log each reason once, because the trim is retried about every second.
       if (reason !== holdsText(heldBefore)) environment.logger.warn('Raft log trimming failed', { reason });
     }
   }
 
-  /** Resolves when all voters' nodes say that they see the repository, or those that do not answer are taken for away. */
+  /** Resolves when the nodes of all voters report access to the repository, or after `silenceMs`. */
   async #askAgain(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
     const { clock } = this.#parts.environment;
     const { signal } = this.#parts;
@@ -182,7 +185,7 @@ export class TrimProposer {
   #unverified(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
     const { replica, recordedRepository } = this.#parts;
     const { voters, votersOutgoing } = replica.confState;
-    // What a node says counts; of one that has said nothing, and could have by now, what it had recorded.
+    // A node's own report takes precedence. Its record in the metadata counts only after it has had time to report.
     const repositoryOf = (voter: ReplicaId): string | undefined =>
       this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
       (heard.isAway ? recordedRepository(voter) : undefined);

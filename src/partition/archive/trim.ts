@@ -1,5 +1,5 @@
 /**
- * Where a partition's log may be trimmed to, as pure decisions (safety rules "LSN order",
+ * Pure functions that decide how far a partition's log may be trimmed (safety rules "LSN order",
  * "A cluster trims only what is archived" and "A replica keeps what it must replay").
  */
 import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
@@ -9,16 +9,16 @@ import { trimHolds, type TrimHold } from '../common/trim-holds.js';
 
 export interface TrimFacts {
   readonly mode: TrimMode;
-  /** Of this replica's own log. */
+  /** Trim point of this replica's own log. */
   readonly trimPoint: Lsn;
   readonly persistedLsn: Lsn;
-  /** As applied here. */
+  /** As applied on this replica. */
   readonly archive: ArchiveState;
-  /** Nodes that metadata knows, this one included. */
+  /** Number of nodes in the metadata, including this one. */
   readonly nodesKnown: number;
   /** Whether a snapshot repository is configured. */
   readonly hasRepository: boolean;
-  /** What keeps this replica, as the leader, from archiving or from proposing to trim; empty: nothing. */
+  /** The reasons why this replica, as leader, cannot archive or propose a trim; empty if there are none. */
   readonly leaderHolds: readonly TrimHold[];
 }
 
@@ -56,12 +56,12 @@ export function decideTrim(facts: TrimFacts): TrimDecision {
   }
 }
 
-/** A replica that is sent to a snapshot now. */
+/** A replica that the leader has told to fetch a snapshot. */
 export interface BootstrapHold {
   readonly replica: ReplicaId;
-  /** How long it has been fetching this one. */
+  /** How long it has been fetching this snapshot. */
   readonly forMs: number;
-  /** How long it may keep the log from being trimmed for it. */
+  /** How long it may block trimming. */
   readonly holdMs: number;
 }
 
@@ -73,24 +73,24 @@ export interface TrimProposalFacts {
   readonly marginEntries: number;
   /** How long an LSN is archived before the log is trimmed to it. */
   readonly delayMs: number;
-  /** Voters whose nodes have not proved lately that they see the repository. */
+  /** Voters whose nodes have not recently verified their access to the repository. */
   readonly unverified: readonly ReplicaId[];
   readonly bootstrapping: readonly BootstrapHold[];
 }
 
 export interface TrimProposal {
-  /** What the log may be trimmed to now; the present trim point when there is nothing to do. */
+  /** The LSN to which the log may be trimmed now; the current trim point if there is nothing to trim. */
   readonly trimPoint: Lsn;
-  /** What else would be trimmed, and what holds it; empty: nothing is left to trim. */
+  /** The reasons why the trim point cannot advance; empty if it can, or if nothing is left to trim. */
   readonly holds: readonly TrimHold[];
 }
 
-/** Whether no trim will rely any more on what is archived now: what is left of the log below it is the margin. */
+/** Whether only the margin is left below the archived LSN, so that no further trim will rely on that snapshot. */
 export function isTrimmedToMargin({ archivedLsn, trimPoint }: ArchiveState, marginEntries: number): boolean {
   return archivedLsn - marginEntries <= trimPoint;
 }
 
-/** What a leader may propose as the partition's trim point. */
+/** The trim point that a leader may propose for the partition. */
 export function proposeTrim(facts: TrimProposalFacts): TrimProposal {
   const { archive, marginEntries, delayMs } = facts;
   const held = (...holds: TrimHold[]): TrimProposal => ({ trimPoint: archive.trimPoint, holds });
@@ -107,7 +107,7 @@ export function proposeTrim(facts: TrimProposalFacts): TrimProposal {
   return held(trimHolds.delay(delayMs, archive.archivedLsn));
 }
 
-/** All that they hold it for: who removes one cause is to know of the other. */
+/** Returns both kinds of hold, so that an operator who fixes one cause also knows of the other. */
 function heldByReplicas({ unverified, bootstrapping }: TrimProposalFacts): TrimHold[] {
   const fetching = bootstrapping.filter(({ forMs, holdMs }) => forMs < holdMs).map(({ replica }) => replica);
   return [
@@ -116,7 +116,7 @@ function heldByReplicas({ unverified, bootstrapping }: TrimProposalFacts): TrimH
   ];
 }
 
-/** Whether a flush lets the log go. */
+/** Whether a state store flush would let the log be trimmed further. */
 export function isHeldByPersistence(
   status: Pick<ReplicaStatus, 'trimMode' | 'trimHolds' | 'groupTrimPoint' | 'persistedLsn'>,
 ): boolean {
@@ -124,18 +124,19 @@ export function isHeldByPersistence(
   return trimMode === 'archived' ? persistedLsn < groupTrimPoint : status.trimHolds.length === 0;
 }
 
-/** An LSN, and when a leader saw it archived, monotonic. */
+/** An LSN, and the monotonic time at which a leader saw it archived. */
 export interface ArchivedAt {
   readonly lsn: Lsn;
   readonly atMs: number;
 }
 
-/** Of the time that an LSN has to wait, what two of them that are remembered are apart. */
+/** Remembered LSNs are spaced `delayMs / delayParts` apart. */
 const delayParts = 32;
 
 /**
- * Archived LSNs with the new one: those whose time will come, and the newest whose time has come. However quickly snapshots
- * follow one another, they are few, and the log goes on with its delay and a thirty-second of it at most.
+ * Adds a newly archived LSN. Keeps the LSNs whose trim delay has not passed, and the newest one whose delay has. LSNs
+ * that are close in time are merged, so the list stays short however frequent snapshots are. Merging postpones a trim
+ * by at most 1/32 of the delay.
  */
 export function withArchived(archived: readonly ArchivedAt[], next: ArchivedAt, delayMs: number): ArchivedAt[] {
   const ripe = archived.findLastIndex(({ atMs }) => next.atMs - atMs >= delayMs);

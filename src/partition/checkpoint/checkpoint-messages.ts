@@ -1,5 +1,5 @@
 /**
- * What the replicas of a group tell each other about a checkpoint, as payload of host messages.
+ * Messages about checkpoints between the replicas of a group. They are the payload of host messages.
  *
  * ```
  * request  u8 version = 1 | u8 1 | u64 lsn | u8 agreed | agreed: u32 low, u32 high
@@ -16,27 +16,27 @@ import type { StateHash } from '../../state-store/common/types.js';
 const version = 1;
 const kinds = { request: 1, report: 2, disputed: 3, compare: 4 } as const;
 
-/** Of a leader: what do you have at this checkpoint? */
+/** Sent by the leader: asks for a replica's state hash at a checkpoint. */
 export interface CheckpointRequest {
-  /** `compare`: no snapshot is of this checkpoint, so none is to be looked for in the repository. */
+  /** `compare`: this checkpoint has no snapshot, so the replica does not check the repository. */
   readonly type: 'request' | 'compare';
   readonly lsn: Lsn;
-  /** What a majority has there; undefined as long as that is not known. */
+  /** The majority's state hash at the checkpoint; undefined while it is unknown. */
   readonly agreed: StateHash | undefined;
 }
 
 export interface CheckpointReport {
   readonly type: 'report';
   readonly lsn: Lsn;
-  /** Undefined: the replica has not applied it, or has forgotten it. */
+  /** Undefined if the replica has not applied the checkpoint, or no longer remembers it. */
   readonly hashBefore: StateHash | undefined;
   readonly appliedLsn: Lsn;
   readonly persistedLsn: Lsn;
-  /** The snapshot repository that the node of the replica has proved to see; empty: none. */
+  /** Id of the repository in which the replica's node has found the snapshot; empty if there is none. */
   readonly repositoryId: string;
 }
 
-/** Of a leader: at this checkpoint no state has a majority, and the group stops. */
+/** Sent by the leader: no state has a majority at this checkpoint, so the group stops. */
 export interface CheckpointDispute {
   readonly type: 'disputed';
   readonly lsn: Lsn;
@@ -59,7 +59,10 @@ export function encodeCheckpointMessage(message: CheckpointMessage): Uint8Array 
   return writer.finish();
 }
 
-/** Undefined for what another build may send: what it means is not known, and nothing depends on an answer. */
+/**
+ * Returns undefined for an unknown message, which another version may send. Ignoring it is safe: nothing depends on a
+ * response.
+ */
 export function decodeCheckpointMessage(bytes: Uint8Array): CheckpointMessage | undefined {
   try {
     const reader = new LayoutReader('checkpoint message', bytes, version);

@@ -26,19 +26,19 @@ export interface StateAgreementParts {
   readonly replica: {
     readonly replicaId: ReplicaId;
     readonly confState: ConfState;
-    /** The instance that is, or was last, in use. */
+    /** The current or most recent store instance. */
     readonly store: StateReader;
     sendToHost(to: ReplicaId, payload: Uint8Array): void;
-    /** Its state is wrong, and it must not serve any more. */
+    /** Stops the replica, for example because its state is wrong. */
     fail(error: unknown): void;
   };
-  /** How long a quorum may take to say what it has. */
+  /** How long a quorum may take to report its state hashes. */
   readonly agreementMs: number;
 }
 
 /** Requests for reports are repeated this often. */
 export const askEveryMs = 250;
-/** So often where no quorum can answer. */
+/** Number of requests sent when no quorum can answer (`requireNoOther`). */
 const quorumlessAsks = 4;
 const pollsPerAsk = 5;
 const disputeTold = 3;
@@ -48,14 +48,14 @@ const agreementToldEveryMs = 1000;
 export class StateAgreement {
   readonly reports = new CheckpointReports();
   readonly #parts: StateAgreementParts;
-  /** Of one checkpoint at a time: a report is about the one that was asked for last. */
+  /** Serializes `confirmState` and `requireNoOther`, so that they ask about one checkpoint at a time. */
   #agreeing: Promise<void> = Promise.resolve();
 
   constructor(parts: StateAgreementParts) {
     this.#parts = parts;
   }
 
-  /** What this replica had before a checkpoint; undefined when it does not know of it, or not now. */
+  /** This replica's state hash just before a checkpoint; undefined if it is unknown or cannot be read now. */
   hashBefore(lsn: Lsn): StateHash | undefined {
     try {
       const marks = decodeCheckpoints(this.#parts.replica.store.getIndex(checkpointsKey));
@@ -72,7 +72,7 @@ export class StateAgreement {
   }
 
   /**
-   * Resolves when a quorum has what this replica has at the checkpoint.
+   * Resolves when a quorum reports the same state hash at the checkpoint as this replica has.
    *
    * @throws LogboomError STATE_DIVERGED, STATE_DISPUTED, SNAPSHOT_NOT_CONFIRMED
    */
@@ -83,7 +83,8 @@ export class StateAgreement {
   }
 
   /**
-   * The same for a checkpoint of which there is no snapshot. Whoever applies it late hears of it, too, for as long as a few seconds.
+   * Like `confirmState`, for a checkpoint without a snapshot. It then repeats the agreed hash for a few seconds, so
+   * that replicas which apply the checkpoint late compare theirs too.
    *
    * @throws LogboomError STATE_DIVERGED, STATE_DISPUTED, SNAPSHOT_NOT_CONFIRMED
    */
@@ -116,7 +117,7 @@ export class StateAgreement {
     const { replica, environment, partitionId } = this.#parts;
     const mark = decodeCheckpoints(replica.store.getIndex(checkpointsKey)).at(-1);
     if (mark === undefined) return;
-    // Each time: a later report of another checkpoint takes the place of what was said of this one.
+    // Accumulated at every poll, because reports on other checkpoints can evict the reports on this one.
     const differing = new Set<ReplicaId>();
     for (let asked = 0; asked < quorumlessAsks; asked += 1) {
       this.ask(mark.lsn, undefined);
@@ -154,7 +155,7 @@ export class StateAgreement {
             lsn,
           });
         }
-        // Also to those that were not heard yet: one of them may differ.
+        // Send the agreed hash to all replicas: one that has not reported yet may differ.
         this.ask(lsn, own, type);
         return;
       }
@@ -164,7 +165,8 @@ export class StateAgreement {
       if (judgement?.type === 'no-majority') {
         const disputed = noMajority(this.#parts.partitionId, lsn);
         this.#sendAll({ type: 'disputed', lsn });
-        // Before it is told again: whoever was told is fenced for good, and this one is to be no less so if its process is killed.
+        // Fence this replica before repeating the notice. The notified replicas are fenced permanently, and this one
+        // must be too, even if its process is killed during the repetitions.
         replica.fail(disputed);
         await this.#tellDisputeAgain(lsn);
         throw disputed;
@@ -187,12 +189,12 @@ export class StateAgreement {
     }
   }
 
-  /** Asks the others how far they have applied: `reports` has what they answer. */
+  /** Asks the other replicas for their applied LSNs. The responses arrive in `reports`. */
   askApplied(): void {
     this.#sendAll({ type: 'compare', lsn: asLsn(0), agreed: undefined });
   }
 
-  /** Asks the others what they have at a checkpoint; `agreed`: what the majority has. */
+  /** Asks the other replicas for their state hashes at a checkpoint. `agreed` is the majority's hash, if known. */
   ask(lsn: Lsn, agreed: StateHash | undefined, type: CheckpointRequest['type'] = 'request'): void {
     this.#sendAll({ type, lsn, agreed });
   }
@@ -206,19 +208,19 @@ export class StateAgreement {
 }
 
 type Agreement =
-  /** A quorum has what this replica has; `differing` have something else. */
+  /** A quorum has this replica's hash. The replicas in `differing` have another. */
   | { readonly type: 'agreed'; readonly differing: readonly ReplicaId[] }
-  /** Not enough is known. */
+  /** Too few replicas have reported to decide. */
   | { readonly type: 'open'; readonly unheard: readonly ReplicaId[] }
-  /** A quorum has something else than this replica. */
+  /** A quorum agrees on a hash that differs from this replica's. */
   | { readonly type: 'differs'; readonly agreed: StateHash }
-  /** All voters were heard, and no state has a quorum: nobody knows what is right. */
+  /** All voters have reported and no hash has a quorum, so the correct state is unknown. */
   | { readonly type: 'no-majority' };
 
 /**
  * Whether the replicas of a group have the same state at a checkpoint; pure.
  *
- * @param hashes what each replica has at the checkpoint, this one included
+ * @param hashes each replica's state hash at the checkpoint, including this replica's
  */
 function judgeCheckpoint(
   conf: Pick<ConfState, 'voters' | 'votersOutgoing'>,
@@ -241,26 +243,26 @@ function judgeCheckpoint(
 }
 
 /**
- * Of each replica: several checkpoints are asked about at a time: one to be archived, the one that was archived last, one at which
- * states are compared; and none, when the question is how far others have applied.
+ * Reports kept per replica. The leader asks about several checkpoints at once: the one being archived, the last
+ * archived one, one for a state comparison, and LSN 0 when it only wants the applied LSNs.
  */
 const checkpointsMax = 6;
 
-/** The newest reports of each replica, as their leader keeps them: bounded by the size of the group. */
+/** The newest reports of each replica, kept by the leader. Bounded by the size of the group. */
 class CheckpointReports {
   readonly #heard = new Map<ReplicaId, Map<Lsn, { readonly report: CheckpointReport; readonly atMs: number }>>();
 
   /** @param atMs now, monotonic */
   add(replica: ReplicaId, report: CheckpointReport, atMs: number): void {
     const heard = this.#heard.get(replica) ?? new Map<never, never>();
-    // To the end: what was heard of last is kept.
+    // Reinsert at the end, so that the least recently reported checkpoint is evicted first.
     heard.delete(report.lsn);
     heard.set(report.lsn, { report, atMs });
     for (const lsn of [...heard.keys()].slice(0, -checkpointsMax)) heard.delete(lsn);
     this.#heard.set(replica, heard);
   }
 
-  /** What each replica has at the checkpoint, as far as it is known. */
+  /** The state hashes that replicas have reported for the checkpoint. */
   hashesAt(lsn: Lsn): Map<ReplicaId, StateHash> {
     const hashes = new Map<ReplicaId, StateHash>();
     for (const [replica, heard] of this.#heard) {
@@ -279,13 +281,13 @@ class CheckpointReports {
     return heard !== undefined && heard.atMs >= sinceMs ? heard.report.repositoryId : undefined;
   }
 
-  /** How far the replica had applied at least, by all that it has said; 0: it has said nothing. */
+  /** The highest applied LSN in the replica's stored reports; 0 if there are none. */
   appliedBy(replica: ReplicaId): Lsn {
     const said = [...(this.#heard.get(replica)?.values() ?? [])].map(({ report }) => report.appliedLsn);
     return asLsn(Math.max(0, ...said));
   }
 
-  /** Leadership begins or ends: what was said to an earlier leader is not asked for again. */
+  /** Call when leadership changes, so that reports from an earlier leadership are not used. */
   clear(): void {
     this.#heard.clear();
   }

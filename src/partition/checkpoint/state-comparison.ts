@@ -39,7 +39,7 @@ export interface StateComparisonParts {
 
 export class StateComparison {
   readonly #parts: StateComparisonParts;
-  /** Applied bytes at the last checkpoint: as many now, and there is nothing new to compare. */
+  /** Applied bytes at the last checkpoint. While the count is unchanged, there is nothing new to compare. */
   #bytesCompared = 0;
   #lastMs: number;
   readonly #everyMs: number;
@@ -49,7 +49,7 @@ export class StateComparison {
   constructor(parts: StateComparisonParts) {
     this.#parts = parts;
     this.#lastMs = parts.environment.clock.monotonicMs();
-    // Spread, so that the partitions of a node do not come together.
+    // Jitter, so that the partitions of a node do not compare at the same time.
     this.#everyMs =
       parts.compareMs * (0.8 + ((parts.partitionId * 7919 + parts.replica.replicaId * 104_729) % 400) / 1000);
   }
@@ -67,7 +67,7 @@ export class StateComparison {
     this.#underWay = { done, abort };
   }
 
-  /** A checkpoint was applied. Of another's, it is for that one to see that the group agrees on it. */
+  /** A checkpoint was applied. A follower counts it as compared, because its proposer checks the agreement. */
   onCheckpoint(): void {
     const { replica, environment } = this.#parts;
     if (replica.isLeader) return;
@@ -84,7 +84,7 @@ export class StateComparison {
     this.#underWay?.abort.abort(reason);
   }
 
-  /** Resolves when nothing is under way any more, after `halt`. */
+  /** Resolves when no comparison is in progress any more, after `halt`. */
   async ended(): Promise<void> {
     await this.#underWay?.done;
   }
@@ -92,7 +92,7 @@ export class StateComparison {
   /** Does not reject. */
   async #compare(signal: AbortSignal): Promise<void> {
     const { environment, replica, agreement, metrics, proposeCheckpoint } = this.#parts;
-    // What is applied between this and the checkpoint is compared twice.
+    // Entries applied between now and the checkpoint are compared again next time.
     const bytes = replica.appliedBytes;
     try {
       await agreement.compareStates(proposeCheckpoint(), signal);
@@ -101,7 +101,7 @@ export class StateComparison {
     } catch (error) {
       if (signal.aborted) return;
       if (isFencing(error) || !isLogboomError(error)) return replica.fail(error);
-      // Nobody is accused: too few have said what they have. The next one will tell.
+      // Too few replicas have reported, so none is fenced. The next comparison will decide.
       metrics.statesCompared('open');
       environment.logger.info('replica state comparison did not complete', { error: error.message });
     }

@@ -1,6 +1,6 @@
 /**
- * What a partition knows of its snapshots, as part of its replicated state: checkpoints, and how far its log is archived and
- * trimmed. Index keys below 0x10 belong to the partition; see conf-state.ts. docs/formats/partition.md has the drawings.
+ * The snapshot-related part of a partition's replicated state: its checkpoints, archived LSN and trim point. Index keys
+ * below 0x10 belong to the partition; see conf-state.ts. docs/formats/partition.md has the layouts.
  */
 import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';
@@ -12,16 +12,16 @@ export const checkpointsKey = Uint8Array.of(0x09);
 export const archiveKey = Uint8Array.of(0x0a);
 
 const version = 1;
-/** Checkpoints that are kept: a leader confirms one while later ones may be applied already. */
+/** Number of checkpoints kept. Later ones may be applied while a leader is still confirming an earlier one. */
 export const checkpointsKept = 8;
 const checkpointBytes = 16;
 
-/** An entry at which every replica notes the state that it had reached, for comparing replicas. */
+/** An entry at which every replica records its state hash, so that replicas can be compared. */
 export interface CheckpointMark {
   readonly lsn: Lsn;
   /**
-   * After the entry before. It is stored by the entry itself, and so is in the hash at `lsn`: equal marks at one LSN mean equal
-   * hashes at that LSN.
+   * The state hash after the previous entry. The checkpoint entry writes this mark, so the mark is part of the hash at
+   * `lsn`: equal marks at an LSN imply equal hashes at that LSN.
    */
   readonly hashBefore: StateHash;
 }
@@ -29,9 +29,9 @@ export interface CheckpointMark {
 export interface ArchiveState {
   /** LSN of the newest snapshot that is complete, was read back, and agrees with a quorum of replicas. */
   readonly archivedLsn: Lsn;
-  /** Name of its manifest. */
+  /** Name of that snapshot's manifest. */
   readonly manifest: string;
-  /** Entries at or below it may go. At or below `archivedLsn` (safety rule "LSN order"). */
+  /** Entries at or below it may be removed. Never above `archivedLsn` (safety rule "LSN order"). */
   readonly trimPoint: Lsn;
 }
 

@@ -1,4 +1,4 @@
-/** What a partition reports of its snapshots. */
+/** A partition's snapshot metrics. */
 import type { PartitionId } from '../../base/ids.js';
 import type { Metrics } from '../../base/ports/metrics.js';
 

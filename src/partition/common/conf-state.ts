@@ -1,4 +1,4 @@
-/** A group's configuration as it is kept in the state, beside what the state machine writes. */
+/** Stores a group's Raft configuration in the state store, next to the state machine's data. */
 import { LogboomError } from '../../base/errors.js';
 import type { ReplicaId } from '../../base/ids.js';
 import { decodeConfChange, membersOf } from '../../raft/index.js';
@@ -40,10 +40,13 @@ export function decodeConfState(bytes: Uint8Array): ConfState {
   };
 }
 
-/** Index key of the highest replica id that any change of the configuration has named, up to the applied LSN. */
+/** Index key of the highest replica id in any configuration change up to the applied LSN. */
 export const highestReplicaKey = Uint8Array.of(0x0b);
 
-/** An id that has left the configuration must not come back into it, and its members of now do not tell which have. */
+/**
+ * A removed replica id must never be reused. The current members do not show which ids were removed, so the highest is
+ * stored.
+ */
 export function highestReplicaId(stored: Uint8Array | undefined, confState: ConfState, change?: Entry): ReplicaId {
   const known = stored === undefined ? 0 : Number(new TextDecoder().decode(stored));
   if (!Number.isSafeInteger(known)) {

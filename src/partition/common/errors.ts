@@ -1,4 +1,4 @@
-/** What requests to a replica are told when it does not take them. */
+/** The errors with which a replica rejects requests. */
 import { LogboomError } from '../../base/errors.js';
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Refusal } from '../../raft/types.js';
@@ -11,7 +11,7 @@ export function leadershipLost(): LogboomError {
   );
 }
 
-/** It is in the log, and `cause` holds up the state store. */
+/** The append is in the log, but `cause` blocks the state store. */
 export function notApplied(cause: LogboomError): LogboomError {
   return new LogboomError('STATE_STORE_FAILED', `the append could not be applied: ${cause.message}`, {
     facts: cause.facts,
@@ -19,7 +19,7 @@ export function notApplied(cause: LogboomError): LogboomError {
   });
 }
 
-/** It is acknowledged, elsewhere or before this replica was started, and `cause` holds up the state store. */
+/** Appends were acknowledged by another replica or before this one started, but `cause` blocks the state store. */
 export function notReadable(cause: LogboomError): LogboomError {
   return new LogboomError('STATE_STORE_FAILED', `this replica cannot serve the latest appends: ${cause.message}`, {
     facts: cause.facts,
@@ -51,7 +51,7 @@ export function notLeader(partitionId: PartitionId, leader: ReplicaId): LogboomE
   );
 }
 
-/** The core did not take a proposal, a configuration change or a transfer. */
+/** The Raft core rejected a proposal, a configuration change or a leadership transfer. */
 export function refused(partitionId: PartitionId, { reason, leader }: Refusal): LogboomError {
   switch (reason) {
     case 'uncommitted-limit':

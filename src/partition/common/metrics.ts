@@ -1,4 +1,4 @@
-/** What a partition reports. */
+/** A partition's metrics. */
 import type { PartitionId } from '../../base/ids.js';
 import type { StorageFault } from '../../raft/types.js';
 import { latencyBoundsSeconds, type Metrics } from '../../base/ports/metrics.js';
@@ -7,7 +7,10 @@ import type { ReplicaStatus } from './types.js';
 import type { WatermarkValues } from './watermarks.js';
 import { isHeldUp } from './trim-holds.js';
 
-/** What changes with none of the watermarks, such as why trimming is held, is reported once in so many samples at the least. */
+/**
+ * Values that can change while the watermarks do not, such as trim holds, are reported at least once per this many
+ * samples.
+ */
 const fullSampleEvery = 10;
 
 export interface PartitionMetrics {
@@ -15,7 +18,7 @@ export interface PartitionMetrics {
   storeReopened(): void;
   proposalApplied(durationMs: number): void;
   leadershipGivenUp(reason: StorageFault): void;
-  /** Reports what has changed since the last time, and everything now and then, or when told to. */
+  /** Updates the gauges if a watermark or the leadership has changed, if `all` is set, and periodically otherwise. */
   sample(status: () => ReplicaStatus, watermarks: WatermarkValues, leadership: Leadership, all: boolean): void;
 }
 
@@ -92,7 +95,7 @@ export function partitionMetrics(
   };
 }
 
-/** What a node reports of all its replicas together. */
+/** Metrics over all replicas of a node. */
 export interface ManagerMetrics {
   quietReplicas(count: number): void;
   wokenBySilence(count: number): void;

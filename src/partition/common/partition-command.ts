@@ -1,7 +1,7 @@
 /**
- * Commands of the partition itself, in the same log as those of its state machine and in the same envelope
- * (base/command-entry.ts): types from 0xf0 on are the partition's. Every build applies them alike, for their effects are
- * part of the state and its hash.
+ * Partition commands share the log and the envelope (base/command-entry.ts) with state machine commands, and use the
+ * types from 0xf0 up. Every build must apply them identically, because their effects are part of the state and its
+ * hash.
  */
 import { InvariantViolation } from '../../base/assert.js';
 import { encodeUtf8 } from '../../base/bytes.js';
@@ -20,7 +20,7 @@ import {
   type ArchiveState,
 } from './archive-state.js';
 
-/** Types below it are the state machine's. */
+/** Lower types belong to the state machine. */
 export const firstPartitionType = 0xf0;
 const types = { checkpoint: 0xf0, archive: 0xf1 } as const;
 const version = 1;
@@ -29,7 +29,7 @@ const nothing = new Uint8Array(0);
 export type PartitionCommand =
   /** Every replica notes its state hash here; the leader may take a snapshot of exactly this LSN. */
   | { readonly type: 'checkpoint' }
-  /** A snapshot is archived, and the log may be trimmed so far. */
+  /** A snapshot is archived, and the log may be trimmed to `trimPoint`. */
   | ({ readonly type: 'archive' } & ArchiveState);
 
 export function isPartitionCommand(entry: Uint8Array): boolean {
@@ -50,7 +50,7 @@ export function encodePartitionCommand(command: PartitionCommand): Uint8Array {
   return encodeEntry({ type: types.archive, header, payload: nothing });
 }
 
-/** @throws InvariantViolation: what a quorum has accepted cannot be skipped, so a replica that cannot read it must stop */
+/** @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop */
 export function decodePartitionCommand(entry: Uint8Array): PartitionCommand {
   const { type, header } = splitEntry(entry);
   try {

@@ -1,38 +1,37 @@
-/** What a replica needs of the node that hosts it. */
 import type { LogboomError } from '../../base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { WireMessage, StorageFault } from '../../raft/types.js';
 import type { ReplicaTransport } from './types.js';
 
-/** What a replica needs from the node around it. */
+/** The services that a node provides to its replicas. */
 export interface ReplicaHost {
-  /** Sends to the replicas named in the messages; may drop. */
+  /** Sends each message to the replica that it names. May drop messages. */
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
   ask: ReplicaTransport['ask'];
-  /** Calls back once, in this turn of the event loop, after those that were given before. */
+  /** Runs `work` once, at the end of this event loop turn, after the work that was queued earlier. */
   atEndOfTurn(work: () => void): void;
-  /** Waits until the node's memory for unflushed state has room. */
+  /** Backpressure: returns a promise to await while unflushed state exceeds the node's memory budget. */
   awaitRoom(): Promise<void> | undefined;
   nodesKnown(): number;
-  /** Why appends are refused now; undefined when they are not. */
+  /** Why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined;
-  /** What is wrong with the disk of the node's log. */
+  /** The current fault of the WAL's disk, if any. */
   storageFault(): StorageFault | undefined;
-  /** Whether the node takes no appends, to keep the space that is left for what frees some. */
+  /** Whether the node rejects appends to keep its remaining disk space for operations that free space. */
   isShortOfSpace(): boolean;
-  /** Neither of the two before: nothing is wrong with the disk. */
+  /** True if there is no storage fault and the node is not short of space. */
   isSound(): boolean;
-  /** Of this node; undefined where groups do not fall quiet. */
+  /** Undefined if quiescence is disabled. */
   readonly nodeHeartbeats: ReplicaNodeHeartbeats | undefined;
-  /** The replica has fallen quiet, and needs no ticks, or has woken. One that starts is awake. */
+  /** The replica has quiesced and needs no ticks, or has woken. A replica starts awake. */
   onQuiet(partitionId: PartitionId, isQuiet: boolean): void;
   onFault(partitionId: PartitionId, error: Error): void;
 }
 
-/** What a replica knows of the nodes that the others of its group are on. */
+/** A replica's view of the node heartbeats: this node's epoch, and those of the other members' nodes. */
 export interface ReplicaNodeHeartbeats {
   readonly epoch: number;
-  /** What the node promises with its epoch cannot be kept: it takes another. */
+  /** Changes this node's epoch, which wakes quiesced replicas on other nodes. See src/raft/quiet.ts. */
   withdraw(): void;
   nodeOf(replicaId: ReplicaId): NodeId | undefined;
   epochOf(nodeId: NodeId): number | undefined;

@@ -2,38 +2,38 @@ const secondMs = 1000;
 const minuteMs = 60 * secondMs;
 
 export interface ArchivingOptions {
-  /** Whether snapshots are taken without being asked for. */
+  /** Whether snapshots are taken automatically, and not only on request. */
   readonly automatic: boolean;
-  /** A snapshot is due when entries of so many bytes were applied since the last one ... */
+  /** A snapshot is due when this many bytes of entries were applied since the last one ... */
   readonly logBytes: number;
-  /** ... or when anything was, so long ago. */
+  /** ... or when the last one is this old and anything was applied since. */
   readonly ageMs: number;
-  /** Waiting times after a failure, doubled with each. */
+  /** Exponential backoff after a failure. */
   readonly retryMsMin: number;
   readonly retryMsMax: number;
-  /** How long the replicas of a quorum may take to say what they have at a checkpoint. */
+  /** How long a quorum may take to report its state hashes at a checkpoint. */
   readonly agreementMs: number;
-  /** About how often the replicas compare their states, where something was applied meanwhile and no snapshot is taken. */
+  /** Approximate interval of state comparisons. They run only if something was applied and no snapshot is running. */
   readonly compareMs: number;
-  /** How often the nodes of the voters are asked again whether they see the repository. */
+  /** How often the voters' nodes are asked again whether they can read the repository. */
   readonly verifyAccessMs: number;
-  /** Of each snapshot that is taken, of each that is fetched, and of each state that is read to be streamed. */
+  /** Bandwidth limit for each snapshot that is taken, fetched, or read to be sent to another replica. */
   readonly bytesPerSecondMax: number;
-  /** A node that applies, and sends to readers, so many bytes a second is busy: its snapshots give way ... */
+  /** A node that applies and serves at least this many bytes per second is busy, and throttles its snapshots ... */
   readonly busyBytesPerSecond: number;
-  /** ... and work for this part of the time, see snapshot-throttle.ts. */
+  /** ... to this fraction of the time. See snapshot-throttle.ts. */
   readonly busyShare: number;
   readonly manifestsKept: number;
-  /** Snapshots are collected this often at most. */
+  /** Minimum interval between garbage collections. */
   readonly collectEveryMs: number;
   readonly graceMs: number;
   readonly trimMarginEntries: number;
   readonly trimDelayMs: number;
-  /** How long a replica that fetches a snapshot keeps the log from being trimmed; longer when that was too short, see bootstrap-holds.ts. */
+  /** How long a replica that fetches a snapshot may block trimming. Grows if too short; see bootstrap-holds.ts. */
   readonly bootstrapHoldMs: number;
-  /** A state that is offered to other replicas, and that nobody has asked for anything of for so long, is let go. */
+  /** A state pinned for other replicas is released after this long without a request. */
   readonly offerIdleMs: number;
-  /** One that was offered for so long is let go, whoever still asks for it. */
+  /** A pinned state is released at this age, even if it is still being requested. */
   readonly offerMaxAgeMs: number;
 }
 

@@ -1,5 +1,5 @@
 /**
- * What ends the comparison of the states of a group's replicas (safety rule "Replicas are deterministic and compared").
+ * Errors from comparing the states of a group's replicas (safety rule "Replicas are deterministic and compared").
  */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';

@@ -1,6 +1,6 @@
 /**
- * Why a log is not trimmed. Programs use the code and the details. The messages must stay as they are all the same: the first
- * release's CLI knows no codes and recognises them by their words (test/partition/common/trim-holds.test.ts).
+ * Why a log is not trimmed. Programs use the code and the details. The messages must not change either, because the
+ * first release's CLI knows no codes and matches the text (test/partition/common/trim-holds.test.ts).
  */
 import type { Lsn, ReplicaId } from '../../base/ids.js';
 
@@ -73,19 +73,19 @@ export const trimHolds = {
     ),
 } as const;
 
-/** All messages as one text, for people; empty when nothing holds the log. */
+/** Joins the messages for display; empty if there are no holds. */
 export function holdsText(holds: readonly TrimHold[]): string {
   return holds.map(({ message }) => message).join('; ');
 }
 
 const needingOperator: readonly TrimHoldCode[] = ['NO_REPOSITORY', 'SECOND_NODE', 'REPOSITORY_NOT_PROVED'];
 
-/** The hold that stays until an operator changes something, and that nothing else warns of. */
+/** The first hold that lasts until an operator acts, and that has no other warning. */
 export function holdNeedingOperator(holds: readonly TrimHold[]): TrimHoldCode | undefined {
   return holds.find(({ code }) => needingOperator.includes(code))?.code;
 }
 
-/** Whether anything holds the log besides the configured delay, which passes by itself. */
+/** Whether anything blocks trimming other than the configured delay, which expires by itself. */
 export function isHeldUp(holds: readonly TrimHold[]): boolean {
   return holds.some(({ code }) => code !== 'DELAY');
 }

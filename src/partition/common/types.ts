@@ -1,4 +1,4 @@
-/** One replica of a partition put together, as the server sees it. */
+/** The server's view of a partition replica. */
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../base/ids.js';
 import type { StateMachine, StateReader } from '../../base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
@@ -21,18 +21,18 @@ export type BootstrapProblemCode =
 
 /** A replica that is fetching a snapshot. */
 export interface BootstrapStatus {
-  /** The leader's log begins behind it. */
+  /** The leader's log begins after this LSN. */
   readonly neededLsn: Lsn;
   /** LSN of the snapshot that is being fetched; undefined between attempts. */
   readonly snapshotLsn: Lsn | undefined;
   readonly progress: SnapshotProgress | undefined;
-  /** The replica whose own state is being fetched; undefined: none, the snapshot is the repository's. */
+  /** The replica whose state is being fetched; undefined if the snapshot comes from the repository. */
   readonly fromReplica: ReplicaId | undefined;
-  /** That replica is reading its state, to see what there is to send; `progress` is that of it. */
+  /** The sending replica is still scanning its state to build the manifest. `progress` then refers to that scan. */
   readonly isPreparing: boolean;
   /** The replica waits until other imports of its node have ended. */
   readonly isWaiting: boolean;
-  /** Why the last attempt failed; empty before the first one has. */
+  /** Why the last attempt failed; empty if none has failed. */
   readonly problem: string;
   readonly problemCode: BootstrapProblemCode | undefined;
 }
@@ -44,7 +44,7 @@ export interface ReplicaStatus {
   readonly role: Role | 'stopped';
   readonly leader: ReplicaId;
   readonly term: Term;
-  /** Where the log begins that the replica works with: past a trim that is not durable yet, too. */
+  /** First LSN of the log in use. It also reflects a trim that is not durable yet. */
   readonly firstLsn: Lsn;
   readonly durableLsn: Lsn;
   readonly commitLsn: Lsn;
@@ -52,13 +52,13 @@ export interface ReplicaStatus {
   readonly persistedLsn: Lsn;
   /** Undefined: unknown, which means no trim in a cluster. */
   readonly archivedLsn: Lsn | undefined;
-  /** The durable one: it never goes back, over restarts either. */
+  /** The durable trim point. It never decreases, even across restarts. */
   readonly trimPoint: Lsn;
   readonly trimMode: TrimMode;
   readonly trimHolds: readonly TrimHold[];
-  /** The messages of `trimHolds`, for people. */
+  /** The messages of `trimHolds`, for display. */
   readonly trimHeldBecause: string;
-  /** Of the group, as applied here; this replica's own log may begin earlier. */
+  /** The group's trim point, as applied on this replica. The replica's own log may begin earlier. */
   readonly groupTrimPoint: Lsn;
   /** Name of the manifest of the newest archived snapshot; empty: none. */
   readonly archivedManifest: string;
@@ -70,18 +70,18 @@ export interface ReplicaStatus {
   readonly bootstrap: BootstrapStatus | undefined;
   readonly stateHash: StateHash;
   readonly dirtyBytes: number;
-  /** Why the replica stopped, neither leads nor stores anything now, or applies nothing; undefined when it is well. */
+  /** Why the replica has stopped, cannot lead or store entries, or has stalled applies; undefined if it is healthy. */
   readonly fault: string | undefined;
 }
 
 export interface TrimOutcome {
-  /** Where the log of the group may begin, after the call; with a dry run, where it could. */
+  /** The group's trim point after the call. For a dry run, the trim point that it would have. */
   readonly trimPoint: Lsn;
   readonly archivedLsn: Lsn;
   readonly mode: TrimMode;
-  /** What holds the rest; empty: nothing. */
+  /** The reasons why the log is not trimmed further; empty if there are none. */
   readonly holds: readonly TrimHold[];
-  /** The messages of `holds`, for people. */
+  /** The messages of `holds`, for display. */
   readonly heldBecause: string;
 }
 
@@ -91,23 +91,24 @@ export interface AskOptions {
   readonly answerBytesMax: number;
 }
 
-/** Between the replicas of a group. */
+/** Transport between the replicas of a group. */
 export interface ReplicaTransport {
   /** May lose, delay, repeat and reorder messages. */
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void;
   /**
-   * What `PartitionManager.answer` of the other replica's node answers. The request may arrive more than once.
+   * Sends a request, and resolves with the response of `PartitionManager.answer` on the other replica's node. The
+   * request may arrive more than once.
    *
-   * @throws LogboomError what is answered; NODE_UNREACHABLE, LINK_CORRUPT, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
+   * @throws LogboomError the remote error; NODE_UNREACHABLE, LINK_CORRUPT, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
    */
   ask(partitionId: PartitionId, to: ReplicaId, request: Uint8Array, options: AskOptions): Promise<Uint8Array>;
 }
 
-/** Signs of life between nodes; may be lost, delayed and repeated. */
+/** Transport for node heartbeats. They may be lost, delayed or duplicated. */
 export interface NodeHeartbeatTransport {
   /** The node that a replica is on; undefined when that is not known here. */
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined;
-  /** To every other node: this one lives. */
+  /** Sends this node's heartbeat to every other node. */
   send(epoch: number): void;
 }
 
@@ -116,36 +117,37 @@ export interface Applied<Result> {
   readonly result: Result;
 }
 
-/** What the server does with a replica, whatever its state machine. */
+/** The operations of a replica that the server uses, for any state machine. */
 export interface PartitionReplica<Result, Machine extends StateMachine<Result>> {
   readonly partitionId: PartitionId;
-  /** Reads of the machine's memory; shows what is published. Refused as `reader` is: take it anew for each request. */
+  /** For reads of the state machine's published in-memory state. Throws like `reader`, so get it for each request. */
   readonly machine: Machine;
-  /** Reads of the applied state. The object changes when the store is reopened: take it anew for each request. */
+  /** For reads of the applied state. The object changes when the store is reopened, so get it for each request. */
   readonly reader: StateReader;
-  /** Clients were sent so many bytes of it: snapshots give way to them. */
+  /** Records bytes sent to clients, which count as load when snapshots are throttled. */
   served(bytes: number): void;
   readonly status: ReplicaStatus;
   readonly isLeader: boolean;
-  /** Whether it is told of what is appended: a replica that is cut off is not. */
+  /** Whether this replica leads or hears from its leader. A disconnected replica does not learn of new appends. */
   readonly hearsLeader: boolean;
-  /** What is readable is at least as new as `applied`. */
+  /** The readable state is at least as new as `applied`. */
   readonly lsns: Pick<WatermarkValues, 'applied'>;
   /**
    * Proposes a command and resolves when it is durable on a quorum and applied here.
    *
-   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST (outcome unknown), QUEUE_FULL, DISK_FULL, PARTITION_STOPPED, SHUTTING_DOWN
+   * @throws LogboomError NOT_LEADER, LEADERSHIP_LOST (outcome unknown), QUEUE_FULL, DISK_FULL, PARTITION_STOPPED,
+   * SHUTTING_DOWN
    */
   propose(command: Uint8Array): Promise<Applied<Result>>;
-  /** Calls back after every publish that names the topic, until the answered function is called. */
+  /** Calls back after every publish that names the topic. Returns a function that unsubscribes. */
   watch(topic: number, onChange: () => void): () => void;
-  /** Calls back after every change of role, leader or term, and when the replica stops, until the answered function is called. */
+  /** Calls back when role, leader or term change, and when the replica stops. Returns a function that unsubscribes. */
   watchLeadership(onChange: () => void): () => void;
   /** Resolves when the applied state is confirmed to be at least as new as any append acknowledged before the call. */
   awaitLinearizable(signal?: AbortSignal): Promise<void>;
   /**
-   * Resolves when this replica shows everything up to an LSN, whoever leads. It does not ask whether anything is there: an
-   * LSN that the partition does not have yet is waited for until the signal aborts.
+   * Resolves when this replica has applied the LSN. It needs no leader, and does not check that the LSN exists: for an
+   * LSN that the partition never reaches, it waits until the signal aborts.
    *
    * @throws LogboomError REPLICA_LAGGING, STATE_STORE_FAILED, QUEUE_FULL, PARTITION_STOPPED; the signal's reason
    */
@@ -156,13 +158,15 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
   ): Promise<StateStoreVerification & { readonly appliedLsn: Lsn }>;
   storeBytes(): Promise<number>;
   /**
-   * Takes a snapshot of what is applied, and has it confirmed by a quorum and committed; joins the one under way.
+   * Takes a snapshot of the applied state, and has it confirmed by a quorum and committed. Joins a snapshot that is
+   * already in progress.
    *
    * @throws LogboomError NOT_LEADER, REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE, SNAPSHOT_NOT_CONFIRMED, ...
    */
   snapshot(): Promise<ArchiveState>;
   /**
-   * Lets the log go as far as is safe now, or says with `dryRun` how far that is; and what holds the rest, as the status does.
+   * Trims the log as far as is safe now; `dryRun` only computes how far. Also returns the reasons why it is not trimmed
+   * further, as the status does.
    *
    * @throws LogboomError NOT_LEADER
    */

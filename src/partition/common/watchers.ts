@@ -1,13 +1,13 @@
-/** Those who wait for news of a partition, by topic. */
+/** Subscribers to a partition's changes, by topic. */
 
 export class Watchers {
   readonly #byTopic = new Map<number, Set<() => void>>();
 
-  /** Calls back after every publish that names the topic, until the answered function is called. */
+  /** Calls back after every publish that names the topic. Returns a function that unsubscribes. */
   watch(topic: number, onChange: () => void): () => void {
     const watchers = this.#byTopic.get(topic) ?? new Set<() => void>();
     this.#byTopic.set(topic, watchers);
-    // A wrapper of its own, so that one callback may watch twice.
+    // A unique wrapper, so that the same callback can subscribe twice.
     const watcher = (): void => onChange();
     watchers.add(watcher);
     return () => {
@@ -18,12 +18,12 @@ export class Watchers {
 
   changed(topics: Iterable<number>): void {
     for (const topic of topics) {
-      // A copy: who watches anew from within its callback is told of the next change, not of this one again.
+      // Iterate over a copy, so that a watcher which resubscribes in its callback is not notified of this change again.
       for (const watcher of [...(this.#byTopic.get(topic) ?? [])]) watcher();
     }
   }
 
-  /** So that all of them look, and find what has become of the partition. */
+  /** Notifies all watchers, so that they recheck the partition's state. */
   wakeAll(): void {
     this.changed([...this.#byTopic.keys()]);
   }

@@ -1,5 +1,5 @@
 /**
- * The LSNs of one replica and the rule that binds them, asserted at every move:
+ * The LSNs of one replica. Their order is asserted at every change:
  * persisted <= applied <= commit <= durable.
  */
 import { assert } from '../../base/assert.js';
@@ -18,7 +18,7 @@ export class Watermarks {
   #applied: Lsn;
   #persisted: Lsn;
 
-  /** @param start what the WAL and the state store hold at the start; a store is never ahead of its own WAL. */
+  /** @param start the LSNs of the WAL and the state store at startup. A store is never ahead of its own WAL. */
   constructor(start: WatermarkValues) {
     this.#durable = start.durable;
     this.#commit = start.commit;
@@ -30,7 +30,7 @@ export class Watermarks {
   get durable(): Lsn {
     return this.#durable;
   }
-  /** As far as it is durable here: what this replica may apply. */
+  /** The commit LSN, capped at the durable LSN. This replica may apply entries up to it. */
   get commit(): Lsn {
     return this.#commit;
   }
@@ -41,7 +41,7 @@ export class Watermarks {
     return this.#persisted;
   }
 
-  /** May go back above the commit LSN, when a new leader replaces what was never committed. */
+  /** The durable LSN decreases when a new leader overwrites uncommitted entries, but never below the commit LSN. */
   durableMoved(lsn: Lsn): void {
     assert(lsn >= this.#commit, () => `durable LSN ${lsn} falls below commit LSN ${this.#commit}`);
     this.#durable = lsn;
@@ -66,7 +66,7 @@ export class Watermarks {
     this.#check();
   }
 
-  /** The store was closed after a failure and opened again: what it had not flushed is applied once more. */
+  /** The store was reopened after a failure. Its unflushed entries will be applied again. */
   storeReopened(applied: Lsn): void {
     assert(
       applied >= this.#persisted && applied <= this.#applied,

@@ -18,14 +18,14 @@ const noData = new Uint8Array(0);
 
 export class ConfDurability {
   readonly #core: () => RaftCore;
-  /** The first entry that seals it; 0 when nothing is to be sealed. */
+  /** The change is complete once an entry at or above this LSN is applied. 0 if no change is pending. */
   #fromLsn: Lsn = asLsn(0);
 
   constructor(core: () => RaftCore) {
     this.#core = core;
   }
 
-  /** The status of the core, as others are to see it. */
+  /** The core's status, with `confChangePending` set until the change is durably committed. */
   shown(status: RaftStatus): RaftStatus {
     return this.#fromLsn > 0 ? { ...status, confChangePending: true } : status;
   }
@@ -39,9 +39,10 @@ export class ConfDurability {
   tick(applied: Lsn): void {
     if (this.#fromLsn === 0) return;
     const core = this.#core();
-    // Another leader's first entry takes along what it knows, and what it applies later it seals itself.
+    // The wait also ends with the leadership. A new leader's first entry carries the commit LSN that it knows, and that
+    // leader runs this same wait for any change that it applies later.
     if (core.role !== 'leader' || applied >= this.#fromLsn) this.#fromLsn = asLsn(0);
-    // May be refused; then it is tried again at the next tick.
+    // If the proposal is rejected, the next tick retries it.
     else if (core.lastLsn < this.#fromLsn) core.propose([noData]);
   }
 }

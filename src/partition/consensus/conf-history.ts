@@ -1,10 +1,10 @@
-/** Which configuration was in force at which LSN, back to the persisted LSN: a trim point is stored with its own. */
+/** The configuration in force at each LSN, back to the persisted LSN. A trim point is stored with its configuration. */
 import { assert } from '../../base/assert.js';
 import type { Lsn } from '../../base/ids.js';
 import type { ConfState } from '../../raft/types.js';
 
 export class ConfHistory {
-  /** Ascending; the first holds for every LSN this history may be asked about and that comes before the second. */
+  /** Ascending by LSN. The first element applies to every LSN that may be queried below the second. */
   #changes: { readonly lsn: Lsn; readonly confState: ConfState }[];
 
   constructor(lsn: Lsn, confState: ConfState) {
@@ -15,7 +15,7 @@ export class ConfHistory {
     return this.#at(this.#changes.length - 1).confState;
   }
 
-  /** Whether an entry at `lsn` has taken effect already: it is applied once more after a store was reopened. */
+  /** Whether a change at `lsn` has already taken effect, as it has when a reopened store replays the entry. */
   covers(lsn: Lsn): boolean {
     return lsn <= this.#at(this.#changes.length - 1).lsn;
   }
@@ -45,7 +45,7 @@ export class ConfHistory {
     return lsn < first.lsn ? first.confState : this.at(lsn);
   }
 
-  /** Nothing below `lsn` will be asked for any more. */
+  /** Drops the history below `lsn`, which must not be queried afterwards. */
   forgetBelow(lsn: Lsn): void {
     while (this.#changes.length > 1 && this.#at(1).lsn <= lsn) this.#changes.shift();
   }

@@ -1,4 +1,4 @@
-/** Drives the consensus core of one replica: tells it of events, and carries out what it says (src/raft/types.ts). */
+/** Drives the Raft core of one replica: feeds it events and executes its output (src/raft/types.ts). */
 import { assert } from '../../base/assert.js';
 import type { Lsn } from '../../base/ids.js';
 import type { RaftCore } from '../../raft/index.js';
@@ -12,9 +12,9 @@ export interface CoreDriverParts {
   readonly log: PartitionLog;
   readonly watermarks: Watermarks;
   readonly observer: ReplicaObserver | undefined;
-  /** To other replicas of the group; may drop. */
+  /** Sends to other replicas of the group. May drop messages. */
   readonly send: (messages: readonly Message[]) => void;
-  /** State and log are being replaced: whatever the core wants done waits, and then goes behind the snapshot. */
+  /** While a snapshot replaces the state and the log, the core's output is held back. It is executed afterwards. */
   readonly isInstalling: () => boolean;
   readonly isStopped: () => boolean;
   readonly onAppliable: (lsn: Lsn) => void;
@@ -22,11 +22,11 @@ export interface CoreDriverParts {
   readonly onReadDropped: (context: number) => void;
   readonly onSnapshotNeeded: (start: LogStart) => void;
   readonly onLeadership: (leadership: Leadership) => void;
-  /** It has fallen quiet, or woken: see src/raft/quiet.ts. */
+  /** The replica has quiesced or woken: see src/raft/quiet.ts. */
   readonly onQuiet: (isQuiet: boolean) => void;
-  /** Calls back once, in this turn of the event loop, after those that were given before. */
+  /** Runs `work` once, at the end of this event loop turn, after the work that was queued earlier. */
   readonly atEndOfTurn: (work: () => void) => void;
-  /** The replica cannot go on. */
+  /** Called on a failure that must stop the replica. */
   readonly onFault: (error: unknown) => void;
 }
 
@@ -44,7 +44,7 @@ export class CoreDriver {
   readonly #pumpNow = (): void => this.#pump();
   #pumpScheduled = false;
   #isQuiet = false;
-  /** The last configuration that a commit LSN handed to the log covers. */
+  /** LSN of the last configuration change covered by a commit LSN that was passed to the WAL. */
   #confLsn = 0;
 
   constructor(parts: CoreDriverParts) {
@@ -52,7 +52,10 @@ export class CoreDriver {
     this.#afterDurable = new MessagesAfterDurable(parts.send);
   }
 
-  /** Tells the core of an event, or carries out what it said. The caller (WAL, network, clock, store) is not to blame for what fails. */
+  /**
+   * Runs `event`, which calls the core or executes its output. An error stops the replica, and is not thrown to the
+   * caller (WAL, network, clock or store), which did not cause it.
+   */
   report(event: () => void): void {
     const { core, isStopped, onFault } = this.#parts;
     if (isStopped()) return;
@@ -68,7 +71,7 @@ export class CoreDriver {
     }
   }
 
-  /** Asks the core for something, on behalf of a caller. Undefined when the replica has stopped, before or by this. */
+  /** Calls the core and returns its result. Undefined if the replica had stopped, or stops during the call. */
   request<Answer>(call: () => Answer): { readonly value: Answer } | undefined {
     let answer: { readonly value: Answer } | undefined;
     this.report(() => {
@@ -84,7 +87,7 @@ export class CoreDriver {
     this.#parts.atEndOfTurn(this.#pumpDue);
   }
 
-  /** Resolves when all that the log was given is durable, or the replica has stopped. To be called while installing. */
+  /** Resolves when all pending log writes are durable, or the replica has stopped. Call only while installing. */
   settled(): Promise<void> {
     return this.#afterDurable.settled();
   }
@@ -100,7 +103,7 @@ export class CoreDriver {
     for (let output = core.takeOutput(); output !== undefined; output = core.takeOutput()) this.#carryOut(output);
   }
 
-  /** In the order of the contract: the WAL first, then messages, then the rest, leadership last. */
+  /** In the order that the core requires: WAL writes, then messages, then the rest, leadership last. */
   #carryOut(output: RaftOutput): void {
     const parts = this.#parts;
     parts.observer?.onOutput(output);
@@ -114,7 +117,7 @@ export class CoreDriver {
       this.#afterDurable.handedOver(persist.token);
       const toLog = coversConf && !persist.mustSync ? { ...persist, mustSync: true } : persist;
       parts.log.append(toLog, () => this.#onWalDurable(persist.token));
-      // Less when it replaced entries.
+      // The durable LSN decreases if the append replaced entries.
       parts.watermarks.durableMoved(parts.log.durableLsn);
     }
     if (output.messages.length > 0) parts.send(output.messages);
@@ -140,7 +143,7 @@ export class CoreDriver {
   }
 }
 
-/** Promises about this replica's disk (votes, accepted appends) that wait for the sync they promise. */
+/** Holds back messages that promise durability (votes, accepted appends) until the WAL has synced their data. */
 class MessagesAfterDurable {
   readonly #send: (messages: readonly Message[]) => void;
   /** In token order. */
@@ -153,18 +156,18 @@ class MessagesAfterDurable {
     this.#send = send;
   }
 
-  /** Something goes to the WAL, under this token. */
+  /** Records that a write with this token was passed to the WAL. */
   handedOver(token: number): void {
     this.#handedToken = token;
   }
 
-  /** Resolves when all that was handed over is durable, or when nothing more will be. Nothing is handed over meanwhile. */
+  /** Resolves when all pending writes are durable, or at `end`. No write may be added meanwhile. */
   async settled(): Promise<void> {
     if (this.#durableToken < this.#handedToken)
       await new Promise<void>((resolve) => this.#settledWaiters.push(resolve));
   }
 
-  /** Nothing more becomes durable, as far as this replica is concerned. */
+  /** Releases the callers of `settled`, because no write is pending or the replica has stopped. */
   end(): void {
     for (const resolve of this.#settledWaiters.splice(0)) resolve();
   }

@@ -20,12 +20,12 @@ export function startState(log: PartitionLog, store: StateStore): StartState {
   return {
     replicaId: recovered.replicaId,
     hardState: recovered.hardState,
-    // Without a configuration entry above the trim point, the one at the trim point still holds.
+    // If the store has applied no configuration entry, the configuration stored with the trim point is still in force.
     confState: stored === undefined ? recovered.confState : decodeConfState(stored),
   };
 }
 
-/** What a consensus core needs to know of the node around it, and its own log. */
+/** The dependencies of a Raft core: its node and its log. */
 export interface CoreSurroundings {
   readonly environment: Environment;
   readonly host: ReplicaHost;
@@ -43,7 +43,7 @@ export interface CoreOptions {
   readonly reads: Pick<RaftOptions, 'readMode' | 'clockDriftBound' | 'leaseClock'>;
 }
 
-/** What decides a core's behaviour, of the replica's options; what it starts from is given. */
+/** Creates a Raft core from the replica's options and its initial state. */
 export function makeCore(
   { options, environment, host }: CoreSurroundings,
   start: StartState & Pick<RaftOptions, 'log' | 'applied'>,

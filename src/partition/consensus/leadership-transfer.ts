@@ -1,4 +1,4 @@
-/** Hands the leadership of a group to another replica, without an append that fails. */
+/** Transfers a group's leadership to another replica without failing any append in flight. */
 import { LogboomError } from '../../base/errors.js';
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
 import { sleep, type Clock } from '../../base/ports/clock.js';
@@ -7,9 +7,9 @@ import { notLeader, partitionStopped } from '../common/errors.js';
 import { behindEntriesMax, unfitnessOf, type Unfitness } from './successors.js';
 
 export interface TransferOptions {
-  /** For all of it. */
+  /** Timeout of the whole transfer. */
   readonly timeoutMs: number;
-  /** What messages call the successor; by default the replica. */
+  /** Name of the successor in error messages; `replica <id>` by default. */
   readonly successorName?: string;
 }
 
@@ -18,21 +18,21 @@ export interface LeadershipTransferParts {
   readonly clock: Clock;
   readonly raftStatus: () => RaftStatus;
   readonly leadership: () => Leadership;
-  /** Why the replica has stopped; undefined when it has not. */
+  /** The error that stopped the replica; undefined while it runs. */
   readonly fault: () => Error | undefined;
   readonly proposalsUnderWay: () => number;
-  /** Tells the core. @throws LogboomError */
+  /** Starts the transfer in the Raft core. @throws LogboomError */
   readonly transferInCore: (to: ReplicaId) => void;
   /** `isRefusing` has changed. */
   readonly onRefusing: () => void;
 }
 
-/** A successor that is silent or behind for no longer than this was only not heard of yet. */
+/** How long to wait for a successor that appears silent or behind. Its response may simply not have arrived yet. */
 const unfitMsMax = 1000;
-/** Appends wait elsewhere for about this long, and not for longer than requests wait for a leader (3 s). */
+/** How long proposals may be rejected. Appends wait meanwhile, so keep it below their 3 s wait for a leader. */
 const refusingMsMax = 1000;
 const pollMs = 2;
-/** A wait that has been long is prolonged by this share of it at most. */
+/** The poll interval grows to this fraction of the time already waited. */
 const pollShare = 1 / 8;
 
 /**
@@ -58,16 +58,16 @@ export class LeadershipTransfer {
     this.#parts = parts;
   }
 
-  /** Nothing is proposed now: it would be refused, or lost sight of. */
+  /** Whether new proposals must be rejected: the core would refuse them, or their outcome would be unknown. */
   get isRefusing(): boolean {
     return this.#isRefusing;
   }
 
   /**
-   * Resolves when `to` leads. Also when it does already.
+   * Resolves when `to` is the leader, at once if it already is.
    *
    * @throws LogboomError NOT_LEADER; NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING, REPLICA_BEHIND;
-   * TRANSFER_IN_PROGRESS to another one; TRANSFER_FAILED; PARTITION_STOPPED
+   * TRANSFER_IN_PROGRESS if a transfer to another replica is running; TRANSFER_FAILED; PARTITION_STOPPED
    */
   run(to: ReplicaId, options: TransferOptions): Promise<void> {
     const { partitionId, leadership } = this.#parts;
@@ -109,7 +109,7 @@ export class LeadershipTransfer {
     await this.#elected(to, term, name, left);
   }
 
-  /** The core ends it after an election timeout: by then somebody else leads, or this replica goes on. */
+  /** The core ends a transfer within an election timeout. By then another replica leads, or this one continues to. */
   async #elected(to: ReplicaId, term: number, name: string, left: () => number): Promise<void> {
     const { leadership, raftStatus } = this.#parts;
     const isOver = (): boolean => {
@@ -149,7 +149,7 @@ export class LeadershipTransfer {
     return this.#parts.raftStatus().progress.find(({ replica }) => replica === to)?.match ?? 0;
   }
 
-  /** @throws LogboomError for what does not pass by waiting */
+  /** @throws LogboomError if waiting cannot help: `to` is not a member, or is a learner */
   #fitness(to: ReplicaId, name: string): Unfitness | undefined {
     const why = unfitnessOf(this.#parts.raftStatus(), to);
     if (why === 'no-member' || why === 'learner') throw this.#unfit(to, name);
@@ -183,7 +183,7 @@ export class LeadershipTransfer {
   }
 }
 
-/** What a caller is told of a successor that is not fit. */
+/** The error for a successor that cannot take over. */
 export function unfitError(
   why: Unfitness,
   { partitionId, name, lacks }: { readonly partitionId: PartitionId; readonly name: string; readonly lacks: number },

@@ -1,4 +1,4 @@
-/** The log as the core reads it: what is asked for and not in memory is brought there. */
+/** The Raft core's view of the log. Requested entries that are not in memory are loaded in the background. */
 import type { Lsn, Term } from '../../base/ids.js';
 import type { Entry, LogReader } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -10,8 +10,8 @@ interface Wanted {
 }
 
 /**
- * One load at a time, of what was asked for last: a leader asks again for the rest when it is told. Several followers
- * that are behind at different places take turns, for each load wakes all of them.
+ * Runs one load at a time, for the most recent request. After each load the leader requests any missing entries again.
+ * Followers that lag at different positions take turns, because each load wakes all of them.
  */
 export class LoadingLog implements LogReader {
   readonly #log: PartitionLog;
@@ -52,14 +52,14 @@ export class LoadingLog implements LogReader {
   }
 
   async #load(): Promise<void> {
-    // The core is in the middle of what it does: it is told later, not from within.
+    // The core is still executing. Yield, so that it is not called back re-entrantly.
     await Promise.resolve();
     for (let wanted = this.#wanted; wanted !== undefined; wanted = this.#wanted) {
       this.#wanted = undefined;
       try {
         await this.#log.load(wanted.from, wanted.to, wanted.maxBytes);
       } catch (error) {
-        // Gone meanwhile, trimmed or replaced by another leader's: whoever still needs it will ask again.
+        // Not a failure if the entries were trimmed or overwritten meanwhile. The core asks again for those it needs.
         const isGone = wanted.from < this.#log.firstLsn || wanted.from > this.#log.lastLsn;
         if (!isGone) {
           this.#isLoading = false;

@@ -1,7 +1,4 @@
-/**
- * The part of a replica that has to do with its group: the consensus core and what carries out its words, who leads, and the
- * configurations that were in force.
- */
+/** The Raft side of a replica: the core and its driver, the current leadership, and the configuration history. */
 import { assert } from '../../base/assert.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../base/ids.js';
 import { decodeConfChange, isOnlyVoter, type RaftCore } from '../../raft/index.js';
@@ -27,7 +24,7 @@ import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import { Watchers } from '../common/watchers.js';
 import { makeCore, type CoreSurroundings, type StartState } from './core-start.js';
 
-/** What it needs of the replica that it is part of. */
+/** The dependencies that the replica provides. */
 export interface ReplicaGroupParts extends Pick<
   CoreDriverParts,
   | 'watermarks'
@@ -43,12 +40,12 @@ export interface ReplicaGroupParts extends Pick<
   readonly start: StartState;
   readonly metrics: Pick<PartitionMetrics, 'leadershipGivenUp'>;
   readonly agreement: () => StateAgreement;
-  /** Whether nothing is to be done here for which the group has to be awake. */
+  /** Whether this replica has no work that requires the group to stay awake. */
   readonly isIdle: () => boolean;
   readonly proposalsUnderWay: () => number;
-  /** Why the replica has stopped; undefined when it has not. */
+  /** The error that stopped the replica; undefined while it runs. */
   readonly fault: () => Error | undefined;
-  /** Role, leader or term have changed. `isLost`: this replica led, and does not any more, or not in the same term. */
+  /** Role, leader or term have changed. `isLost`: this replica was the leader, and that term's leadership has ended. */
   readonly onLeadership: (isLost: boolean) => void;
 }
 
@@ -63,7 +60,7 @@ export class ReplicaGroup {
   readonly #leadershipWatchers = new Watchers();
   #confHistory: ConfHistory;
   #leadership: Leadership;
-  /** Others may be quiet because it led. */
+  /** Whether this replica has led, so that followers may have quiesced under it. */
   #hasLed = false;
   #hasBegun = false;
 
@@ -73,7 +70,7 @@ export class ReplicaGroup {
     const { environment, host, options } = surroundings;
     this.#partitionId = surroundings.log.partitionId;
     this.#confHistory = new ConfHistory(watermarks.applied, start.confState);
-    // The rest of the replica may fail on a damaged store: a load that was asked for meanwhile then has nobody to tell.
+    // Constructing the replica can still fail on a corrupt store, so loads that finish before `begin` are ignored.
     const log = new LoadingLog(surroundings.log, {
       onLoaded: () => this.#hasBegun && this.#driver.report(() => this.#core.onLogLoaded()),
       onFailed: (error) => this.#hasBegun && parts.onFault(error),
@@ -122,7 +119,7 @@ export class ReplicaGroup {
     });
   }
 
-  /** Once the replica is whole. */
+  /** Call once the replica is fully constructed. */
   begin(): void {
     this.#hasBegun = true;
     this.#campaignAsSoleVoter();
@@ -152,12 +149,12 @@ export class ReplicaGroup {
     return this.#core.lastLsn;
   }
 
-  /** What is wrong with the node's disk, or with the applies. */
+  /** Faults of the node's disk, and stalled applies. */
   get storageFaults(): Pick<StorageFaults, 'diskFault' | 'isFull' | 'stall'> {
     return this.#storageFaults;
   }
 
-  /** Nothing is proposed now, for another replica is about to lead. */
+  /** Whether proposals are rejected because leadership is being transferred. */
   get isTransferringLeadership(): boolean {
     return this.#transfer.isRefusing;
   }
@@ -176,12 +173,12 @@ export class ReplicaGroup {
     return this.#core.isQuiet;
   }
 
-  /** Something happens to the replica that the core may have to say something to. */
+  /** Runs an event that may cause the core to produce output. See `CoreDriver.report`. */
   report(event: () => void): void {
     this.#driver.report(event);
   }
 
-  /** Within a report. */
+  /** Must be called inside `report`. */
   tick(): void {
     this.#core.tick();
     if (this.#core.isMute) this.#withdraw();
@@ -203,7 +200,7 @@ export class ReplicaGroup {
     if (this.isQuiet) this.#driver.report(() => this.#core.onSilence(isSilent, ticks));
   }
 
-  /** Within a report. */
+  /** Must be called inside `report`. */
   applied(lsn: Lsn): void {
     this.#core.onApplied(lsn);
     this.#campaignAsSoleVoter();
@@ -223,7 +220,7 @@ export class ReplicaGroup {
     return answer.lastLsn;
   }
 
-  /** Answers the configuration in force after the entry; on a replay the same once more. */
+  /** Returns the configuration in force after the entry. A replay returns the same one again. */
   applyConfChange(entry: Entry): ConfState {
     const known = this.#confHistory.covers(entry.lsn) ? this.#confHistory.at(entry.lsn) : undefined;
     const confState = known ?? this.#request(() => this.#core.applyConfChange(decodeConfChange(entry.data)));
@@ -257,7 +254,7 @@ export class ReplicaGroup {
     return this.#leadershipWatchers.watch(0, onChange);
   }
 
-  /** Resolves when all that the log was given is durable, or the replica has stopped. To be called while installing. */
+  /** Resolves when all pending log writes are durable, or the replica has stopped. Call only while installing. */
   logSettled(): Promise<void> {
     return this.#driver.settled();
   }
@@ -267,7 +264,7 @@ export class ReplicaGroup {
     return this.#request(() => this.#core.beginSnapshot(start));
   }
 
-  /** State and log begin at the snapshot: so do the core, and what is known of configurations. Within a report. */
+  /** Resets the core and the configuration history to an installed snapshot. Must be called inside `report`. */
   installed(start: LogStart): void {
     this.#confHistory = new ConfHistory(start.lsn, start.confState);
     const isTaken = this.#core.onSnapshotDone(start);
@@ -283,14 +280,15 @@ export class ReplicaGroup {
   }
 
   /**
-   * The only voter need not wait for anybody. At the start the core may have to: for the committed entries above the
-   * store's, which can hold a change of configuration. Each group applied may have been the last of them.
+   * A sole voter need not wait for an election timeout. At startup the core may refuse to campaign until the committed
+   * entries above the store's LSN are applied, because they can contain a configuration change. So this is retried
+   * after every apply group.
    */
   #campaignAsSoleVoter(): void {
     if (this.#leadership.leader === 0 && this.isSoleVoter && this.#core.role === 'follower') this.#core.campaign();
   }
 
-  /** It cannot keep what its node promises of a replica that has led: see src/raft/quiet.ts. */
+  /** Changes the node's epoch if this replica has led, as it can no longer wake its followers (src/raft/quiet.ts). */
   #withdraw(): void {
     if (this.#hasLed) this.#parts.surroundings.host.nodeHeartbeats?.withdraw();
     this.#hasLed = this.#core.role === 'leader';

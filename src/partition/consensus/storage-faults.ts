@@ -1,4 +1,4 @@
-/** What a replica does about a disk that hangs or is full, and about applies that stall: see the core's `onStorageFault`. */
+/** Handles a hung or full disk and stalled applies on one replica. See the core's `onStorageFault`. */
 import { noReplica, type Lsn, type ReplicaId } from '../../base/ids.js';
 import type { Logger } from '../../base/ports/logger.js';
 import { isQuorum, type RaftCore } from '../../raft/index.js';
@@ -14,20 +14,20 @@ export interface StorageFaultsParts {
   >;
   readonly host: Pick<ReplicaHost, 'storageFault' | 'isShortOfSpace'>;
   readonly watermarks: Pick<WatermarkValues, 'commit' | 'applied'>;
-  /** Of the group, for how far others have applied. */
+  /** Used to ask the other replicas for their applied LSNs. */
   readonly agreement: () => Pick<StateAgreement, 'askApplied' | 'reports'>;
   readonly electionTicks: number;
   readonly logger: Logger;
   readonly onLeadershipGivenUp: (fault: StorageFault) => void;
 }
 
-/** In election timeouts: so long a replica may apply nothing of what it could. */
+/** In election timeouts, like the limits below: how long a replica may apply none of its committed entries. */
 const stallTimeouts = 5;
-/** So long a group is without a leader before a replica whose disk is full, or that is stalled, takes part in elections again. */
+/** How long a group must be leaderless before a replica with a full disk or stalled applies rejoins elections. */
 const leaderlessTimeouts = 3;
-/** So long a leader waits for the successor that it has named before it names one again. */
+/** How long a leader waits for its chosen successor before it tries another transfer. */
 const transferTimeouts = 4;
-/** So long one that is short of space leads on when it has named all others, or has come to lead again. */
+/** How long a leader that is short of space keeps leading after it has tried all successors, or was elected again. */
 const shortOfSpaceTimeouts = 120;
 
 /**
@@ -49,13 +49,13 @@ export class StorageFaults {
   readonly #applies: ApplyWatch;
   #reported: StorageFault | undefined;
   #leaderlessTicks = 0;
-  /** Nobody leads without it: it takes part although it has this fault. */
+  /** The fault despite which this replica takes part in elections, because the group found no leader without it. */
   #partInSpiteOf: StorageFault | undefined;
-  /** Short of space, it has named these one after another, and followed nobody since. */
+  /** Successors tried for lack of disk space, since this replica last followed another leader. */
   #namedForSpace: ReplicaId[] = [];
-  /** Since it has named the last one. */
+  /** Ticks since the last transfer for lack of disk space. */
   #namedTicks = Number.POSITIVE_INFINITY;
-  /** Stalled, it has named a successor so many ticks ago. */
+  /** Ticks since this leader started a transfer because its applies stalled. */
   #transferTicks: number | undefined;
   #asksInTicks = 0;
 
@@ -65,18 +65,18 @@ export class StorageFaults {
     this.#applies = new ApplyWatch({ watermarks, stallTicks: stallTimeouts * electionTicks, logger });
   }
 
-  /** Why it neither leads nor stores now; undefined when the disk under its log is well, or the group needs it. */
+  /** Why this replica neither leads nor stores; undefined if the WAL's disk is healthy or the group needs it. */
   get diskFault(): string | undefined {
     const fault = this.#reported;
     return fault === undefined || fault === 'stall' ? undefined : describeStorageFault(fault);
   }
 
-  /** Whether the disk fault is a lack of space, which passes without a restart. */
+  /** Whether the disk fault is a lack of space, which can clear without a restart. */
   get isFull(): boolean {
     return this.#reported === 'full';
   }
 
-  /** Undefined when it applies what it may. */
+  /** Describes the stall; undefined if applies make progress. */
   get stall(): string | undefined {
     return this.#applies.isStalled ? describeStorageFault('stall') : undefined;
   }
@@ -84,7 +84,7 @@ export class StorageFaults {
   tick(): void {
     const { host } = this.#parts;
     this.#applies.tick();
-    // What the disk under the log has is the worse of the two.
+    // A disk fault is more severe than a stall, and takes precedence.
     const fault = host.storageFault() ?? (this.#applies.isStalled ? 'stall' : undefined);
     if (fault !== this.#partInSpiteOf) this.#partInSpiteOf = undefined;
     if (fault !== undefined || this.#reported !== undefined || this.#transferTicks !== undefined) this.#see(fault);
@@ -163,7 +163,7 @@ export class StorageFaults {
     logger.warn(`the partition has no leader; this replica takes part in elections again, although ${why}`);
   }
 
-  /** A stalled leader leads on until another does: what others ask of its log, it can still do. */
+  /** A stalled leader keeps leading until a successor takes over, because its log still works. */
   #handOver(status: RaftStatus): void {
     const { core, logger, electionTicks } = this.#parts;
     if (this.#transferTicks !== undefined) {
@@ -178,7 +178,7 @@ export class StorageFaults {
     logger.warn(`stepping down as leader, because ${why}`, { term: status.term, to: next });
   }
 
-  /** Undefined when none is known to have applied more than this one. */
+  /** The replica that has applied the most; undefined if none is known to be ahead of this one. */
   #furthestOf(others: readonly ReplicaId[]): ReplicaId | undefined {
     const { agreement, watermarks, electionTicks } = this.#parts;
     this.#asksInTicks -= 1;
@@ -213,7 +213,7 @@ function othersAreQuorum({ id, confState }: RaftStatus): boolean {
   return isQuorum(confState, (voter) => voter !== id);
 }
 
-/** The same of those that are there now, and whose disks took what was committed. */
+/** Like `othersAreQuorum`, but counts only voters that respond and have stored all committed entries. */
 function othersCanGoOn(status: RaftStatus): boolean {
   const able = new Set(ableOthers(status));
   return isQuorum(status.confState, (voter) => able.has(voter));
@@ -229,14 +229,14 @@ function ableOthers({ id, commit, progress }: RaftStatus): ReplicaId[] {
 
 interface ApplyWatchParts {
   readonly watermarks: Pick<WatermarkValues, 'commit' | 'applied'>;
-  /** A replica that has had something to apply for so many ticks, and has applied nothing, is stalled. */
+  /** A replica is stalled if it has had entries to apply for this many ticks, and has applied none. */
   readonly stallTicks: number;
   readonly logger: Logger;
 }
 
-/** How much longer than `stallTicks` a replica may take at the most that was taken for stalled and was not. */
+/** Maximum multiple of `stallTicks` allowed to a replica that was reported as stalled but was only slow. */
 const timeoutFactorMax = 8;
-/** After so many ticks without a stall, the timeout factor is halved. */
+/** The timeout factor is halved after this many ticks without a stall. */
 const calmTicks = 1200;
 
 /**

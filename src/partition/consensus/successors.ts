@@ -1,18 +1,18 @@
-/** Which replicas of a group may lead it next, as its leader sees them. */
+/** Decides, from the leader's view of the group, which replicas may succeed it. */
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
 import type { ProgressStatus, RaftStatus } from '../../raft/types.js';
 
 /**
- * Why a replica is not to lead next.
+ * Why a replica cannot be the next leader.
  *
- * - `no-member` the group has no such replica
- * - `learner` it does not vote, and cannot be elected
- * - `silent` it has not answered for an election timeout or so
- * - `behind` it lacks many entries, or what it has is not known
+ * - `no-member`: the group has no such replica
+ * - `learner`: it does not vote, and cannot be elected
+ * - `silent`: it has not responded for about an election timeout
+ * - `behind`: it lacks many entries, or its position is unknown
  */
 export type Unfitness = 'no-member' | 'learner' | 'silent' | 'behind';
 
-/** Entries that a successor may lack when a transfer begins: what is under way at full load, and little more. */
+/** Maximum lag of a successor when a transfer begins: slightly more than the entries in flight at full load. */
 export const behindEntriesMax = 4096;
 
 type GroupView = Pick<RaftStatus, 'id' | 'lastLsn' | 'progress'>;
@@ -30,7 +30,7 @@ function isBehind({ state, match }: ProgressStatus, lastLsn: number): boolean {
   return state !== 'replicate' || lastLsn - match > behindEntriesMax;
 }
 
-/** Those that are fit, the one that lacks least first. */
+/** The eligible replicas, the most up to date first. */
 function successors(group: GroupView): ReplicaId[] {
   return group.progress
     .filter(({ replica }) => replica !== group.id && unfitnessOf(group, replica) === undefined)
@@ -39,8 +39,8 @@ function successors(group: GroupView): ReplicaId[] {
 }
 
 /**
- * The one that lacks least. Of several that lack equally little one by the number of the partition, so that the leaderships of a
- * node do not all go to the same one.
+ * Chooses the most up-to-date eligible replica. Ties are broken by partition id, so that a node's leaderships do not
+ * all move to the same node.
  */
 export function chooseSuccessor(
   group: GroupView,

@@ -1,4 +1,4 @@
-/** Whether the disk under a node's log does its work, looked at once a tick. */
+/** Checks once per tick whether the WAL's disk hangs or is full. */
 import type { LogboomError } from '../../base/errors.js';
 import type { Logger } from '../../base/ports/logger.js';
 import type { StorageFault } from '../../raft/types.js';
@@ -6,16 +6,16 @@ import type { WriteAheadLog } from '../../wal/types.js';
 
 export interface WalStallDetectorParts {
   readonly wal: Pick<WriteAheadLog, 'space' | 'writeAgeMs'>;
-  /** A disk that is at one write of the log for longer hangs, as long as it has not shown that it is only slow. */
+  /** A WAL write that takes longer counts as a hang. The limit grows if the disk proves to be only slow. */
   readonly hangMs: number;
-  /** Why the node takes no appends, besides what the log says. */
+  /** The node's own reason for rejecting appends, in addition to the WAL's state. */
   readonly refusal: () => LogboomError | undefined;
   readonly logger: Logger;
 }
 
-/** How much longer than `hangMs` a disk may take at the most that was taken for hanging and was not. */
+/** Maximum multiple of `hangMs` allowed to a disk that was reported as hung but was only slow. */
 const timeoutFactorMax = 8;
-/** After so many ticks without a write that takes longer than `hangMs`, the timeout factor is halved. */
+/** The timeout factor is halved after this many ticks without a write slower than `hangMs`. */
 const calmTicks = 1200;
 
 /**
@@ -42,10 +42,11 @@ export class WalStallDetector {
     const { wal, logger } = this.#parts;
     const { writeAgeMs } = wal;
     const hangMs = this.#timeoutFactor * this.#parts.hangMs;
-    // A process that stood still finds writes old that were done long since, and hears of it before its second tick.
+    // Require two late ticks. After a process pause, a finished write looks old until its completion is delivered,
+    // which happens before the second tick.
     this.#lateTicks = writeAgeMs > hangMs ? this.#lateTicks + 1 : 0;
     const before = this.#fault;
-    // A disk that is full takes votes for a long time yet; one that hangs takes nothing.
+    // A hang takes precedence: a full disk can still store votes for a long time, but a hung disk stores nothing.
     this.#fault = this.#lateTicks >= 2 ? 'hang' : this.#isFull ? 'full' : undefined;
     if (this.#fault === 'hang' && before !== 'hang') {
       logger.error('the disk hangs: a WAL write has not completed', { writeAgeMs, hangMs });

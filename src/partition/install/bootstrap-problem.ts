@@ -4,8 +4,8 @@ import { isDiskError } from '../../base/ports/disk.js';
 import type { BootstrapProblemCode } from '../common/types.js';
 
 /**
- * When neither source delivers, the error has the reason of the repository, and that of the leader in the fact `leader_reason`.
- * The leader comes first: if it could send its state, the replica would not need the repository.
+ * If both sources fail, the error has the repository's reason, and the leader's reason in the fact `leader_reason`. The
+ * leader's reason takes precedence: if the leader could send its state, the replica would not need the repository.
  */
 export function bootstrapProblemCode(error: unknown): BootstrapProblemCode {
   if (isLogboomError(error, 'DISK_FULL') || isOutOfSpace(error)) return 'DISK_FULL';
@@ -19,6 +19,6 @@ export function bootstrapProblemCode(error: unknown): BootstrapProblemCode {
 
 function isOutOfSpace(error: unknown): boolean {
   if (isDiskError(error, 'ENOSPC')) return true;
-  // LevelDB reports a full disk as an I/O error with the words of the system, and no code of its own.
+  // LevelDB reports a full disk as an I/O error with the system's message, and has no error code for it.
   return error instanceof Error && (error.message.includes('No space left on device') || isOutOfSpace(error.cause));
 }

@@ -25,22 +25,22 @@ export interface BootstrapParts {
   readonly environment: Environment;
   readonly repository: RepositoryAccess | undefined;
   readonly metrics: ArchivingMetrics;
-  /** Of the node; one is taken for as long as something is imported. */
+  /** The node's import permits. One is held for the duration of an import. */
   readonly permits: ImportPermits;
   readonly retryMsMin: number;
   readonly retryMsMax: number;
-  /** Builds a complete, closed, durable store of the snapshot in the staging directory, going on where it was interrupted. */
+  /** Builds a complete, closed, durable store in the staging directory. Resumes an interrupted import. */
   readonly restore: (
     source: ChunkSource,
     manifest: Manifest,
     options: { readonly signal: AbortSignal; readonly onProgress: (progress: SnapshotProgress) => void },
   ) => Promise<void>;
   readonly removeStaging: () => Promise<void>;
-  /** Of the snapshot of which something is imported already; undefined: of none. */
+  /** LSN of the partially imported snapshot; undefined if there is none. */
   readonly stagedLsn: () => Promise<Lsn | undefined>;
-  /** Who leads the group, as far as it is known here. */
+  /** The group's leader, if this replica knows it. */
   readonly leader: () => ReplicaId | undefined;
-  /** What another replica offers of its own state, at `minLsn` or above. @throws LogboomError as `SnapshotReceiver.open` does */
+  /** Requests another replica's state, at `minLsn` or above. @throws LogboomError as `SnapshotReceiver.open` does */
   readonly openPeer: (
     replica: ReplicaId,
     minLsn: Lsn,
@@ -49,15 +49,18 @@ export interface BootstrapParts {
       readonly onPreparing: (lsn: Lsn, progress: SnapshotProgress) => void;
     },
   ) => Promise<SnapshotReceiver>;
-  /** Whether the log still lacks what the leader has trimmed. When it does not, the core is told. */
+  /** Whether the log still lacks entries that the leader has trimmed. If it does not, the core is notified. */
   readonly isNeeded: (start: LogStart) => boolean;
-  /** Puts the staged store in place. False: the log has it all by now. `from`: whose state it was; undefined: a repository's. */
+  /**
+   * Installs the staged store. Resolves with false if nothing was installed, for example because the log has caught up.
+   * `from` is the replica that sent the state; undefined if it came from the repository.
+   */
   readonly install: (start: ImportedStart, from: ReplicaId | undefined) => Promise<boolean>;
 }
 
-/** Attempts in a row that a repository which does not answer is waited for, before another replica is asked for its state ... */
+/** Attempts on an unavailable repository before another replica is asked for its state. */
 const repositoryTries = 3;
-/** ... and that a replica is waited for which does not answer, and of whose state something is imported already. */
+/** Consecutive attempts on an unreachable replica whose state is already partially imported. */
 const peerTries = 3;
 
 type Status = Omit<BootstrapStatus, 'problem' | 'problemCode'>;
@@ -66,31 +69,31 @@ export class Bootstrap {
   readonly #parts: BootstrapParts;
   readonly #stopping = new AbortController();
   #running: Promise<void> | undefined;
-  /** The attempt under way, and what for. */
+  /** The attempt in progress, and the log position that it must reach. */
   #attempting: { readonly start: LogStart; readonly abort: AbortController } | undefined;
-  /** Asked for while the one before was ending. */
+  /** A request that arrived while an earlier task was still running. */
   #next: LogStart | undefined;
   #status: BootstrapStatus | undefined;
   /** Why the last attempt failed. */
   #problem = '';
   #problemCode: BootstrapProblemCode | undefined;
-  /** Attempts at a repository that did not answer, since the bootstrap began. */
+  /** Attempts that found the repository unavailable, since the bootstrap began. */
   #repositoryFailures = 0;
-  /** A replica of whose state something is imported, and attempts to go on with it that failed since. */
+  /** The replica whose state is partially imported, and the failed attempts to resume since the last progress. */
   #peer: { readonly replica: ReplicaId; failures: number } | undefined;
-  /** An earlier process may have left a staging directory, from which a bootstrap of this one goes on. */
+  /** An earlier process may have left a staging directory, from which a bootstrap can resume. */
   #mayHaveLeftovers = true;
 
   constructor(parts: BootstrapParts) {
     this.#parts = parts;
   }
 
-  /** Undefined when none is under way. */
+  /** Undefined if no bootstrap is in progress. */
   get status(): BootstrapStatus | undefined {
     return this.#status;
   }
 
-  /** The leader no longer has what this replica needs. */
+  /** Starts a bootstrap, because the leader has trimmed entries that this replica needs. */
   begin(start: LogStart): void {
     if (this.#stopping.signal.aborted) return;
     if (this.#running !== undefined) {
@@ -100,15 +103,15 @@ export class Bootstrap {
     this.#track(this.#run(start));
   }
 
-  /** Removes what an earlier process has left, once, unless a bootstrap takes it up. */
+  /** Removes an earlier process's staging directory, once, unless a bootstrap is using it. */
   discardLeftovers(): void {
     if (!this.#mayHaveLeftovers || this.#running !== undefined || this.#stopping.signal.aborted) return;
     this.#track(this.#cleanUp());
   }
 
   /**
-   * Ends an attempt that is not needed any more, because the log has brought the replica up to date meanwhile: as long as
-   * one is under way the replica does not campaign. Not to be called while a store is put in place.
+   * Aborts the current attempt if the replica has caught up from the log meanwhile, because a replica does not campaign
+   * during a bootstrap. Must not be called while a store is being installed.
    */
   tick(): void {
     if (this.#attempting === undefined || this.#attempting.abort.signal.aborted) return;
@@ -120,12 +123,12 @@ export class Bootstrap {
     this.#stopping.abort(reason);
   }
 
-  /** Resolves when nothing is under way any more, after `halt`. */
+  /** Resolves when nothing is in progress any more, after `halt`. */
   async ended(): Promise<void> {
     await this.#running;
   }
 
-  /** One work at a time. What fails outside of the attempts is told, and leaves it to the leader to ask again. */
+  /** Runs one task at a time. A failure outside the retried attempts is logged, and the leader must ask again. */
   #track(work: Promise<void>): void {
     this.#running = work
       .catch((error: unknown) => {
@@ -134,7 +137,7 @@ export class Bootstrap {
       .finally(() => {
         this.#running = undefined;
         this.#status = undefined;
-        // A replica that has stopped is in nobody's way for long: it is removed, or the process ends.
+        // Also for a stopped replica, whose partial import does not stay long: it is removed, or the process exits.
         this.#parts.permits.ended(this.#parts.partitionId);
         const next = this.#next;
         this.#next = undefined;
@@ -182,7 +185,7 @@ export class Bootstrap {
         logger.warn('snapshot installation failed; retrying', { error: this.#problem, retryInMs: delayMs });
         if (isLogboomError(error, 'DISK_FULL') && this.#parts.permits.isInTheWay(this.#parts.partitionId)) {
           logger.warn('partial snapshot import discarded to free space for other partitions', {});
-          // What cannot be removed is gone on from, or removed by the next attempt.
+          // If the removal fails, the next attempt resumes from the remaining files or removes them.
           await this.#cleanUp().catch(() => {});
         }
       } finally {
@@ -199,7 +202,7 @@ export class Bootstrap {
     this.#status = { ...status, problem: this.#problem, problemCode: this.#problemCode };
   }
 
-  /** The leader may have trimmed on since. */
+  /** The leader may have trimmed further since the bootstrap began. */
   #neededLsn(start: LogStart): Lsn {
     return asLsn(Math.max(start.lsn, this.#next?.lsn ?? 0));
   }
@@ -212,7 +215,7 @@ export class Bootstrap {
       } catch (error) {
         if (signal.aborted || !isOfPeer(error)) throw error;
         begun.failures += 1;
-        // What is imported of it is lost with it: it may only be restarting.
+        // Retry this peer, which may only be restarting. Switching sources would discard the partial import.
         if (isAbout(error, passingReasons) && begun.failures < peerTries) throw error;
         this.#peer = undefined;
       }
@@ -224,7 +227,7 @@ export class Bootstrap {
       if (signal.aborted || !isAbout(error, noRepositoryReasons)) throw error;
       failure = error;
     }
-    // A repository that does not answer now may do so in a moment, and costs the leader nothing.
+    // An unavailable repository may recover soon, and using it puts no load on the leader.
     if (isLogboomError(failure, 'REPOSITORY_UNAVAILABLE')) {
       this.#repositoryFailures += 1;
       if (this.#repositoryFailures < repositoryTries) throw failure;
@@ -235,7 +238,7 @@ export class Bootstrap {
   async #fromRepository(start: LogStart, signal: AbortSignal): Promise<boolean> {
     const { repository, partitionId, permits } = this.#parts;
     if (repository === undefined) throw noRepository(partitionId);
-    // One that is known to be away is not waited for in a place that others could use.
+    // Throws if the repository is known to be unavailable, before taking a permit that other imports could use.
     const archive = repository.archive(partitionId);
     this.#show({ ...idle(start), isWaiting: true });
     const release = await permits.take(signal);
@@ -249,7 +252,8 @@ export class Bootstrap {
   async #fromArchive(archive: PartitionArchive, start: LogStart, signal: AbortSignal): Promise<boolean> {
     const { partitionId, environment, restore, install, permits } = this.#parts;
     const candidates = await archive.candidates(this.#neededLsn(start), { signal });
-    // Under load there is a newer one after each interruption: whoever always began with the newest might never finish.
+    // Prefer the partially imported snapshot. Under load there is a newer one after each interruption, so an import
+    // that always restarted with the newest might never finish.
     const stagedLsn = await this.#parts.stagedLsn();
     if (stagedLsn !== undefined) permits.begun(partitionId);
     candidates.sort((one, other) => Number(other.lsn === stagedLsn) - Number(one.lsn === stagedLsn));
@@ -281,7 +285,7 @@ export class Bootstrap {
     throw failure;
   }
 
-  /** @param failure why the repository has nothing */
+  /** @param failure the error from the repository */
   async #fromLeader(failure: unknown, start: LogStart, signal: AbortSignal): Promise<boolean> {
     const leader = this.#parts.leader();
     if (leader === undefined) throw nothingThere(failure, 'NO_LEADER', 'the leader of the group is not known');
@@ -318,7 +322,7 @@ export class Bootstrap {
       });
       environment.logger.info('state imported from another replica', { lsn, replica });
       const isInstalled = await install({ lsn, term, confState }, replica);
-      // Not before: when its last small write fails, the same state is still there to go on with.
+      // Close only after installing: if the last small write fails, the next attempt can resume from the same state.
       void peer.close();
       this.#peer = undefined;
       return isInstalled;
@@ -327,7 +331,7 @@ export class Bootstrap {
     }
   }
 
-  /** Rejects also when the other side has let go of it meanwhile. */
+  /** Keeps the sender's offer alive while waiting for a permit. Rejects if the sender releases the offer meanwhile. */
   async #permitFor(peer: SnapshotReceiver, signal: AbortSignal): Promise<() => void> {
     const lost = new AbortController();
     const taken = new AbortController();
@@ -351,9 +355,9 @@ const idle = ({ lsn }: LogStart): Status => ({
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
-/** Another snapshot may be sound where this one is not. */
+/** This snapshot is unusable, but another one may be intact. */
 const unusableReasons: readonly Reason[] = ['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FOUND', 'SNAPSHOT_VERSION_UNSUPPORTED'];
-/** The repository has nothing that can be used, or is not there. */
+/** The repository has no usable snapshot, or cannot be accessed. */
 const noRepositoryReasons: readonly Reason[] = [
   ...unusableReasons,
   'REPOSITORY_NOT_CONFIGURED',
@@ -368,7 +372,7 @@ const passingReasons: readonly Reason[] = [
   'QUEUE_FULL',
   'SHUTTING_DOWN',
 ];
-/** What is the matter here. All else is the other's. */
+/** Failures of this replica. All other reasons are attributed to the sending replica. */
 const ownReasons: readonly Reason[] = ['DISK_FULL', 'STATE_STORE_FAILED', 'PARTITION_STOPPED'];
 
 const isAbout = (error: unknown, reasons: readonly Reason[]): boolean =>

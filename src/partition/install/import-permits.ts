@@ -1,21 +1,24 @@
-/** The node's permits for imports, so that each has bandwidth, memory and disk for itself, and does not find the room gone that it has counted on. */
+/**
+ * Limits a node's concurrent imports, so that each has enough bandwidth, memory and disk, and other imports do not use
+ * up the free space that it has checked for.
+ */
 import type { PartitionId } from '../../base/ids.js';
 import { Slots } from '../../base/slots.js';
 
 /**
- * A permit is given back whenever an import has to wait before it tries again, so that no partition waits for a source that only
- * another one needs. What it has written stays; where that keeps others from finishing, `isInTheWay` says so.
+ * An import releases its permit while it waits to retry, so that one partition's unavailable source does not block the
+ * others. Its partial data stays on disk. `isInTheWay` tells when that data may keep other imports from finishing.
  */
 export class ImportPermits {
   readonly #slots: Slots;
-  /** Those that have written something and are not done. */
+  /** Partitions with a partial import on disk. */
   readonly #begun = new Set<PartitionId>();
 
   constructor(max: number) {
     this.#slots = new Slots(max);
   }
 
-  /** In the order of the calls. Answers what gives the permit back. Rejects with the reason of `signal` when that aborts. */
+  /** Grants permits in call order, and returns the release function. Rejects with the reason of an aborted signal. */
   take(signal: AbortSignal): Promise<() => void> {
     return this.#slots.take(signal);
   }
@@ -24,12 +27,12 @@ export class ImportPermits {
     this.#begun.add(partitionId);
   }
 
-  /** It is in its place, or nothing is left of it. */
+  /** The import was installed, or its files were removed. */
   ended(partitionId: PartitionId): void {
     this.#begun.delete(partitionId);
   }
 
-  /** Of an import that finds the disk full: with the room that it takes, another one could be finished. */
+  /** For an import that finds the disk full: whether another partial import could use its space to finish. */
   isInTheWay(partitionId: PartitionId): boolean {
     return this.#begun.size > (this.#begun.has(partitionId) ? 1 : 0);
   }

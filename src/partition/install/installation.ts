@@ -24,7 +24,7 @@ import { removeProgress } from '../../snapshot/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import { decodeConfState, encodeConfState } from '../common/conf-state.js';
 
-/** Where a replica begins after its state was imported. */
+/** The position at which a replica starts after its state was imported. */
 export interface ImportedStart {
   readonly lsn: Lsn;
   readonly term: Term;
@@ -43,11 +43,11 @@ const recordPath = (ready: string): string => `${ready}/install.json`;
 export async function prepareInstallation(disk: Disk, directory: string, start: ImportedStart): Promise<void> {
   const staging = stagingDirectory(directory);
   await replaceFile(disk, recordPath(staging), encodeStart(start));
-  // Last: when there is no room for the record, the next attempt goes on from what is there.
+  // Remove the progress file last, so that the next attempt can resume if there is no space for install.json.
   await removeProgress(disk, staging);
 }
 
-/** The point of no return. The installation is prepared. */
+/** The commit point of an installation. `prepareInstallation` must have completed. */
 export async function markReady(disk: Disk, directory: string): Promise<void> {
   await disk.rename(stagingDirectory(directory), readyDirectory(directory));
   await disk.syncDirectory(parentOf(directory));
@@ -75,31 +75,31 @@ export async function finishInstallation(
   await disk.syncDirectory(parent);
   if (log.trimPoint < start.lsn) await resetLog(log, start, held);
   await disk.removeTree(directory);
-  // The old store's absence must not be undone once the new one is there.
+  // Make the old store's removal durable before the rename, so that a power loss cannot undo only the removal.
   await disk.syncDirectory(parent);
   await disk.rename(ready, directory);
   await settle(disk, directory);
   return true;
 }
 
-/** The new store has its name, which is made durable; then the record has done its work. */
+/** Makes the new store's rename durable. Only then is install.json no longer needed. */
 async function settle(disk: Disk, directory: string): Promise<void> {
   await disk.syncDirectory(parentOf(directory));
   await disk.removeFile(recordPath(directory));
 }
 
-/** Whether there is a state store, in its place or on the way to it. */
+/** Whether a state store exists, either in place or as a committed installation. */
 export async function holdsState(disk: Disk, directory: string): Promise<boolean> {
   return (await disk.exists(directory)) || (await disk.exists(readyDirectory(directory)));
 }
 
-/** The store, and whatever was on its way to its place: the replica is removed from this node. */
+/** Deletes the store and any pending import, when the replica is removed from this node. */
 export async function removeState(disk: Disk, directory: string): Promise<void> {
   for (const each of [stagingDirectory(directory), readyDirectory(directory), directory]) await disk.removeTree(each);
   await disk.syncDirectory(parentOf(directory));
 }
 
-/** What is left of an import that nobody wants any more. */
+/** Deletes an abandoned import. */
 export async function removeStaging(disk: Disk, directory: string): Promise<void> {
   await disk.removeTree(stagingDirectory(directory));
 }
@@ -109,7 +109,7 @@ async function resetLog(
   { lsn, term, confState }: ImportedStart,
   held: Pick<HardState, 'term' | 'vote'>,
 ): Promise<void> {
-  // A vote holds for its term; in a later term nothing was promised yet.
+  // A vote is valid only for its term. If the snapshot's term is later, this replica has not voted in it.
   const vote = term > held.term ? noReplica : held.vote;
   const hardState: HardState = { term: asTerm(Math.max(term, held.term)), vote, commit: lsn };
   await log.resetTo({ lsn, term, confState, hardState });

@@ -1,5 +1,6 @@
 /**
- * What a replica that needs a snapshot asks another one of its group, and is answered. docs/formats/links.md has the drawing.
+ * Requests and responses with which a replica fetches a snapshot from another replica of its group.
+ * docs/formats/links.md has the layout.
  *
  * ```
  * open      u8 version = 1 | u8 1 | u64 lowest LSN
@@ -11,7 +12,8 @@
  *                 or u8 version = 1 | u8 2 (there) | u64 LSN | text id | u64 bytes of the manifest
  * ```
  *
- * The others are answered with bytes: of the manifest from the offset on, up to {@link manifestPartBytes}; of the chunk as it is stored; none.
+ * The other responses are raw bytes. `manifest` returns up to {@link manifestPartBytes} from the offset, `chunk`
+ * returns the chunk as stored, and `close` returns nothing.
  */
 import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';

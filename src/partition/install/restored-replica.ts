@@ -7,7 +7,7 @@
  *
  * ```
  *   partitions/7.staging    being imported; resumable
- *   partitions/7.restored   imported; the fork may be under way
+ *   partitions/7.restored   imported; the fork may be in progress
  *   partitions/7            done
  * ```
  */
@@ -24,7 +24,7 @@ import { archiveKey, checkpointsKey } from '../common/archive-state.js';
 import { confStateKey, encodeConfState, highestReplicaKey } from '../common/conf-state.js';
 import { stagingDirectory, type ImportedStart } from './installation.js';
 
-/** Streams that get a new epoch at one LSN: what one write of a store holds. */
+/** Number of streams that get a new epoch at one LSN, limited so that they fit in one store write. */
 const streamsAtOnce = 1000;
 
 export interface ForkedMachine {
@@ -37,15 +37,15 @@ export interface RestoredReplicaParts {
   readonly disk: Disk;
   readonly crc32: Crc32;
   readonly manifest: Manifest;
-  /** Where the store is to be, absolute. Nothing else uses it. */
+  /** Absolute path of the store to create. Nothing else may use it. */
   readonly directory: string;
-  /** Of the new group. */
+  /** Configuration of the new group. */
   readonly confState: ConfState;
-  /** Of the restore, the same for all replicas of a group: [1, 2^53). */
+  /** The restore's salt, in [1, 2^53). It must be the same for all replicas of a group. */
   readonly salt: number;
   readonly createMachine: () => ForkedMachine;
   readonly openStore: (directory: string) => Promise<StateStore>;
-  /** Builds a complete, closed, durable store of the snapshot, going on where it was interrupted. */
+  /** Builds a complete, closed, durable store from the snapshot. Resumes an interrupted import. */
   readonly restore: (directory: string) => Promise<void>;
 }
 
@@ -55,7 +55,7 @@ export interface RestoredReplica {
 }
 
 /**
- * Resolves when the store is there, durable and closed. Interrupted at any moment, it is called again.
+ * Resolves when the store is in place, durable and closed. Can be called again after an interruption at any point.
  *
  * @throws LogboomError as `restoreSnapshot` does; DiskError
  */
@@ -73,7 +73,7 @@ export async function restoreReplica(parts: RestoredReplicaParts): Promise<Resto
     }
     await disk.rename(restored, directory);
   }
-  // Also when it was there: a process that renamed it may have ended before this.
+  // Sync even if the directory already existed: an earlier process may have died between the rename and the sync.
   await disk.syncDirectory(parent);
   return withStore(parts, directory, (store, ids) =>
     Promise.resolve({
@@ -83,7 +83,7 @@ export async function restoreReplica(parts: RestoredReplicaParts): Promise<Resto
   );
 }
 
-/** False when the store holds a part of a fork that was interrupted: it cannot be gone on from. */
+/** Returns false if the store holds part of an interrupted fork, which cannot be resumed. */
 function fork(parts: RestoredReplicaParts, directory: string): Promise<boolean> {
   const { manifest, confState, salt, crc32 } = parts;
   return withStore(parts, directory, async (store, ids, machine) => {
@@ -96,7 +96,7 @@ function fork(parts: RestoredReplicaParts, directory: string): Promise<boolean> 
       transaction.begin(lsn);
       if (step === 0) {
         transaction.putIndex(confStateKey, encodeConfState(confState));
-        // New ids begin from 1: what the old group had spent does not count here.
+        // Replica ids restart at 1, so the old group's highest id is deleted too.
         for (const key of [checkpointsKey, archiveKey, highestReplicaKey]) {
           if (transaction.getIndex(key) !== undefined) transaction.deleteIndex(key);
         }
@@ -140,7 +140,7 @@ export interface RestoredLog {
  * Creates an empty WAL for a restored node. Each partition's log begins after its store's LSN. A WAL left by an earlier
  * attempt is replaced, which is safe because no entry was ever appended to it.
  *
- * @param directory of the log; its parent is there
+ * @param directory the WAL's directory; its parent must exist
  * @throws LogboomError DISK_FULL, WAL_FAILED
  */
 export async function beginLogs(

@@ -1,4 +1,4 @@
-/** A snapshot that another replica of the group streams of its own state: the asking side of snapshot-sender.ts. */
+/** Fetches a snapshot of another replica's state. The other side is snapshot-sender.ts. */
 import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -29,16 +29,16 @@ export interface SnapshotReceiverParts {
   readonly sizes: SnapshotSizes;
 }
 
-/** The other side reads its whole state before it has an offer; it is asked again so often. */
+/** Poll interval while the sender prepares its offer, for which it reads its whole state. */
 const againMs = 500;
-/** Of one answer. A chunk is at most some tens of MiB. */
+/** Timeout of one request. A chunk is at most some tens of MiB. */
 const answerMs = 60_000;
 const openAnswerBytesMax = 1024;
-/** A connection that breaks is soon there again; when it is not, the attempt ends, and the next one goes on from there. */
+/** A broken connection usually recovers quickly. If not, the attempt fails, and the next one resumes the import. */
 const tries = 4;
 const retryMs = 250;
 const manifestBytesMax = 256 << 20;
-/** What nobody asks for is let go after minutes (`offerIdleMs`). */
+/** Keepalive interval. The sender releases an offer after minutes without a request (`offerIdleMs`). */
 const keepEveryMs = 30_000;
 
 const passing: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'DEADLINE_EXCEEDED', 'QUEUE_FULL'];
@@ -73,8 +73,8 @@ export class SnapshotReceiver implements ChunkSource {
   /**
    * Resolves when the replica has an offer of `minLsn` or above.
    *
-   * @throws LogboomError what the replica answers (NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, DATA_CORRUPT, ...); NODE_UNREACHABLE,
-   * DEADLINE_EXCEEDED; SNAPSHOT_CORRUPT when what it offers is not what was asked for
+   * @throws LogboomError the sender's error (NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, DATA_CORRUPT, ...); NODE_UNREACHABLE,
+   * DEADLINE_EXCEEDED; SNAPSHOT_CORRUPT if the offer does not match the request
    */
   static async open(
     parts: SnapshotReceiverParts,
@@ -132,9 +132,9 @@ export class SnapshotReceiver implements ChunkSource {
     );
   }
 
-  /** Tells the other side that it is still wanted, until `signal` aborts. @throws LogboomError as `getStored` does */
+  /** Sends keepalives for the offer until `signal` aborts. @throws LogboomError as `getStored` does */
   async keep(signal: AbortSignal): Promise<void> {
-    // Nothing comes behind its end.
+    // A read at the end of the manifest returns no bytes.
     const request = { type: 'manifest', id: this.#id, offset: this.#manifestBytes } as const;
     for (;;) {
       await sleep(this.#parts.environment.clock, keepEveryMs, signal);
@@ -143,12 +143,12 @@ export class SnapshotReceiver implements ChunkSource {
     }
   }
 
-  /** The other side may let go of it. */
+  /** Tells the sender that it may release the snapshot. */
   async close(): Promise<void> {
     const { ask, partitionId } = this.#parts;
     const signal = new AbortController().signal;
     const request = encodePeerRequest({ type: 'close', id: this.#id });
-    // One that does not hear of it lets go after a while.
+    // If this request is lost, the sender releases the snapshot after its idle timeout.
     await ask(partitionId, this.replica, request, { signal, timeoutMs: 1000, answerBytesMax: 0 }).catch(() => {});
   }
 }

@@ -22,20 +22,26 @@ export interface SnapshotSenderParts {
   readonly environment: Environment;
   readonly facts: Pick<SnapshotFacts, 'replicaId' | 'nodeId' | 'softwareVersion'>;
   readonly isLeader: () => boolean;
-  /** A state that the group stands for. @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED, ... */
+  /**
+   * Pins a state that the group has checked. @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED,
+   * ...
+   */
   readonly pin: (signal: AbortSignal) => Promise<Checkpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
-  /** The node's places for states that are offered. */
+  /** Limits how many states the node offers at once. */
   readonly slots: Slots;
   readonly sizes: SnapshotSizes;
   readonly bytesPerSecondMax: number;
-  /** What nobody has asked for any more for so long is given up. */
+  /** An offer is released after this long without a request. */
   readonly idleMs: number;
-  /** What was offered for so long is given up, whoever still asks for it. */
+  /** An offer is released at this age, even if it is still being requested. */
   readonly maxAgeMs: number;
 }
 
-/** Who waits for a state that is being prepared asks again twice a second, and after attempts that failed within a minute. */
+/**
+ * Idle timeout of an offer without a receiver. A waiting replica polls twice a second, and retries a failed attempt
+ * within a minute.
+ */
 const unclaimedMsMax = 90_000;
 
 interface Preparing {
@@ -47,13 +53,13 @@ interface Preparing {
 
 interface Offered {
   readonly snapshot: PinnedSnapshot;
-  /** Gives back the node's place. */
+  /** Releases the node's offer slot. */
   readonly release: () => void;
-  /** Chunks that are being made. */
+  /** Limits how many chunks are built at once. */
   readonly making: Slots;
   readonly abort: AbortController;
   underWay: number;
-  /** Nodes that were told of it and have not said that they are done: it goes with the last one, or when nobody asks any more. */
+  /** Nodes that received the offer and have not closed it. It is released when the last one closes it, or when idle. */
   readonly receivers: Set<NodeId>;
   readonly sinceMs: number;
 }
@@ -63,9 +69,9 @@ export class SnapshotSender {
   readonly #stopping = new AbortController();
   #preparing: Preparing | undefined;
   #offered: Offered | undefined;
-  /** Those that are not offered any more, until nobody reads them. */
+  /** Withdrawn offers that are still closing. Each waits for its chunk reads to finish. */
   readonly #closing = new Set<Promise<void>>();
-  /** What the last preparation ended with, for the next one who asks. */
+  /** The error of the last preparation, which the next `open` request receives. */
   #failure: Error | undefined;
   #usedMs = 0;
 
@@ -74,9 +80,10 @@ export class SnapshotSender {
   }
 
   /**
-   * @param from the node of the replica that asks
-   * @throws LogboomError NOT_LEADER when this replica has nothing to offer and does not lead; SNAPSHOT_NOT_FOUND when what is asked
-   * for is not offered, or not any more; DATA_CORRUPT, SNAPSHOT_NOT_CONFIRMED, ... when no state can be pinned
+   * @param from the node of the requesting replica
+   * @throws LogboomError NOT_LEADER if this replica has no offer and is not the leader; SNAPSHOT_NOT_FOUND if the
+   * requested snapshot is not, or no longer, offered; DATA_CORRUPT, SNAPSHOT_NOT_CONFIRMED, ... if no state can be
+   * pinned
    */
   async answer(from: NodeId, bytes: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     this.#stopping.signal.throwIfAborted();
@@ -101,10 +108,10 @@ export class SnapshotSender {
   /** About once a second. */
   tick(): void {
     const nowMs = this.#parts.environment.clock.monotonicMs();
-    // However slowly it is fetched: what is pinned keeps the store from giving back what was deleted since.
+    // Applies even to a slow fetch in progress: a pinned state keeps the store from reclaiming deleted data.
     if (this.#offered !== undefined && nowMs - this.#offered.sinceMs >= this.#parts.maxAgeMs) this.#withdraw();
     const idleMs = nowMs - this.#usedMs;
-    // Before somebody has come to fetch it, it is for nobody, and others may wait for the node's place.
+    // An offer without a receiver expires sooner, because other partitions may be waiting for the node's slot.
     const isClaimed = this.#offered !== undefined && this.#offered.receivers.size > 0;
     if (idleMs < (isClaimed ? this.#parts.idleMs : Math.min(this.#parts.idleMs, unclaimedMsMax))) return;
     this.#preparing?.abort.abort(new Error('no replica is requesting the snapshot any more'));
@@ -127,7 +134,7 @@ export class SnapshotSender {
     const offered = this.#offered;
     if (offered !== undefined && offered.snapshot.manifest.lsn >= minLsn) {
       const { id, manifest, encodedManifest } = offered.snapshot;
-      // One that was killed and asks again is still one: counted twice, it would keep the node's place from others for minutes.
+      // A set, so that a restarted receiver counts once. Counted twice, it would hold the node's slot for minutes.
       offered.receivers.add(from);
       return encodeOpenAnswer({ type: 'ready', id, lsn: manifest.lsn, manifestBytes: encodedManifest.length });
     }
@@ -151,7 +158,7 @@ export class SnapshotSender {
         },
       );
     }
-    // One that is too old for whoever asks is trimmed past: it is of no use to others either.
+    // An offer that is too old for this requester is below the trim point, so no other replica can use it either.
     this.#withdraw();
     const preparing: Preparing = {
       abort: new AbortController(),
@@ -232,7 +239,7 @@ export class SnapshotSender {
       try {
         return await offered.snapshot.chunk(name);
       } catch (error) {
-        // A state that does not give what it gave before, or cannot be read any more, is of no use to anybody.
+        // Withdraw the offer if its state has changed or can no longer be read: no receiver can use it.
         const isOfNoUse = !isLogboomError(error, 'SNAPSHOT_NOT_FOUND') && this.#offered === offered;
         if (isOfNoUse) this.#withdraw();
         throw error;
@@ -245,7 +252,7 @@ export class SnapshotSender {
     }
   }
 
-  /** It is closed when the chunks that are being made of it are done; no more of them are begun. */
+  /** Starts no further chunks, and closes the offer when the chunks in progress are done. */
   #withdraw(): void {
     const offered = this.#offered;
     if (offered === undefined) return;

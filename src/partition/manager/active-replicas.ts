@@ -1,22 +1,22 @@
-/** Which replicas of a node are to be ticked, and which looked at: those that are quiet cost next to nothing. */
+/** Selects the replicas of a node to tick and to sample, so that quiesced replicas cost almost nothing. */
 import type { PartitionId } from '../../base/ids.js';
 
-/** Of a quiet replica only what comes with time can change: the age of a snapshot, what a repository answers. */
+/** Quiesced replicas are sampled rarely. Only time-driven values change: a snapshot's age, the repository's state. */
 const quietSampleEvery = 30;
 
 export class ActiveReplicas<Replica> {
   readonly #replicas: ReadonlyMap<PartitionId, Replica>;
   readonly #awake = new Map<PartitionId, Replica>();
-  /** To be looked at once more, though they may be quiet by now. */
+  /** Replicas to include in the next sample, even if they have quiesced. */
   readonly #due = new Set<PartitionId>();
   #samples = 0;
 
-  /** @param replicas those of the node, as they come and go */
+  /** @param replicas live view of the node's replicas */
   constructor(replicas: ReadonlyMap<PartitionId, Replica>) {
     this.#replicas = replicas;
   }
 
-  /** Those that need ticks. */
+  /** The replicas that need ticks. */
   get awake(): Iterable<Replica> {
     return this.#awake.values();
   }
@@ -34,7 +34,7 @@ export class ActiveReplicas<Replica> {
     this.#due.delete(id);
   }
 
-  /** What was done just before counts for the next look. */
+  /** Samples the replica once more, to capture its last activity. */
   fellQuiet(id: PartitionId): void {
     if (this.#awake.delete(id)) this.#due.add(id);
   }
@@ -44,12 +44,12 @@ export class ActiveReplicas<Replica> {
     if (replica !== undefined) this.#awake.set(id, replica);
   }
 
-  /** The next look is at this one as well. */
+  /** Includes this replica in the next sample. */
   sampleSoon(id: PartitionId): void {
     this.#due.add(id);
   }
 
-  /** The replicas of one look: all that are awake or due, and a part of the quiet ones, so that each has its turn. */
+  /** The replicas of the next sample: all that are awake or due, and a rotating subset of the quiesced ones. */
   next(): { readonly replica: Replica; readonly isQuiet: boolean }[] {
     this.#samples += 1;
     const chosen: { readonly replica: Replica; readonly isQuiet: boolean }[] = [];

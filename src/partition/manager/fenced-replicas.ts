@@ -18,9 +18,9 @@ interface Fence {
 export class FencedReplicas {
   readonly #file: ReplicaFileParts;
   readonly #fences: Map<PartitionId, Fence>;
-  /** One after another: each replaces the whole file. */
+  /** Serializes writes, because each replaces the whole file. */
   #writing: Promise<void> = Promise.resolve();
-  /** The file is not what it should be, and nobody is writing it. */
+  /** The last write failed, so the file is out of date, and no write is pending. */
   #isBehind = false;
 
   private constructor(file: ReplicaFileParts, fences: Map<PartitionId, Fence>) {
@@ -28,14 +28,14 @@ export class FencedReplicas {
     this.#fences = fences;
   }
 
-  /** @param directory absolute; of all replicas. @throws LogboomError DATA_CORRUPT */
+  /** @param directory absolute; the parent of all replica directories. @throws LogboomError DATA_CORRUPT */
   static async load({ disk, crc32 }: Pick<Environment, 'disk' | 'crc32'>, directory: string): Promise<FencedReplicas> {
     const file = { disk, crc32, path: `${directory}/fenced.json` };
     const rows = await readRows(file, 'fenced');
     const fences = rows.map(({ partition, replica, reason, message }) => {
       const fence = {
         replicaId: replica as ReplicaId,
-        // A diverged one may be made anew by itself. What a later version means by another reason may not.
+        // A diverged replica may be rebuilt automatically. An unknown reason from a later version must not allow that.
         reason: reason === 'STATE_DIVERGED' ? 'STATE_DIVERGED' : 'STATE_DISPUTED',
         message: String(message),
       } as const;
@@ -51,7 +51,7 @@ export class FencedReplicas {
     return new LogboomError(fence.reason, fence.message, { facts: { partition: partitionId, replica: replicaId } });
   }
 
-  /** Whether this replica, or one before it of which something may be left, has another state than the majority. */
+  /** Whether this replica has diverged from the majority, or an earlier one has whose files may remain. */
   hasDiverged(partitionId: PartitionId, replicaId: ReplicaId): boolean {
     const fence = this.#fences.get(partitionId);
     return fence !== undefined && fence.replicaId <= replicaId && fence.reason === 'STATE_DIVERGED';
@@ -65,7 +65,7 @@ export class FencedReplicas {
     await this.#write();
   }
 
-  /** The replica, and all before it, are gone, and with them what was wrong. @throws DiskError */
+  /** Removes the fence after this replica and all earlier ones were deleted. @throws DiskError */
   async lift(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
     const fence = this.#fences.get(partitionId);
     if (fence === undefined || fence.replicaId > replicaId) return;
@@ -73,7 +73,7 @@ export class FencedReplicas {
     await this.#write();
   }
 
-  /** Writes once more what could not be written. @throws DiskError */
+  /** Retries a failed write. @throws DiskError */
   async catchUp(): Promise<void> {
     if (this.#isBehind) await this.#write();
   }

@@ -1,12 +1,12 @@
-/** Signs of life of nodes: what makes heartbeats of quiet groups unnecessary; src/raft/quiet.ts has why. */
+/** Tracks node heartbeats, which replace the Raft heartbeats of quiesced groups. src/raft/quiet.ts has the argument. */
 import type { NodeId } from '../../base/ids.js';
 import type { Random } from '../../base/ports/random.js';
 
 export interface NodeHeartbeatsParts {
   readonly random: Random;
-  /** A node of which nothing is heard for more ticks than these is silent. */
+  /** A node is silent if no heartbeat has arrived for more than this many ticks. */
   readonly silentAfterTicks: number;
-  /** Nothing was heard of a node for so many ticks, or what is heard now has another epoch. */
+  /** Called when a node has sent no heartbeat for `ticks`, or with 0 when its epoch has changed. */
   readonly onSilence: (nodeId: NodeId, ticks: number) => void;
 }
 
@@ -15,7 +15,7 @@ interface Heard {
   readonly atTick: number;
 }
 
-/** How often a process may change its epoch without meeting one that another process of the node may have had. */
+/** Number of epoch changes that a process can make before it could reuse an epoch of another process of this node. */
 const epochsOfOneProcess = 2 ** 20;
 
 export class NodeHeartbeats {
@@ -29,22 +29,22 @@ export class NodeHeartbeats {
     this.#epoch = 1 + parts.random.nextUint32() * epochsOfOneProcess;
   }
 
-  /** That of this node. */
+  /** This node's epoch. */
   get epoch(): number {
     return this.#epoch;
   }
 
-  /** What this node promises with its epoch cannot be kept: it takes another. */
+  /** Changes this node's epoch, which wakes quiesced replicas on other nodes. */
   withdraw(): void {
     this.#epoch += 1;
   }
 
-  /** As of the last sign of life; undefined when that is too long ago, or there was none. */
+  /** The epoch of the node's last heartbeat; undefined if that heartbeat has expired, or none was received. */
   epochOf(nodeId: NodeId): number | undefined {
     return this.#heard.get(nodeId)?.epoch;
   }
 
-  /** A sign of life. */
+  /** Records a heartbeat from another node. */
   hear(nodeId: NodeId, epoch: number): void {
     const before = this.#heard.get(nodeId);
     this.#heard.set(nodeId, { epoch, atTick: this.#ticks });

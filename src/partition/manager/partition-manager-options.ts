@@ -1,4 +1,4 @@
-/** What a node gives to its partitions: who it is, where its replicas send and store, and limits. */
+/** A node's configuration for its partitions: identity, transport, storage and limits. */
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { StateMachine } from '../../base/state-machine.js';
 import type { ConfState } from '../../raft/types.js';
@@ -13,14 +13,14 @@ import type { NodeHeartbeatTransport, ReplicaTransport } from '../common/types.j
 export interface PartitionManagerOptions<Result, Machine extends StateMachine<Result>> {
   readonly nodeId: NodeId;
   /**
-   * What this node holds a replica of from its first start on; it takes the place of an older replica of the partition that
-   * the log has. What else is in the log is opened besides.
+   * The replicas that this node holds from its first start. Each replaces an older replica of the same partition in the
+   * WAL. All other replicas in the WAL are opened too.
    */
   readonly replicas: readonly ReplicaPlacement[];
-  /** Of the cluster: in what replicas stream to each other. */
+  /** Included in the snapshots that replicas send to each other. */
   readonly clusterId: string;
   readonly transport: ReplicaTransport;
-  /** Undefined: groups do not fall quiet. */
+  /** Undefined disables quiescence. */
   readonly nodeHeartbeats?: NodeHeartbeatTransport;
   /** Nodes of the cluster that are known, this one included. */
   readonly nodesKnown: () => number;
@@ -32,32 +32,32 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly replica?: Partial<ReplicaOptions>;
   /** Unit of the core's timeouts. */
   readonly tickMs?: number;
-  /** Above this, the partition that holds the oldest segment flushes, so that the segment can go. */
+  /** Above this WAL size, the partition that retains the oldest segment flushes, so that the segment can be freed. */
   readonly walTargetBytes?: number;
   readonly onReplay?: (progress: ReplayProgress) => void;
-  /** Where snapshots go; without one there are none. */
+  /** The snapshot repository. Without one, no snapshots are taken. */
   readonly repository?: RepositoryAccess;
   /**
-   * The repository that the node of a replica has proved to see, by the last that it had recorded; empty: none. Counts for
-   * replicas that a leader has not heard itself.
+   * The id of the repository to which a replica's node last recorded verified access; empty if there is none. The
+   * leader uses it for replicas that have not reported to it directly.
    */
   readonly recordedRepository?: (partitionId: PartitionId, replicaId: ReplicaId) => string;
-  /** Of what replicas stream to each other. */
+  /** Sizes for the snapshots that replicas send to each other. */
   readonly snapshotSizes?: Partial<SnapshotSizes>;
-  /** States that the replicas of this node offer to others at the same time. */
+  /** Maximum number of states that this node's replicas offer to others at once. */
   readonly offersMax?: number;
-  /** Snapshots and states that the replicas of this node import at the same time. */
+  /** Maximum number of concurrent imports on this node. */
   readonly importsMax?: number;
-  /** Partitions whose imports neither wait for others nor count. */
+  /** Whether a partition's imports are exempt from `importsMax`. */
   readonly importsAtOnce?: (partitionId: PartitionId) => boolean;
-  /** Free bytes of the disk that the import of a new replica of the partition leaves to the rest of the node. */
+  /** Disk space that the import of a new replica of the partition must leave free for the rest of the node. */
   readonly importReserveBytes?: (partitionId: PartitionId) => number;
   readonly softwareVersion?: string;
   /** Called for every replica as it starts; only the simulator sets it. */
   readonly observe?: (start: ReplicaStart) => ReplicaObserver;
 }
 
-/** A replica that this node is to hold, as it is created; what is on disk counts once it is there. */
+/** The initial values of a replica on this node. Once the replica exists, its state on disk takes precedence. */
 export interface ReplicaPlacement {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;

@@ -34,7 +34,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   readonly #trimWarnings: TrimWarnings;
   readonly #turnQueue = new TurnQueue();
   readonly #replicas = new Map<PartitionId, Replica<Result, Machine>>();
-  /** Settles when the replica that is being added or removed, if any, is there or gone. */
+  /** Serializes additions and removals of replicas. Settles when the last one has finished. */
   #adding: Promise<unknown> = Promise.resolve();
   #logFailure: Error | undefined;
   #stopping: Promise<void> | undefined;
@@ -60,7 +60,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     });
     this.#factory = new ReplicaFactory(environment, options, storage, tickMs);
     const { replicaOptions } = this.#factory;
-    // A write may take as long as followers wait for a leader.
+    // A write counts as hung after one election timeout.
     this.walHealth = new WalHealth(wal, replicaOptions.electionTicks * tickMs, environment.logger);
     this.#trimWarnings = new TrimWarnings(environment.clock, environment.logger);
     this.#scheduler = new ReplicaScheduler({
@@ -75,7 +75,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   }
 
   /**
-   * Resolves when every partition has replayed its log and has a leader.
+   * Resolves when every replica that is its group's sole voter has replayed its log and leads.
    *
    * @param directory absolute; holds `wal/` and `partitions/<id>/`
    * @throws LogboomError WAL_CORRUPT, STATE_STORE_CORRUPT, DISK_FULL
@@ -96,12 +96,12 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       manager.#scheduler.run();
       await awaitReplay(manager.replicas, environment.clock, options.onReplay);
       for (const { partitionId, replicaId, stopped } of manager.replicas) {
-        // A fenced replica is to be rebuilt, which takes a node that runs.
+        // A fenced replica does not fail the start, because rebuilding it requires a running node.
         if (stopped !== undefined && storage.fenced.of(partitionId, replicaId) === undefined) throw stopped;
       }
       return manager;
     } catch (error) {
-      // What fails here was logged; the caller is to hear why the start failed.
+      // Errors from stopping were logged. The caller needs the error that failed the start.
       await manager.stop().catch(() => {});
       throw error;
     }
@@ -115,7 +115,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return [...this.#replicas.values()];
   }
 
-  /** Those that have stopped because the majority of their group has another state. */
+  /** Replicas that have stopped because their state differs from the majority's. */
   get divergedReplicas(): readonly Replica<Result, Machine>[] {
     return this.replicas.filter((replica) => this.#storage.hasDiverged(replica));
   }
@@ -147,19 +147,19 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   }
 
   /**
-   * Resolves when the WAL has failed for good: the process must end (safety rule
-   * "A failed write is not retried in place").
+   * Resolves when the WAL has failed permanently. The process must then exit
+   * (safety rule "A failed write is not retried in place").
    */
   get failed(): Promise<Error> {
     return this.#wal.failed;
   }
 
-  /** Refuses new proposals and waits for those under way, at most `timeoutMs`. */
+  /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. */
   async drain(timeoutMs: number): Promise<void> {
     await Promise.all(this.replicas.map((replica) => replica.drain(timeoutMs)));
   }
 
-  /** Flushes and closes everything, also what is left when a part fails: the next start replays nothing. */
+  /** Flushes and closes everything, so that the next start replays nothing. If one part fails, the rest still stops. */
   stop(): Promise<void> {
     this.#stopping ??= this.#stop();
     return this.#stopping;
@@ -170,7 +170,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     const failures: unknown[] = [];
     const attempt = (work: () => Promise<void>): Promise<void> => work().catch((error) => void failures.push(error));
     await this.#adding;
-    // At once, but not waited for before the replicas, whose applies may wait for what it flushes.
+    // Start this now, but await it only after the replicas have stopped: their applies may be waiting for its flushes.
     const flushed = attempt(() => this.#flushScheduler.stop());
     for (const replica of this.replicas) await attempt(() => replica.stop());
     await flushed;
@@ -179,13 +179,13 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     if (failures.length > 0) throw failures[0];
   }
 
-  /** A message of another replica of a group; dropped when this node has no replica of it. */
+  /** Delivers a message from another replica. Drops it if this node has no replica of the partition. */
   deliver(partitionId: PartitionId, message: WireMessage): void {
     this.#replicas.get(partitionId)?.deliver(message);
   }
 
   /**
-   * What another replica of a group, on the node `from`, asks the one here for, of a snapshot of its state.
+   * Answers a snapshot request from the partition's replica on node `from`.
    *
    * @throws LogboomError PARTITION_NOT_FOUND, PARTITION_STOPPED, NOT_LEADER, SNAPSHOT_NOT_FOUND, DATA_CORRUPT, ...
    */
@@ -193,19 +193,18 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return this.replicaOf(partitionId).answerPeer(from, request, signal);
   }
 
-  /** A node heartbeat of another node. */
+  /** Records a heartbeat from another node. */
   hear(nodeId: NodeId, epoch: number): void {
     this.#scheduler.heartbeats.hear(nodeId, epoch);
   }
 
-  /** Another replica of a group cannot be reached: what was sent to it may be lost. */
+  /** Another replica of a group is unreachable, so messages sent to it may be lost. */
   peerUnreachable(partitionId: PartitionId, replicaId: ReplicaId): void {
     this.#replicas.get(partitionId)?.peerUnreachable(replicaId);
   }
 
   /**
-   * A replica that this node is to hold from now on; the one that is there already when there is one. One at a time, in
-   * the order of the calls.
+   * Adds a replica to this node, or returns the partition's existing one. Calls run one at a time, in order.
    *
    * @throws LogboomError WAL_CORRUPT, STATE_STORE_CORRUPT, DISK_FULL, SHUTTING_DOWN
    */
@@ -217,7 +216,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
         () => `replica ${placement.replicaId} was removed and cannot be started again`,
       );
       if (!this.#replicas.has(placement.partitionId)) {
-        // An earlier replica may have been added, or removed, half-way while the process lived on.
+        // An earlier addition or removal may have failed halfway in this process.
         await this.#storage.finishRemovals([placement]);
         await this.#openReplica(placement);
       }
@@ -227,7 +226,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return added;
   }
 
-  /** Whether this replica, or a later one of the partition, was held here and given up: it cannot be added any more. */
+  /** Whether this replica, or a later one of the partition, was removed from this node. If so, it cannot be added. */
   wasRemoved(replica: Pick<ReplicaPlacement, 'partitionId' | 'replicaId'>): boolean {
     return this.#storage.wasRemoved(replica);
   }
@@ -310,7 +309,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       flushScheduler: this.#flushScheduler,
       scheduler: this.#scheduler,
     });
-    // Its first failure was logged.
+    // The first failure of this write was already logged.
     this.#storage.fenced.catchUp().catch(() => {});
   }
 }

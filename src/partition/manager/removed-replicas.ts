@@ -11,9 +11,9 @@ import type { Environment } from '../../base/ports/environment.js';
 import { readRows, writeRows, type ReplicaFileParts } from './replica-file.js';
 
 interface Removal {
-  /** The highest that was removed. */
+  /** The highest removed replica id. */
   readonly replicaId: ReplicaId;
-  /** Whether nothing is left of it. A log that is missing later is damage, and not the rest of a removal. */
+  /** Whether all its data is deleted. After that, a missing log means corruption, not an unfinished removal. */
   readonly isDone: boolean;
 }
 
@@ -26,7 +26,7 @@ export class RemovedReplicas {
     this.#removals = removals;
   }
 
-  /** @param directory absolute; of all replicas. @throws LogboomError DATA_CORRUPT */
+  /** @param directory absolute; the parent of all replica directories. @throws LogboomError DATA_CORRUPT */
   static async load({ disk, crc32 }: Pick<Environment, 'disk' | 'crc32'>, directory: string): Promise<RemovedReplicas> {
     const file = { disk, crc32, path: `${directory}/removed.json` };
     const rows = await readRows(file, 'removed');
@@ -37,7 +37,7 @@ export class RemovedReplicas {
     return new RemovedReplicas(file, new Map(removals));
   }
 
-  /** Removed replicas of which something may be left. */
+  /** Removed replicas whose data may not be fully deleted. */
   get unfinished(): readonly { readonly partitionId: PartitionId; readonly replicaId: ReplicaId }[] {
     return [...this.#removals]
       .filter(([, { isDone }]) => !isDone)
@@ -48,12 +48,12 @@ export class RemovedReplicas {
     return replicaId <= (this.#removals.get(partitionId)?.replicaId ?? 0);
   }
 
-  /** The point of no return. Durable when it resolves. */
+  /** The commit point of a removal. Durable when it resolves. */
   async begin(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
     if (!this.has(partitionId, replicaId)) await this.#put(partitionId, { replicaId, isDone: false });
   }
 
-  /** Nothing is left. */
+  /** Records that all of the replica's data is deleted. */
   async finish(partitionId: PartitionId): Promise<void> {
     const removal = this.#removals.get(partitionId);
     if (removal !== undefined) await this.#put(partitionId, { ...removal, isDone: true });

@@ -11,7 +11,7 @@ export async function awaitReplay<Result, Machine extends StateMachine<Result>>(
   clock: Clock,
   onProgress: ((progress: ReplayProgress) => void) | undefined,
 ): Promise<void> {
-  // A group of several voters needs other nodes to go on; whether it can serve is for its status to say.
+  // Wait only for sole voters. Other groups depend on other nodes; their status shows whether they can serve.
   const goals = replicas.filter((replica) => replica.isSoleVoter).map((replica) => ({ replica, ...replica.replayed }));
   const entriesTotal = goals.reduce((sum, { from, to }) => sum + to - from, 0);
   const report = (): void => {

@@ -14,7 +14,7 @@ import type { PartitionManagerOptions } from './partition-manager-options.js';
 import type { ReplicaStorage } from './replica-storage.js';
 
 export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
-  /** With the defaults. */
+  /** The options with defaults applied. */
   readonly replicaOptions: ReplicaOptions;
   readonly #environment: Environment;
   readonly #options: PartitionManagerOptions<Result, Machine>;
@@ -32,7 +32,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#environment = environment;
     this.#options = options;
     this.#storage = storage;
-    // Ticks come late or not at all while the process stands still; leases end all the same.
+    // Leases use the monotonic clock, because they must expire even while a process pause delays or drops ticks.
     const leaseClock = (): number => environment.clock.monotonicMs() / tickMs;
     this.replicaOptions = {
       ...defaultReplicaOptions,
@@ -80,7 +80,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
           crc32: environment.crc32,
           ...(options.storeSizes === undefined ? {} : { sizes: options.storeSizes }),
         }),
-      // The store's own directory is not there before the first open.
+      // Query the parent, because the store's own directory does not exist before the first open.
       freeBytes: () => environment.disk.freeBytes(this.#storage.directory),
       openStore: (events) =>
         openStateStore({

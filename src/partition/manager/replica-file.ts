@@ -1,6 +1,6 @@
 /**
- * A small file about the replicas of a node, replaced in one step: JSON, with a checksum over what it says. What is damaged is
- * refused, and not taken for an empty one.
+ * A small checksummed JSON file about a node's replicas, replaced atomically. A corrupt file is rejected, and never
+ * treated as empty.
  */
 import { LogboomError } from '../../base/errors.js';
 import { readJsonFile, writeJsonFile } from '../../base/json-file.js';
@@ -33,14 +33,14 @@ export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: s
   if (value === undefined) return [];
   const rows = value[field];
   if (value['format'] !== format || !Array.isArray(rows)) throw corrupt('has a format that this build does not know');
-  // Builds before wrote none.
+  // Earlier builds wrote no checksum.
   if (value['crc32'] !== undefined && value['crc32'] !== checksum(crc32, rows as Rows))
     throw corrupt('is damaged: its checksum does not match');
   for (const { partition, replica } of rows as Rows) {
     if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(replica)) throw corrupt('names no replica');
   }
-  // The writer may have been killed between its rename and its sync. The caller deletes data because of these rows, so a
-  // power loss must not take them back.
+  // The writer may have been killed between its rename and its sync. The caller deletes data because of these rows, so
+  // a power loss must not take them back.
   await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
   return rows as Rows;
 }

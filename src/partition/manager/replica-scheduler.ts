@@ -1,6 +1,6 @@
 /**
- * Gives time to the replicas of a node: ticks those that are awake, sends the node heartbeats that stand in for the heartbeats of quiet
- * groups, and wakes those groups when another node falls silent.
+ * Schedules the replicas of a node: ticks those that are awake, sends the node heartbeats that replace the Raft
+ * heartbeats of quiesced groups, and wakes those groups when another node misses its heartbeats.
  */
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -15,17 +15,17 @@ import { NodeHeartbeats } from './node-heartbeats.js';
 import { Ticker } from './ticker.js';
 import type { WalHealth } from './wal-health.js';
 
-/** What dashboards show, and what decides about snapshots and trimming, is no older than this where something happens. */
+/** How often awake replicas update their metrics and check whether a snapshot or trim is due. */
 const sampleEveryMs = 1000;
 
 export interface ReplicaSchedulerParts<Result, Machine extends StateMachine<Result>> {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'metrics'>;
   readonly tickMs: number;
   readonly options: Pick<ReplicaOptions, 'electionTicks' | 'heartbeatTicks'>;
-  /** Those of the node, as they come and go. */
+  /** Live view of the node's replicas. */
   readonly replicas: ReadonlyMap<PartitionId, Replica<Result, Machine>>;
   readonly walHealth: WalHealth;
-  /** Undefined: groups do not fall quiet. */
+  /** Undefined disables quiescence. */
   readonly transport: NodeHeartbeatTransport | undefined;
   /** Called about once a second, after the replicas were sampled. */
   readonly onSample: () => void;
@@ -43,7 +43,7 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
   constructor(parts: ReplicaSchedulerParts<Result, Machine>) {
     this.#parts = parts;
     const { environment, tickMs, options, replicas } = parts;
-    // Just before an election can be due; the timer goes on from the last node heartbeat.
+    // Wake just before an election could be due. The election timer then counts from the last node heartbeat.
     const silentAfterTicks = Math.max(1, options.electionTicks - 2);
     this.#active = new ActiveReplicas(replicas);
     this.#metrics = managerMetrics(environment.metrics);
@@ -51,7 +51,7 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
     this.#ticker = new Ticker({
       clock: environment.clock,
       tickMs,
-      // The node goes on sending heartbeats, and misses those of others no later than that.
+      // An idle node wakes once per heartbeat, to send its own and to detect missed ones within that interval.
       ticksAtRest: this.#heartbeatTicksAtRest,
       isAtRest: () => this.#isAtRest,
       onTicks: (count) => this.#onTicks(count),
@@ -87,12 +87,12 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
     this.#ticker.wake();
   }
 
-  /** The next sample includes this replica, even if it is quiet. */
+  /** The next sample includes this replica, even if it has quiesced. */
   sampleSoon(partitionId: PartitionId): void {
     this.#active.sampleSoon(partitionId);
   }
 
-  /** The node heartbeats as one replica sees them; undefined where groups do not fall quiet. */
+  /** One replica's view of the node heartbeats; undefined if quiescence is disabled. */
   heartbeatsFor(partitionId: PartitionId): ReplicaNodeHeartbeats | undefined {
     const { transport } = this.#parts;
     const { heartbeats } = this;
@@ -117,18 +117,19 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
       this.#ticks += 1;
       isSampleDue ||= this.#ticks % ticksPerSample === 0;
     }
-    // Of several ticks no replica was awake for more than the last; whoever is woken by silence has its next one the later.
-    // What is wrong with the disk, each has to tell its core.
+    // Replicas get one tick even if `count` is larger: none was awake before the last tick, and one that a missed
+    // heartbeat woke just gets its next tick later. After a disk fault all replicas tick, because each must report it
+    // to its core.
     for (const replica of walHealth.isSound ? this.#active.awake : replicas.values()) replica.tick();
     if (isSampleDue) this.#sample();
   }
 
-  /** No replica waits for a tick. */
+  /** Whether no replica needs ticks. */
   get #isAtRest(): boolean {
     return this.#parts.walHealth.isSound && this.#active.quietCount === this.#parts.replicas.size;
   }
 
-  /** Before the replicas' own ticks: what they withdraw counts from the next one on. */
+  /** Runs before the replicas' ticks, so an epoch change that they cause takes effect from the next tick. */
   #tickHeartbeats(): void {
     const { options, transport } = this.#parts;
     this.heartbeats.tick();
@@ -152,6 +153,6 @@ export class ReplicaScheduler<Result, Machine extends StateMachine<Result>> {
   }
 }
 
-/** At rest half as many node heartbeats will do, if two of them still come before the others take the node for silent. */
+/** An idle node sends heartbeats half as often, if two still arrive before other nodes consider it silent. */
 const heartbeatTicksAtRest = (heartbeatTicks: number, silentAfterTicks: number): number =>
   4 * heartbeatTicks <= silentAfterTicks ? 2 * heartbeatTicks : heartbeatTicks;

@@ -1,6 +1,6 @@
 /**
- * The replicas of a node on its disk: creates their logs, deletes logs and state stores, and records which replicas were removed or
- * fenced. A process may be killed between any two steps here, and the next start goes on from the records.
+ * Manages a node's replicas on disk: creates their logs, deletes logs and state stores, and records which replicas were
+ * removed or fenced. The process may be killed between any two steps. The next start resumes from those records.
  */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
@@ -47,7 +47,7 @@ export class ReplicaStorage {
     return `${this.directory}/partitions/${partitionId}`;
   }
 
-  /** Whether this replica, or a later one of the partition, was held here and given up. */
+  /** Whether this replica, or a later one of the partition, was removed from this node. */
   wasRemoved({ partitionId, replicaId }: ReplicaName): boolean {
     return this.#removed.has(partitionId, replicaId);
   }
@@ -56,7 +56,7 @@ export class ReplicaStorage {
     return isLogboomError(this.fenced.of(partitionId, replicaId), 'STATE_DIVERGED');
   }
 
-  /** The replicas to open at a start: those of `named` that were not removed, and those that were added while the node ran. */
+  /** The replicas to open at startup: those of `named` that were not removed, and those added while the node ran. */
   toOpen(named: readonly ReplicaPlacement[]): readonly ReplicaPlacement[] {
     const placements = named.filter((placement) => !this.wasRemoved(placement));
     const placed = new Set(placements.map(({ partitionId }) => partitionId));
@@ -69,7 +69,10 @@ export class ReplicaStorage {
     return [...placements, ...recovered];
   }
 
-  /** The replica's log, created if it is new, after an interrupted snapshot installation was completed. @throws LogboomError WAL_CORRUPT */
+  /**
+   * Opens or creates the replica's log, and completes an interrupted snapshot installation. @throws LogboomError
+   * WAL_CORRUPT
+   */
   async openLog(placement: ReplicaPlacement): Promise<PartitionLog> {
     const { disk, logger } = this.#environment;
     const id = placement.partitionId;
@@ -80,15 +83,15 @@ export class ReplicaStorage {
     return log;
   }
 
-  /** The point of no return of a removal. Durable when it resolves. */
+  /** The commit point of a removal. Durable when it resolves. */
   async beginRemoval(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
-    // Only the fence tells a start that goes on with the removal that the state is to be kept.
+    // Make the fence durable first. A start that resumes the removal learns only from it that the state must be kept.
     await this.fenced.settled();
     await this.fenced.catchUp();
     await this.#removed.begin(partitionId, replicaId);
   }
 
-  /** What a removal had decided when the process ended; and replicas whose places are taken by others now. */
+  /** Finishes interrupted removals, and removes replicas that `placements` supersedes with a higher id. */
   async finishRemovals(placements: readonly ReplicaPlacement[]): Promise<void> {
     for (const { partitionId, replicaId } of placements) {
       const found = this.#wal.partition(partitionId)?.recovered.replicaId;
@@ -105,17 +108,21 @@ export class ReplicaStorage {
     }
   }
 
-  /** The log first: a store without a log is what is left of a removal, or damage, and only the list of removals tells. */
+  /**
+   * Deletes the log first. A store without a log is either an unfinished removal or corruption, and only the list of
+   * removals tells which.
+   */
   async delete(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
     await this.#wal.removePartition(partitionId);
     if (this.fenced.hasDiverged(partitionId, replicaId)) await this.#setAside(partitionId);
     await removeState(this.#environment.disk, this.directoryOf(partitionId));
-    // Before the removal is over: until then the fence says that the state is to be kept, also to a start that goes on with it.
+    // Lift the fence after the state is set aside, and before the removal is marked done. Until then, the fence tells a
+    // start that resumes the removal to keep the state.
     await this.fenced.lift(partitionId, replicaId);
     await this.#removed.finish(partitionId);
   }
 
-  /** Keeps a replica that has stopped from serving after a restart. It is durable a moment later. */
+  /** Keeps a stopped replica from serving after a restart. The fence becomes durable asynchronously. */
   fence(partitionId: PartitionId, replicaId: ReplicaId, reason: LogboomError): void {
     this.fenced.add(partitionId, replicaId, reason).catch((error: unknown) => {
       const facts = { partition: partitionId, replica: replicaId, error: String(error) };
@@ -126,7 +133,7 @@ export class ReplicaStorage {
     });
   }
 
-  /** What has diverged may be looked at, and may be what was right after all: the last of a partition is kept for its operator. */
+  /** Keeps a partition's latest diverged state for the operator to inspect. It may prove to be the correct one. */
   async #setAside(partitionId: PartitionId): Promise<void> {
     const { disk, logger } = this.#environment;
     const folder = `${this.directory}/diverged`;
@@ -138,7 +145,7 @@ export class ReplicaStorage {
         if (!isThere) return;
         await disk.makeDirectory(folder);
       }
-      // The folder itself may be new, by this attempt or by one that was interrupted.
+      // This attempt or an interrupted one may have created the folder, so sync its parent.
       await disk.syncDirectory(this.directory);
       if (isThere) {
         await disk.removeTree(target);
@@ -153,7 +160,7 @@ export class ReplicaStorage {
     }
   }
 
-  /** A partition whose log is gone but whose store is there has lost its votes and its newest entries: not a new one. */
+  /** Refuses a partition that has a store but no log. It is not new: it has lost its votes and its newest entries. */
   async #createLog(placement: ReplicaPlacement, directory: string): Promise<PartitionLog> {
     const { partitionId: id, replicaId, confState } = placement;
     if (await holdsState(this.#environment.disk, directory)) {

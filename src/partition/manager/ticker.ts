@@ -1,10 +1,10 @@
-/** The clock of all cores of a node: one tick after another, or several at once while none of them waits for one. */
+/** Ticks all Raft cores of a node. While no core needs ticks, it delivers several at once. */
 import type { Clock, Timer } from '../../base/ports/clock.js';
 
 export interface TickerParts {
   readonly clock: Clock;
   readonly tickMs: number;
-  /** So many come at once at rest: to wake the process is most of what an idle node costs. */
+  /** Ticks delivered at once while idle. Waking the process is most of an idle node's cost. */
   readonly ticksAtRest: number;
   readonly isAtRest: () => boolean;
   /** @param ticks that have passed since the last call */
@@ -31,7 +31,7 @@ export class Ticker {
     this.#timer = undefined;
   }
 
-  /** Somebody waits for a tick: the next one comes at its time, with those that have passed. */
+  /** A replica needs ticks again. Fires at the next tick boundary, and includes the ticks that have already passed. */
   wake(): void {
     if (this.#timer === undefined || this.#awaited <= 1) return;
     const { clock, tickMs } = this.#parts;
@@ -46,7 +46,7 @@ export class Ticker {
     this.#awaited = ticks;
     const dueMs = this.#sinceMs + ticks * tickMs;
     this.#timer = clock.setTimer(dueMs - clock.monotonicMs(), () => {
-      // What wakes meanwhile waits for the next one.
+      // A `wake` during the callback does nothing: that replica waits for the next tick.
       this.#awaited = 0;
       onTicks(ticks);
       if (this.#timer !== undefined) this.run();

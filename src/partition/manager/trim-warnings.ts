@@ -1,4 +1,4 @@
-/** Says in the log of a node what keeps the logs of its partitions from being trimmed, where only a person can change it. */
+/** Logs a warning when trimming is blocked for a reason that only an operator can fix. */
 import type { PartitionId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
@@ -10,11 +10,11 @@ export interface TrimmedReplica {
   readonly status: { readonly trimHolds: readonly TrimHold[] };
 }
 
-/** What is not there any more after so long has passed by itself: a node that has just come, a leader that has just been elected. */
+/** A hold must appear in two consecutive checks. Shorter ones are transient, as after a join or an election. */
 const checkEveryMs = 60_000;
 const repeatMs = 60 * 60_000;
 
-/** One line for all partitions that one thing holds: when it has lasted, and once an hour while it does. */
+/** Logs one line per cause for all affected partitions: once the cause has persisted, and then hourly. */
 export class TrimWarnings {
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -27,7 +27,7 @@ export class TrimWarnings {
     this.#logger = logger;
   }
 
-  /** To be called at any time, about once a second; what followers say is for their leaders to tell. */
+  /** Call about once a second. Only partitions that this node leads are reported. */
   check(replicas: Iterable<TrimmedReplica>): void {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs < this.#nextCheckMs) return;

@@ -1,6 +1,7 @@
 /**
- * Work that is due at the end of the turn of the event loop, in the order in which it came up; what comes up meanwhile is part of it.
- * One microtask for all of it: a tick of a node with hundreds of replicas, or a frame of messages for them, would make hundreds.
+ * Runs work at the end of the event loop turn, in order, including work that is added meanwhile. It uses one microtask
+ * for everything. Otherwise one tick or one frame of messages would create hundreds on a node with hundreds of
+ * replicas.
  */
 export class TurnQueue {
   #due: (() => void)[] = [];
@@ -16,7 +17,7 @@ export class TurnQueue {
     try {
       for (; at < this.#due.length; at += 1) this.#due[at]?.();
     } finally {
-      // After an error, which ends the process unless somebody catches it, the rest has its turn all the same.
+      // An error ends the process unless it is caught. If it is caught, the remaining work must still run.
       this.#due = this.#due.slice(at + 1);
       if (this.#due.length > 0) queueMicrotask(() => this.#run());
     }

@@ -1,4 +1,4 @@
-/** Whether the node's write-ahead log can take appends: its disk may be full or hang, or too much may wait to be written. */
+/** Whether the node's WAL can accept appends: its disk may be full or hung, or its write queue may be full. */
 import { LogboomError } from '../../base/errors.js';
 import type { Logger } from '../../base/ports/logger.js';
 import type { StorageFault } from '../../raft/types.js';
@@ -6,7 +6,7 @@ import type { WriteAheadLog } from '../../wal/types.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 
 export class WalHealth {
-  /** Set by the node while it refuses appends for lack of space: leaders hand over to nodes that may have some. */
+  /** Set by the node while it rejects appends for lack of space. Its leaders then transfer their leadership. */
   isShortOfSpace = false;
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
@@ -33,14 +33,14 @@ export class WalHealth {
   }
 
   /**
-   * Refuses appends, and every other command, with this error until it is called with undefined; DISK_FULL, as if the
-   * log had no room. Reads go on.
+   * Rejects appends and all other commands with this error, until it is called with undefined. DISK_FULL is treated
+   * like a WAL without space. Reads continue.
    */
   refuseAppends(error: LogboomError | undefined): void {
     this.#refusal = error;
   }
 
-  /** Why appends are refused now; undefined when they are not. */
+  /** Why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined {
     if (this.#refusal !== undefined) return this.#refusal;
     if (this.#wal.canAccept) return undefined;

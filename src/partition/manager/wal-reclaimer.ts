@@ -1,4 +1,4 @@
-/** Gets disk space back from a write-ahead log that has outgrown its target: the partition that holds the oldest segment goes first. */
+/** Frees disk space when the WAL exceeds its target size, starting with the partition that pins the oldest segment. */
 import type { PartitionId } from '../../base/ids.js';
 import type { StateMachine } from '../../base/state-machine.js';
 import type { FlushScheduler } from '../../state-store/index.js';
@@ -8,7 +8,7 @@ import type { Replica } from '../replica/replica.js';
 import type { ReplicaScheduler } from './replica-scheduler.js';
 import type { WalHealth } from './wal-health.js';
 
-/** A partition is little used when its part of the log is less than the average by this factor. */
+/** A partition has low traffic if its share of the WAL is this many times smaller than the average. */
 const littleUsedShare = 4;
 
 export interface WalReclaimerParts<Result, Machine extends StateMachine<Result>> {
@@ -34,7 +34,7 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   if (!isLong || replica === undefined) return;
   const { status } = replica;
   const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;
-  // A flush lets a segment go where trimming goes by what is persisted, or has gone further than that already.
+  // A flush frees the segment if trimming follows the persisted LSN, or if the group's trim point is already above it.
   if (isHeldByPersistence(status)) flushScheduler.flushSoon(oldestSegmentHeldBy);
   // Otherwise only a snapshot frees the log. A busy partition takes one when it reaches its size threshold. But a few
   // entries of a low-traffic or idle partition would retain all later WAL segments for up to snapshots.maxAgeMs.

@@ -1,4 +1,4 @@
-/** What a replica is made of, and what it needs of the node around it. */
+/** A replica's options, and its dependencies on the node. */
 import type { NodeId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { LogicalView, StateMachine, StateScan } from '../../base/state-machine.js';
@@ -18,10 +18,10 @@ import type { ReplicaHost } from '../common/replica-host.js';
 
 export interface ReplicaOptions extends CoreOptions {
   readonly processor: ProcessorOptions;
-  /** Proposals that are not applied yet. */
+  /** Maximum number of unapplied proposals. */
   readonly proposalsMax: number;
   readonly proposalBytesMax: number;
-  /** Linearizable reads that wait. */
+  /** Maximum number of waiting reads, for linearizable and for bounded reads separately. */
   readonly readsMax: number;
   readonly trimMode: TrimMode;
   readonly archiving: ArchivingOptions;
@@ -48,15 +48,15 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly host: ReplicaHost;
   readonly log: PartitionLog;
   readonly machine: Machine;
-  /** Opens the replica's store, also once more after it failed. */
+  /** Opens the replica's store. Called again after the store has failed. */
   readonly openStore: (events: StoreEvents) => Promise<StateStore>;
-  /** Of the state store; what belongs to an import is beside it. */
+  /** The state store's directory. Imports use sibling directories. */
   readonly directory: string;
   /** Undefined: no snapshot repository is configured. */
   readonly repository: RepositoryAccess | undefined;
-  /** What the node of a replica has recorded of the repository that it has proved to see; empty: nothing. */
+  /** The id of the repository to which a replica's node has recorded verified access; empty if there is none. */
   readonly recordedRepository: (replicaId: ReplicaId) => string;
-  /** Builds a store of the snapshot in `directory`, ready to be put in place; goes on where it was interrupted. */
+  /** Builds a store from the snapshot in `directory`, ready to be installed. Resumes an interrupted import. */
   readonly restoreSnapshot: (
     source: ChunkSource,
     manifest: Manifest,
@@ -69,19 +69,19 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
     },
   ) => Promise<void>;
   readonly clusterId: string;
-  /** Of the chunks of states that are streamed. */
+  /** Chunk sizes for the snapshots that replicas send to each other. */
   readonly snapshotSizes: SnapshotSizes;
-  /** The node's places for states that its replicas offer. */
+  /** Limits how many states the node's replicas offer at once. */
   readonly offerSlots: Slots;
   readonly importPermits: ImportPermits;
-  /** Of the snapshots of all replicas of the node. */
+  /** Shared by the snapshots of all replicas of the node. */
   readonly throttle: SnapshotThrottle;
   readonly softwareVersion: string;
-  /** Of the file system that the store is on. */
+  /** Free space on the store's file system. */
   readonly freeBytes: () => Promise<number>;
   /** Called once, before the replica does anything. */
   readonly observe?: (start: ReplicaStart) => ReplicaObserver;
 }
 
-/** What a replica hears of its store. */
+/** Callbacks from the state store to its replica. */
 export type StoreEvents = Required<Pick<StateStoreOptions, 'onPersisted' | 'onFailed'>>;

@@ -1,4 +1,4 @@
-/** The part of a replica that has to do with proposals: which it takes, and which are under way. */
+/** Admits a replica's proposals, and tracks those in flight. */
 import { assert } from '../../base/assert.js';
 import { LogboomError, outcomeUnknown } from '../../base/errors.js';
 import type { Lsn, PartitionId, Term } from '../../base/ids.js';
@@ -16,16 +16,16 @@ export interface ReplicaProposalsParts {
   readonly clock: Clock;
   readonly metrics: Pick<PartitionMetrics, 'proposalApplied'>;
   readonly group: ReplicaGroup;
-  /** Why the replica has stopped; undefined when it has not. */
+  /** The error that stopped the replica; undefined while it runs. */
   readonly stopped: () => LogboomError | undefined;
-  /** Why nothing more is applied for now. */
+  /** The error that currently blocks applies, if any. */
   readonly heldUp: () => LogboomError | undefined;
-  /** Why the node takes no appends. */
+  /** Why the node rejects appends, if it does. */
   readonly appendsRefused: () => LogboomError | undefined;
 }
 
 export class ReplicaProposals<Result> {
-  /** Those of this leader that are not applied yet. */
+  /** This leader's unapplied proposals. */
   readonly pending: PendingProposals<Result>;
   readonly #parts: ReplicaProposalsParts;
   #takesNone = false;
@@ -43,7 +43,7 @@ export class ReplicaProposals<Result> {
     assert(command.length > 0, () => `an empty command for partition ${partitionId}`);
     this.requireTaking();
     const { role, leader } = group.leadership;
-    // What holds up this node is no reason not to append where the leader is.
+    // If another replica leads, skip this node's own problems: the append can still succeed on the leader.
     const leadsElsewhere = role !== 'leader' && leader !== 0;
     const refusedBy = leadsElsewhere ? undefined : (heldUp() ?? appendsRefused());
     if (refusedBy !== undefined) throw refusedBy;
@@ -57,7 +57,7 @@ export class ReplicaProposals<Result> {
   }
 
   /**
-   * A command of the partition itself: who proposes it waits for its entry by other means.
+   * Proposes a partition command. The caller must track the entry itself.
    *
    * @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, STATE_STORE_FAILED, PARTITION_STOPPED, SHUTTING_DOWN
    */
@@ -65,7 +65,7 @@ export class ReplicaProposals<Result> {
     const { partitionId, group, heldUp } = this.#parts;
     this.requireTaking();
     if (group.isTransferringLeadership) throw notLeader(partitionId, group.leadership.leader);
-    // Nobody would hear of it before the store goes on.
+    // The entry would not be applied until the store recovers.
     const cause = heldUp();
     if (cause !== undefined) throw cause;
     return group.propose(command);
@@ -88,7 +88,7 @@ export class ReplicaProposals<Result> {
     this.#takesNone = true;
   }
 
-  /** Takes no more, and waits for those under way, at most `timeoutMs`. */
+  /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. */
   async drain(timeoutMs: number): Promise<void> {
     this.takeNoMore();
     const { clock, stopped } = this.#parts;
@@ -130,7 +130,7 @@ export class PendingProposals<Result> {
     return this.#bytes;
   }
 
-  /** @throws LogboomError QUEUE_FULL; one proposal of any size is taken when there is no other. */
+  /** @throws LogboomError QUEUE_FULL. An empty queue admits one proposal of any size. */
   admit(bytes: number): void {
     if (this.items === 0) return;
     if (this.items + 1 > this.#itemsMax || this.#bytes + bytes > this.#bytesMax) {
@@ -146,7 +146,7 @@ export class PendingProposals<Result> {
     }
   }
 
-  /** Resolves when none waits any more, when `isOver` says so, or after `timeoutMs`. */
+  /** Resolves when no proposal is pending, when `isOver` returns true, or after `timeoutMs`. */
   async drained(clock: Clock, timeoutMs: number, isOver: () => boolean): Promise<void> {
     const deadlineMs = clock.monotonicMs() + timeoutMs;
     while (this.items > 0 && !isOver() && clock.monotonicMs() < deadlineMs) await sleep(clock, drainPollMs);
@@ -161,7 +161,7 @@ export class PendingProposals<Result> {
     });
   }
 
-  /** Whether someone waits for the entry. */
+  /** Whether a proposal is waiting for this entry. */
   awaits(lsn: Lsn, term: Term): boolean {
     return this.#queue.slice(this.#head).some((pending) => pending.lsn === lsn && pending.term === term);
   }
@@ -176,7 +176,7 @@ export class PendingProposals<Result> {
     else first.reject(outcomeUnknown(leadershipLost()));
   }
 
-  /** Ends all that wait. They are in the log or may be, so they are told that their outcome is open. */
+  /** Rejects all pending proposals with an unknown outcome, because their entries may be in the log. */
   rejectAll(error: LogboomError): void {
     const waiting = this.#queue.slice(this.#head);
     this.#queue = [];

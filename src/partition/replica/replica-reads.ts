@@ -1,4 +1,4 @@
-/** The reads of a replica: those that must see everything that was acknowledged, and those that name what they must see. */
+/** A replica's reads. Linearizable reads see every acknowledged append; bounded reads wait for a given LSN. */
 import { asLsn, type Lsn, type PartitionId } from '../../base/ids.js';
 import type { LogboomError } from '../../base/errors.js';
 import type { Random } from '../../base/ports/random.js';
@@ -18,10 +18,10 @@ export interface ReplicaReadsParts {
   readonly watermarks: WatermarkValues;
   readonly leadership: () => Leadership;
   readonly isOnlyMember: () => boolean;
-  /** Asks the core; throws when the replica has stopped. */
+  /** Sends a ReadIndex request to the Raft core. Throws if the replica has stopped. */
   readonly request: (context: number) => RequestResult;
   readonly forget: (context: number) => void;
-  /** Why nothing more is applied for now. */
+  /** The error that currently blocks applies, if any. */
   readonly heldUp: () => LogboomError | undefined;
   readonly isBootstrapping: () => boolean;
 }
@@ -37,7 +37,7 @@ export class ReplicaReads {
     const readersMax = options.readsMax;
     this.#linearizable = new LinearizableReads({
       readersMax,
-      // A leader that a quorum does not answer steps down within two election timeouts: no answer comes later.
+      // A leader without a quorum steps down within two election timeouts, so no response comes later than that.
       answerTicksMax: 2 * options.electionTicks,
       random,
       request,
@@ -51,7 +51,7 @@ export class ReplicaReads {
     this.#bounded = new AppliedReads({ partitionId, readersMax, appliedLsn, heldUp, isBootstrapping });
   }
 
-  /** That wait, of either kind; each has room for `readsMax`. */
+  /** Number of waiting reads of each kind. Each kind is limited to `readsMax`. */
   get waiting(): { readonly linearizable: number; readonly bounded: number } {
     return { linearizable: this.#linearizable.waiting, bounded: this.#bounded.waiting };
   }
@@ -78,7 +78,7 @@ export class ReplicaReads {
     this.#linearizable.tick();
   }
 
-  /** The applied LSN moved, or will not for some time. */
+  /** Call when the applied LSN advances, or when applies become blocked. */
   applied(): void {
     this.#linearizable.applied();
     this.#bounded.applied();

@@ -1,4 +1,4 @@
-/** The part of a replica that has to do with snapshots: its archiver, its bootstrap, and putting an imported state in place. */
+/** The snapshot side of a replica: archiving, fetching a snapshot, and installing it. */
 import { assert } from '../../base/assert.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { noReplica, type Lsn, type NodeId, type ReplicaId, type Term } from '../../base/ids.js';
@@ -61,7 +61,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #lastLsnAtStart: Lsn;
   readonly #endWatch: () => void;
   #isInstalling = false;
-  /** Sent to readers so far. */
+  /** Total bytes sent to readers. */
   servedBytes = 0;
 
   constructor(parts: ReplicaParts<Result, Machine>, replica: SnapshotHost, reader: StateReader) {
@@ -183,17 +183,17 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return this.#committed.state;
   }
 
-  /** What the replicas of the group say of their states. */
+  /** Collects and compares the state hashes of the group's replicas. */
   get agreement(): StateAgreement {
     return this.#agreement;
   }
 
-  /** What keeps this leader from archiving or trimming; empty on other replicas. */
+  /** The reasons why this leader cannot archive or trim; empty on other replicas. */
   get holds(): readonly TrimHold[] {
     return this.#trimProposer.holds;
   }
 
-  /** State and log are being replaced: what the core wants done goes behind the snapshot. */
+  /** Whether the state and the log are being replaced. The core's output is held back until that is done. */
   get isInstalling(): boolean {
     return this.#isInstalling;
   }
@@ -213,12 +213,12 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     };
   }
 
-  /** A snapshot is to take the place of the state. */
+  /** Whether a snapshot is being fetched or installed. */
   get isBootstrapping(): boolean {
     return this.#isInstalling || this.#bootstrap.status !== undefined;
   }
 
-  /** A snapshot is being taken, or is to take the place of the state. */
+  /** Whether a snapshot is being taken, fetched or installed. */
   get isBusy(): boolean {
     return this.isBootstrapping || this.#archiver.underWay !== undefined;
   }
@@ -241,11 +241,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   tick(): void {
     if (!this.#stopping.signal.aborted) this.#tickArchiving();
-    // Behind the archiver: a snapshot that is due as well comes first, and will do.
+    // After the archiver: if a snapshot is due too, it starts first and compares the states itself.
     this.#comparison.tick();
     this.#sender.tick();
     if (!this.#isInstalling) this.#bootstrap.tick();
-    // The log goes on from where it was: what an earlier process was importing is not needed.
+    // The log has grown since startup, so an earlier process's partial import is not needed.
     if (this.#replica.lastLsn > this.#lastLsnAtStart) this.#bootstrap.discardLeftovers();
   }
 
@@ -253,13 +253,14 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     const { environment, repository } = this.#parts;
     const replica = this.#replica;
     if (replica.isLeader) this.#bootstrapHolds.note(replica.raftStatus.progress, environment.clock.monotonicMs());
-    // Before the next snapshot, which waits for it: under load one is due whenever the one before it has ended.
+    // Tick the collection before the archiver, which waits for it. Under load, the next snapshot is due as soon as the
+    // previous one ends.
     if (repository !== undefined) this.#collection.tick(repository, this.#archiver.isBusy);
     this.#archiver.tick();
     this.#trimProposer.tick();
   }
 
-  /** What another replica asks for of this one's state. @throws LogboomError as `SnapshotSender.answer` does */
+  /** Answers another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#sender.answer(from, request, signal);
   }
@@ -277,18 +278,18 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#comparison.onLeadership(leadershipLost());
   }
 
-  /** The leader has trimmed what this replica needs. */
+  /** The leader has trimmed entries that this replica needs. */
   onSnapshotNeeded(start: LogStart): void {
     this.#bootstrap.begin(start);
   }
 
-  /** Ends proposals that wait, as those of the replica's own end. */
+  /** Rejects pending checkpoint and archive proposals. Called whenever the replica rejects its other proposals. */
   rejectAll(error: LogboomError): void {
     this.#checkpoints.rejectAll(error);
     this.#archives.rejectAll(error);
   }
 
-  /** A command of the partition is applied; a checkpoint is the last entry of its group. */
+  /** A partition command was applied. A checkpoint is always the last entry of its apply group. */
   onCommand({ lsn, term }: Entry, command: PartitionCommand): void {
     if (command.type === 'archive') {
       this.#readArchive();
@@ -301,7 +302,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#answerCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
   }
 
-  /** With the view that the store has at the call, whatever is applied until it is there. */
+  /** Resolves the proposal with a view of the store as of this call, even if more is applied before it is ready. */
   async #answerCheckpoint(lsn: Lsn, term: Term): Promise<void> {
     const confState = this.#replica.confStateAt(lsn);
     try {
@@ -316,7 +317,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     }
   }
 
-  /** Ends what is under way, also what waits for entries that may never be applied. The replica proposes nothing any more. */
+  /** Aborts all work, including waits for entries that may never be applied. Nothing is proposed afterwards. */
   halt(reason: LogboomError): void {
     this.#endWatch();
     this.#stopping.abort(reason);
@@ -326,11 +327,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.rejectAll(reason);
   }
 
-  /** Resolves when nothing is under way any more, after `halt`. */
+  /** Resolves when nothing is in progress any more, after `halt`. */
   async ended(): Promise<void> {
     const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder];
     const others = [this.#comparison, this.#bootstrap, this.#sender];
-    // A snapshot or a trim that was cut off rejects; whoever began it hears of that.
+    // An aborted snapshot or trim rejects. Its caller gets that error, so it is ignored here.
     await Promise.all([
       Promise.allSettled(archiving.map((part) => part.ended())),
       ...others.map((part) => part.ended()),
@@ -347,12 +348,13 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return this.#proposeCommand({ type: 'checkpoint' }, this.#checkpoints);
   }
 
-  /** A state that the group stands for, to be streamed to a replica that needs it. */
+  /** Pins a state and checks it against the other replicas, to send it to a replica that needs it. */
   async #pin(signal: AbortSignal): Promise<Checkpoint> {
     const replica = this.#replica;
     const asOfCheckpoint = this.#canCommit(() => true) ? await this.#pinCheckpoint(signal) : undefined;
     signal.throwIfAborted();
-    // Others may be away for good: then the group waits for the replica that waits for its state.
+    // No checkpoint was committed. Fail if the responding replicas could commit one. Otherwise the others may be gone
+    // permanently, and the group needs the replica that waits for this state, so pin the state without a checkpoint.
     if (asOfCheckpoint === undefined && this.#canCommit(({ recentActive }) => recentActive)) throw this.#notCommitted();
     const checkpoint = asOfCheckpoint ?? (await this.#pinAsItIs());
     try {
@@ -366,7 +368,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     }
   }
 
-  /** Whether there is a quorum without the replicas that wait for a state, before which they take no entries. */
+  /** Whether there is a quorum without the replicas that wait for a snapshot, which accept no entries until then. */
   #canCommit(isThere: (progress: RaftStatus['progress'][number]) => boolean): boolean {
     const { replicaId, confState, raftStatus } = this.#replica;
     const able = raftStatus.progress.filter((each) => each.state !== 'snapshot' && isThere(each));
@@ -382,7 +384,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return { state, lsn, term, confState: this.#replica.confStateAt(lsn) };
   }
 
-  /** Undefined when it is not committed in time. */
+  /** Undefined if the checkpoint is not committed in time. */
   async #pinCheckpoint(signal: AbortSignal): Promise<Checkpoint | undefined> {
     const { environment, options } = this.#parts;
     const checkpoint = this.#checkpoint();
@@ -390,7 +392,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     const limit = AbortSignal.any([signal, isThere.signal]);
     const late = sleep(environment.clock, options.archiving.agreementMs, limit).then(() => undefined);
     const first = await Promise.race([checkpoint, late]).finally(() => isThere.abort());
-    // It may come about yet, and nobody wants it then.
+    // The checkpoint may still commit later. Its view must then be closed.
     if (first === undefined) checkpoint.then(({ state }) => state.close()).catch(() => {});
     return first;
   }
@@ -417,7 +419,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return result;
   }
 
-  /** Whether entries are missing that the leader has trimmed; when they are not, the core goes on without a bootstrap. */
+  /** Whether the replica still lacks entries that the leader has trimmed. If not, the core cancels the bootstrap. */
   #isNeeded(start: LogStart): boolean {
     const replica = this.#replica;
     if (replica.isStopped) return false;
@@ -434,7 +436,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   async #install(imported: ImportedStart, from: ReplicaId | undefined): Promise<boolean> {
     const replica = this.#replica;
     const { environment, directory, log } = this.#parts;
-    // What fails here is an attempt that failed, and nothing has changed.
+    // A failure here only fails this attempt: the replica is still unchanged.
     await prepareInstallation(environment.disk, directory, imported);
     if (replica.isStopped || !replica.beginSnapshot(imported)) return false;
     this.#isInstalling = true;
@@ -447,7 +449,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
         await finishInstallation(environment.disk, directory, log, replica.raftStatus);
       };
       const isInUse = await replica.replaceStore(swap, (store) => this.#committed.update(store));
-      // The next start does what is left.
+      // The next start finishes the installation.
       if (!isInUse || replica.isStopped) return false;
       log.setPersistedLsn(imported.lsn);
     } catch (error) {

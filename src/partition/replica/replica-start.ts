@@ -1,4 +1,4 @@
-/** What a replica starts from: its log's and its store's, which must fit each other. */
+/** Derives a replica's initial state from its log and its store, which must be consistent with each other. */
 import { LogboomError } from '../../base/errors.js';
 import { asLsn } from '../../base/ids.js';
 import type { StateMachine } from '../../base/state-machine.js';
@@ -9,7 +9,7 @@ import type { ReplicaParts, StoreEvents } from './replica-options.js';
 import { Watermarks } from '../common/watermarks.js';
 import type { StartState } from '../consensus/core-start.js';
 
-/** Opens one store after another; what a store that was given up still reports is not listened to. */
+/** Opens successive instances of a store, and ignores late events from replaced instances. */
 export class StoreGenerations {
   readonly #open: (events: StoreEvents) => Promise<StateStore>;
   #generation = 0;
@@ -34,7 +34,7 @@ export class StoreGenerations {
   }
 }
 
-/** A store is never ahead of its own log, and what it has applied was committed. */
+/** A store is never ahead of its own log, and every entry that it has applied was committed. */
 export function startWatermarks({ durableLsn: durable }: PartitionLog, store: StateStore): Watermarks {
   const { appliedLsn: applied, persistedLsn: persisted } = store;
   return new Watermarks({ durable, commit: applied, applied, persisted });
@@ -50,7 +50,7 @@ export function observeStart<Result, Machine extends StateMachine<Result>>(
   return observe?.({ partitionId, ...start, log, durableLsn, appliedLsn, persistedLsn, stateHash });
 }
 
-/** A store and a log that do not touch cannot be made one replica; starting anyway would lose or invent entries. */
+/** The store's LSN must lie within the log's range. Starting otherwise would lose or invent entries. */
 export function checkFit(log: PartitionLog, store: StateStore): void {
   const advice =
     'The state store and the WAL come from different nodes or points in time. Put back the whole data directory ' +

@@ -1,4 +1,4 @@
-/** One replica put together: its part in the group, log, processor, state store, snapshots. */
+/** One replica: its Raft group member, log, apply processor, state store and snapshots. */
 import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -40,7 +40,7 @@ import { AppliedWaiters } from '../apply/applied-reads.js';
 export class Replica<Result, Machine extends StateMachine<Result>> implements PartitionReplica<Result, Machine> {
   readonly partitionId: PartitionId;
   readonly replicaId: ReplicaId;
-  /** What the store was at, and where the log ended, when the replica was opened: what lies between is replayed. */
+  /** The store's applied LSN and the log's last LSN at open. The entries between them are replayed. */
   readonly replayed: { readonly from: Lsn; readonly to: Lsn };
   readonly #machine: Machine;
   readonly #nodeId: NodeId;
@@ -58,7 +58,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly #reads: ReplicaReads;
   readonly #watchers = new Watchers();
   readonly #caughtUpWaiters = new AppliedWaiters();
-  /** Made once: it is called some twenty times a second. */
+  /** Allocated once, because it is called about twenty times a second. */
   readonly #tickNow = (): void => {
     this.#group.tick();
     if (this.#group.leadership.role !== 'leader') this.#reads.tick();
@@ -167,7 +167,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       confHistory: () => this.#group.confHistory,
       archive: () => this.#snapshots.archive,
       leaderHolds: () => this.#snapshots.holds,
-      // A configuration with another replica knows of another node, whatever the node's own list says.
+      // Another member in the configuration implies another node, even if the node's own list lacks it.
       nodesKnown: () => Math.max(parts.host.nodesKnown(), membersOf(this.confState).length),
     });
     parts.log.setPersistedLsn(store.persistedLsn);
@@ -197,7 +197,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     }
   }
 
-  /** @throws LogboomError PARTITION_STOPPED; STATE_STORE_FAILED while it shows less than it has shown before */
+  /** @throws LogboomError PARTITION_STOPPED; STATE_STORE_FAILED while a reopened store is behind earlier reads */
   get machine(): Machine {
     this.#throwIfStopped();
     this.#processor.throwIfBehind();
@@ -213,12 +213,12 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#snapshots.servedBytes += bytes;
   }
 
-  /** The store itself, for those that flush it. */
+  /** The store itself, for callers that flush it. */
   get store(): StateStore {
     return this.#processor.store;
   }
 
-  /** Figures for those who decide what to flush; also while the store is being reopened. */
+  /** Statistics for the flush scheduler. Available even while the store is being reopened. */
   get lastStats(): StateStoreStats {
     return this.#processor.storeStats;
   }
@@ -238,7 +238,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return highestReplicaId(this.reader.getIndex(highestReplicaKey), this.confState);
   }
 
-  /** Why the replica stopped, as requests are told; undefined when it did not. */
+  /** The error that requests get after the replica has stopped; undefined while it runs. */
   get stopped(): LogboomError | undefined {
     return this.#fault === undefined ? undefined : partitionStopped(this.partitionId, this.#fault);
   }
@@ -247,7 +247,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#group.leadership.role === 'leader' && this.#fault === undefined;
   }
 
-  /** It leads and takes nothing more, for another replica is about to lead. */
+  /** Whether this leader rejects proposals because it is transferring leadership. */
   get isTransferringLeadership(): boolean {
     return this.isLeader && this.#group.isTransferringLeadership;
   }
@@ -268,7 +268,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#reads.waiting;
   }
 
-  /** Those of this leader that are not applied yet. */
+  /** This leader's unapplied proposals. */
   get proposals(): Pick<PendingProposals<Result>, 'items' | 'bytes'> {
     return this.#proposals.pending;
   }
@@ -277,13 +277,13 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#watermarks;
   }
 
-  /** Why it stopped, or neither leads nor stores now; undefined when it is well, or waits for space. */
+  /** Why the replica has stopped, or cannot lead or store; undefined if it is healthy or only waits for space. */
   get fault(): string | undefined {
     const { isFull, diskFault } = this.#group.storageFaults;
     return this.#fault?.message ?? (isFull ? undefined : diskFault);
   }
 
-  /** Its disk is full: it serves what it has applied, and goes on by itself when there is space. */
+  /** Whether the disk is full. The replica serves its applied state, and resumes automatically when there is space. */
   get waitsForSpace(): boolean {
     return this.#group.storageFaults.isFull || this.#processor.heldUp?.reason === 'DISK_FULL';
   }
@@ -316,8 +316,8 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   /**
-   * Appends a configuration change to the log of the group this replica leads, and answers its LSN; it takes effect when
-   * it is applied, unless the core finds it impossible.
+   * Proposes a configuration change on the leader, and returns its LSN. The change takes effect when it is applied,
+   * unless the core finds it invalid.
    *
    * @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED, SHUTTING_DOWN
    */
@@ -337,7 +337,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#proposals.requireTaking();
     if (!this.isLeader) throw notLeader(this.partitionId, this.leader);
     const mode = this.#options.trimMode;
-    // What is persisted goes with each flush.
+    // In this mode the log is trimmed to the persisted LSN, which a flush advances.
     if (!dryRun && mode === 'persisted') {
       await this.flush();
       this.trimPersisted();
@@ -393,7 +393,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#processor.store.sizeBytes();
   }
 
-  /** It needs no ticks until something happens to its group. */
+  /** Whether the replica has quiesced. It needs no ticks until its group wakes. */
   get isQuiet(): boolean {
     return this.#group.isQuiet;
   }
@@ -402,7 +402,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#group.report(this.#tickNow);
   }
 
-  /** A node has given no sign of life for so many ticks, or gives another than before: also for members it has no more. */
+  /** A node has sent no heartbeat for `ticks`, or has changed its epoch. Also called for former members' nodes. */
   nodeSilent(nodeId: NodeId, ticks: number): void {
     this.#group.nodeSilent(nodeId, ticks);
   }
@@ -411,12 +411,12 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#metrics.sample(() => this.status, this.#watermarks, this.#group.leadership, all);
   }
 
-  /** Trims what was persisted while a second node held the log: an idle partition has no further flush that would. */
+  /** Catches up on trimming that a known second node had blocked. An idle partition has no flush to trigger it. */
   trimPersisted(): void {
     if (this.#options.trimMode === 'persisted') this.#group.report(() => this.#trimming.trim());
   }
 
-  /** Of what it leads: a snapshot soon, so that its part of the log can go. */
+  /** On a leader, requests a snapshot soon, so that the partition's entries can be trimmed from the WAL. */
   snapshotSoon(): void {
     this.#group.report(() => this.#snapshots.takeSoon());
   }
@@ -426,7 +426,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return this.#snapshots.unarchivedBytes;
   }
 
-  /** What another replica of the group asks for of this one's state. @throws LogboomError of `SnapshotSender.answer` */
+  /** Answers another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#snapshots.answerPeer(from, request, signal);
   }
@@ -442,14 +442,14 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
       this.#group.report(() => this.#snapshots.onMessage(message.from, message.payload));
   }
 
-  /** What was sent to another replica of the group may be lost. */
+  /** Messages sent to another replica of the group may be lost. */
   peerUnreachable(replicaId: ReplicaId): void {
     this.#group.peerUnreachable(replicaId);
   }
 
   /**
-   * Resolves when everything that was in the log at the start is applied, and a leader is known; or when the replica has stopped; or when
-   * its log says that others vote, too: from there on it takes them to go on.
+   * Resolves when all entries that were in the log at startup are applied and a leader is known. Also resolves if the
+   * replica stops, or if the replay reveals other voters, because further progress then depends on them.
    */
   caughtUp(): Promise<void> {
     // It may have stopped while other partitions were being opened.
@@ -470,23 +470,26 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   #onStoreFailed(error: Error): void {
     const store = this.#processor.lastStore;
-    // Not waited for: it may take as long as the disk is full.
+    // Not awaited, because reopening can take as long as the disk stays full.
     if (isLogboomError(error, 'STATE_STORE_FAILED')) void this.#processor.reopenStore(store, error);
     else this.fail(error);
   }
 
-  /** Refuses new proposals and waits for those under way, at most `timeoutMs`; whose are left is told that their outcome is open. */
+  /** Rejects new proposals, and waits up to `timeoutMs` for those in flight. The rest fail with an unknown outcome. */
   async drain(timeoutMs: number): Promise<void> {
     await this.#proposals.drain(timeoutMs);
     this.#rejectProposals(shuttingDown());
   }
 
-  /** Flushes, unless the replica is removed from this node, and closes; what is under way ends with SHUTTING_DOWN. The log stays open. */
+  /**
+   * Flushes, unless the replica is being removed, and closes the store. Requests in flight fail with SHUTTING_DOWN. The
+   * log stays open.
+   */
   async stop({ flush }: { readonly flush: boolean } = { flush: true }): Promise<void> {
     if (!flush) this.#observer?.onDiscarded();
     this.#proposals.takeNoMore();
     this.#snapshots.halt(shuttingDown());
-    // An import may wait for a store that cannot be opened.
+    // Halt the processor first, because an import may be waiting for a store that cannot be opened.
     this.#processor.halt();
     await this.#snapshots.ended();
     await this.#processor.stop();
@@ -523,12 +526,12 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   }
 
   #begin(): void {
-    // A trim point is durable only with what was written after it, and so may have been lost.
+    // A trim point becomes durable only with a later write, so a crash may have lost the last one.
     this.#trimming.trim();
     this.#group.begin();
   }
 
-  /** Whether nothing is to be done here for which the group has to be awake. */
+  /** Whether this replica has no work that requires the group to stay awake. */
   get #isIdle(): boolean {
     const isBusy = this.#proposals.pending.items > 0 || this.#snapshots.isBusy || this.#processor.heldUp !== undefined;
     return this.#watermarks.persisted === this.#watermarks.applied && !isBusy && this.#host.isSound();
@@ -579,7 +582,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#snapshots.rejectAll(error);
   }
 
-  /** State and log begin at the snapshot: so does the group, as this replica knows it. */
+  /** A snapshot has replaced the state and the log. Resets the Raft side of the replica to it. */
   #installed(start: LogStart): void {
     this.#group.report(() => {
       this.#observer?.onInstalled(start, this.#processor.lastStore.stateHash);

@@ -1,4 +1,4 @@
-/** A replica as the part of it that has to do with snapshots sees it, and what that part may do to the others. */
+/** The interface through which the snapshot code reads and controls the rest of its replica. */
 import type { Lsn, ReplicaId, Term } from '../../base/ids.js';
 import type { ConfState, LogStart, RaftStatus } from '../../raft/types.js';
 import type { StateStore } from '../../state-store/index.js';
@@ -20,7 +20,7 @@ export interface SnapshotHostParts {
   readonly proposals: Pick<ReplicaProposals<unknown>, 'proposeOwn'>;
   readonly processor: Pick<Processor<unknown>, 'appliedBytes' | 'lastStore' | 'replaceStore'>;
   readonly isStopped: () => boolean;
-  /** Archived LSN or trim point may have moved. */
+  /** Called when the archived LSN or the trim point may have advanced. */
   readonly trim: () => void;
   /** State and log begin at `start`. */
   readonly installed: (start: LogStart) => void;
@@ -70,7 +70,7 @@ export class SnapshotHost {
     return this.#parts.log.trimPoint;
   }
 
-  /** The instance that is, or was last, in use. */
+  /** The current or most recent store instance. */
   get store(): StateStore {
     return this.#parts.processor.lastStore;
   }
@@ -93,22 +93,22 @@ export class SnapshotHost {
     this.#parts.trim();
   }
 
-  /** Resolves when all that the log was given is durable, or the replica has stopped. */
+  /** Resolves when all pending log writes are durable, or the replica has stopped. */
   logSettled(): Promise<void> {
     return this.#parts.group.logSettled();
   }
 
-  /** Closes the store, and goes on with what `swap` has put in its place. */
+  /** Closes the store, and continues with the one that `swap` puts in its place. */
   replaceStore(swap: () => Promise<void>, read: (store: StateStore) => void): Promise<boolean> {
     return this.#parts.processor.replaceStore(swap, read);
   }
 
-  /** Asks the core whether state and log may be replaced (RaftCore.beginSnapshot). @throws LogboomError PARTITION_STOPPED */
+  /** Asks the core whether the state and the log may be replaced. @throws LogboomError PARTITION_STOPPED */
   beginSnapshot(start: LogStart): boolean {
     return this.#parts.group.beginSnapshot(start);
   }
 
-  /** State and log begin at `start`; the core is to be told. @throws LogboomError PARTITION_STOPPED */
+  /** Tells the core that the state and the log now begin at `start`. @throws LogboomError PARTITION_STOPPED */
   installed(start: LogStart): void {
     this.#parts.installed(start);
   }
