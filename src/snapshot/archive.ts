@@ -15,8 +15,8 @@ import type { Manifest, ManifestEntry, WrittenSnapshot } from './common/types.js
 import { SnapshotWriter, type WriteSnapshotParts } from './write/writer.js';
 
 /**
- * The snapshots of one partition. One process writes one or deletes old ones, not both at a time, and may look at them
- * meanwhile; several processes may do anything at the same time.
+ * The snapshots of one partition. Within one process, writing a snapshot and deleting old ones must not overlap, but
+ * scans may run at any time. Different processes may do anything concurrently.
  */
 export class PartitionArchive extends ArchivedObjects {
   readonly #fresh: FreshChunks;
@@ -27,8 +27,8 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Those that a replica can start from which needs everything above `minLsn` from the log: confirmed ones; newest first. To
-   * be read with {@link readConfirmed}.
+   * The confirmed snapshots at or above `minLsn`, newest first. A replica can start from any of them if the log has the
+   * entries above `minLsn`. Read them with {@link readConfirmed}.
    */
   async candidates(minLsn: Lsn, options: ObjectOptions = {}): Promise<ManifestEntry[]> {
     const confirmed = await this.confirmations(options);
@@ -37,17 +37,17 @@ export class PartitionArchive extends ArchivedObjects {
   }
 
   /**
-   * Writes chunks, then the manifest. A repetition after a failure uses what this process has uploaded already.
+   * Writes the chunks, then the manifest. A retry after a failure reuses the chunks that this process has uploaded.
    *
-   * @throws LogboomError DATA_CORRUPT when the stored state is damaged (nothing of it is archived then); SNAPSHOT_EXPIRED when
-   * it took too long; SNAPSHOT_CORRUPT when a chunk is gone or has another size before the manifest was written
+   * @throws LogboomError DATA_CORRUPT if the stored state is corrupt (nothing of it is archived then); SNAPSHOT_EXPIRED
+   * if it took too long; SNAPSHOT_CORRUPT if a chunk is missing or has the wrong size before the manifest is written
    */
   write(parts: WriteSnapshotParts): Promise<WrittenSnapshot> {
     return new SnapshotWriter(this, parts, this.#fresh).write();
   }
 
   /**
-   * Reads a manifest back and compares its chunks, by name and size, with what is there.
+   * Reads a manifest back, and checks that each of its chunks exists with the right size.
    *
    * @throws LogboomError as {@link read} does, and SNAPSHOT_CORRUPT when a chunk is missing
    */

@@ -13,9 +13,9 @@ const formatVersion = 1;
 const repositoryBytesMax = 64 * 1024;
 const documentBytesMax = 16 << 20;
 
-/** A place for snapshots of any number of clusters, with an identity of its own. */
+/** A snapshot repository. It has its own id, and holds the snapshots of any number of clusters. */
 export class SnapshotRepository {
-  /** Random, of 128 bits in hex; written once into the repository. Nodes that see the same id see the same repository. */
+  /** 128 random bits in hex, written once. It identifies the repository, although a copy has the same id. */
   readonly id: string;
   readonly #tools: SnapshotTools;
 
@@ -25,10 +25,10 @@ export class SnapshotRepository {
   }
 
   /**
-   * Reads the identity, or makes one. Of several that make one at the same time all come to see the same.
+   * Reads the repository's id, or creates one. Processes that create one concurrently all end up with the same id.
    *
-   * @throws LogboomError SNAPSHOT_CORRUPT or SNAPSHOT_VERSION_UNSUPPORTED, naming `repository.json`; REPOSITORY_UNAVAILABLE,
-   * REPOSITORY_REFUSED
+   * @throws LogboomError SNAPSHOT_CORRUPT or SNAPSHOT_VERSION_UNSUPPORTED, naming `repository.json`;
+   * REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED
    */
   static async open(options: SnapshotOptions, { signal }: ObjectOptions = {}): Promise<SnapshotRepository> {
     const tools = toolsOf(options);
@@ -45,7 +45,7 @@ export class SnapshotRepository {
   }
 
   /**
-   * One that is there already.
+   * Opens an existing repository.
    *
    * @throws LogboomError as {@link open}, and SNAPSHOT_NOT_FOUND
    */
@@ -66,13 +66,13 @@ export class SnapshotRepository {
     return new PartitionArchive(this.#tools, clusterId, partitionId);
   }
 
-  /** Ids of the clusters of which there is anything. */
+  /** Ids of the clusters that have any object in the repository. */
   async clusters(options: ObjectOptions = {}): Promise<string[]> {
     const folders = await foldersBelow(this.#tools.store, '', options);
     return folders.filter(isClusterId);
   }
 
-  /** Partitions of a cluster of which there is anything, ascending. */
+  /** The cluster's partitions that have any object in the repository, ascending. */
   async partitions(clusterId: string, options: ObjectOptions = {}): Promise<PartitionId[]> {
     const folders = await foldersBelow(this.#tools.store, `${clusterId}/`, options);
     const ids = folders
@@ -85,14 +85,14 @@ export class SnapshotRepository {
     return this.#tools.store.description;
   }
 
-  /** A small object of a cluster beside those of its partitions. @throws LogboomError SNAPSHOT_NOT_FOUND */
+  /** Reads a small cluster-level object, stored beside the partitions. @throws LogboomError SNAPSHOT_NOT_FOUND */
   readDocument(clusterId: string, name: string, options: ObjectOptions = {}): Promise<Uint8Array> {
     const { store } = this.#tools;
     const object = `${clusterId}/${name}`;
     return onObject(store, object, () => store.get(object, { ...options, bytesMax: documentBytesMax }));
   }
 
-  /** Stores one that is not there; whether it was there before is for the caller to read. */
+  /** Stores a document with put-if-absent. The caller must read it back to learn whether another already existed. */
   async writeDocument(clusterId: string, name: string, bytes: Uint8Array, options: ObjectOptions = {}): Promise<void> {
     const { store } = this.#tools;
     const object = `${clusterId}/${name}`;
@@ -110,8 +110,8 @@ function toolsOf(options: SnapshotOptions): SnapshotTools {
 }
 
 /**
- * First parts of the names below a prefix, ascending, each found by one listing of one object: what is within them may be
- * millions.
+ * The folder names directly below a prefix, ascending. Each is found by listing a single object, because a folder may
+ * contain millions.
  */
 async function foldersBelow(store: ObjectStore, prefix: string, options: ObjectOptions): Promise<string[]> {
   const folders = new Set<string>();
@@ -121,7 +121,7 @@ async function foldersBelow(store: ObjectStore, prefix: string, options: ObjectO
     const rest = found.name.slice(prefix.length);
     const slash = rest.indexOf('/');
     if (slash >= 0) folders.add(rest.slice(0, slash));
-    // `0` comes right behind `/`.
+    // Skip the rest of the folder: `0` sorts directly after `/`.
     after = slash < 0 ? found.name : `${prefix}${rest.slice(0, slash)}0`;
     if (slash >= 0 && folders.size > foldersMax) return [...folders];
   }

@@ -1,6 +1,6 @@
 import { type Clock, sleep } from '../../base/ports/clock.js';
 
-/** Spreads transfers so that they take no more than so many bytes a second on average. */
+/** Limits the average rate of transfers, in bytes per second. */
 export class Bandwidth {
   readonly #clock: Clock;
   readonly #bytesPerMs: number;
@@ -12,7 +12,7 @@ export class Bandwidth {
     this.#bytesPerMs = (bytesPerSecondMax ?? Number.POSITIVE_INFINITY) / 1000;
   }
 
-  /** Resolves when a transfer of so many bytes may begin, or when `signal` aborts; answers how long that was, in milliseconds. */
+  /** Resolves when a transfer of `bytes` may begin, or when `signal` aborts. Returns the milliseconds waited. */
   async admit(bytes: number, signal: AbortSignal): Promise<number> {
     const nowMs = this.#clock.monotonicMs();
     const startMs = Math.max(nowMs, this.#freeAtMs);

@@ -1,8 +1,8 @@
-/** What becomes of the errors of an object store. */
+/** Converts the errors of an object store to LogboomErrors. */
 import { LogboomError, type ErrorFacts, type Reason } from '../../base/errors.js';
 import { isObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../../object-store/types.js';
 
-/** @param object by its name in the repository; what has a name with spaces, which no object has, is not from there */
+/** @param object its name in the repository, or, if it came from elsewhere, a description that contains spaces */
 export function corrupt(object: string, problem: string, cause?: unknown): LogboomError {
   const what = object.includes(' ') ? object : `${object} of the snapshot repository`;
   return new LogboomError('SNAPSHOT_CORRUPT', `${what} ${problem}`, {
@@ -11,7 +11,7 @@ export function corrupt(object: string, problem: string, cause?: unknown): Logbo
   });
 }
 
-/** Runs one operation of the store on the object that is named; what it rejects with becomes a LogboomError. */
+/** Runs one store operation on the named object, and converts an object store error to a LogboomError. */
 export async function onObject<Value>(
   store: ObjectStore,
   object: string,
@@ -28,7 +28,7 @@ export async function onObject<Value>(
   }
 }
 
-/** The same for opening the store. @param description where it is, without secrets */
+/** Like `onObject`, for opening the store. @param description the store's location, without secrets */
 export async function onObjectStore<Value>(description: string, open: () => Promise<Value>): Promise<Value> {
   try {
     return await open();

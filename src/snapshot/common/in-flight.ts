@@ -1,4 +1,4 @@
-/** Bounded work under way: for writing in any order, and for reading ahead in one order. */
+/** Bounded concurrency: unordered tasks for writing, and ordered read-ahead for reading. */
 
 export interface InFlightLimits {
   readonly chunksInFlightMax: number;
@@ -6,7 +6,7 @@ export interface InFlightLimits {
   readonly bytesInFlightMax: number;
 }
 
-/** Tasks that run beside one another, bounded in number and bytes. After the first failure none starts any more. */
+/** Concurrent tasks, bounded in number and bytes. After the first failure, no further task starts. */
 export class TasksInFlight {
   readonly #limits: InFlightLimits;
   readonly #onFailure: (error: unknown) => void;
@@ -14,7 +14,7 @@ export class TasksInFlight {
   #bytes = 0;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param onFailure called once, with the first error, so that what else runs can be ended */
+  /** @param onFailure called once, with the first error, so that the other tasks can be aborted */
   constructor(limits: InFlightLimits, onFailure: (error: unknown) => void) {
     this.#limits = limits;
     this.#onFailure = onFailure;
@@ -38,13 +38,13 @@ export class TasksInFlight {
     this.#running.add(running);
   }
 
-  /** Resolves when all have ended; rejects then, with the first failure. */
+  /** Waits until all tasks have ended, and then rejects with the first failure, if any. */
   async finish(): Promise<void> {
     await this.settled();
     this.#throwFailure();
   }
 
-  /** As `finish`, whatever came of them. */
+  /** Like `finish`, but ignores failures. */
   async settled(): Promise<void> {
     while (this.#running.size > 0) await Promise.race(this.#running);
   }
@@ -67,8 +67,8 @@ export class TasksInFlight {
 }
 
 /**
- * Results in the order of the items, several of them worked on ahead. When the consumer ends early, or one fails, what is
- * under way is waited for, after `abandon` was told to end it.
+ * Yields results in item order, while working ahead on several items. If the consumer stops early or an item fails, it
+ * calls `abandon` to abort the work in flight, and waits for that work to end.
  */
 export async function* readAhead<Item, Result>(
   items: readonly Item[],
@@ -88,7 +88,7 @@ export async function* readAhead<Item, Result>(
       if (ahead.length > 0 && isFull) return;
       bytes += itemBytes;
       const result = work(item);
-      // It is awaited in its turn; until then a rejection is not an unhandled one.
+      // The result is awaited later. This prevents an unhandled rejection until then.
       result.catch(() => {});
       ahead.push({ item, bytes: itemBytes, result });
     }
@@ -100,7 +100,7 @@ export async function* readAhead<Item, Result>(
       const result = await first.result;
       ahead.shift();
       yield { item: first.item, result };
-      // Only now: what was handed out is still in memory while it is worked on.
+      // Release the bytes only now: the yielded result stays in memory while the consumer processes it.
       bytes -= first.bytes;
     }
   } finally {

@@ -1,8 +1,11 @@
-/** What of a stored state goes into a snapshot. */
+/** Decides which entries of a stored state belong in a snapshot. */
 import type { IndexEntry, LogicalView } from '../../base/state-machine.js';
 import type { RecordsEntry, StateSnapshot } from '../../state-store/index.js';
 
-/** Index keys from here on are the state machine's, and subject to its view; those below belong to the partition itself. */
+/**
+ * Index keys from this byte up belong to the state machine, whose view decides if they are live. Lower keys belong to
+ * the partition.
+ */
 const firstMachineKey = 0x10;
 
 export const isOfMachine = (key: Uint8Array): boolean => (key[0] ?? 0) >= firstMachineKey;

@@ -18,7 +18,7 @@ export const defaultSnapshotSizes: SnapshotSizes = {
 
 export const defaultGraceMs = 6 * 60 * 60 * 1000;
 
-/** What every part of the package works with. */
+/** Dependencies shared by all parts of this package. */
 export interface SnapshotTools {
   readonly store: ObjectStore;
   readonly clock: Clock;
@@ -29,8 +29,8 @@ export interface SnapshotTools {
   readonly logger: Logger;
   readonly sizes: SnapshotSizes;
   /**
-   * How long a chunk that no manifest names is left alone; equal on all nodes that use the repository, for a writer gives
-   * up after half of it (src/snapshot/gc/collector.ts argues why).
+   * How long an unreferenced chunk is kept. It must be equal on all nodes that use the repository, because a writer
+   * gives up after half of it (src/snapshot/gc/collector.ts has the proof).
    */
   readonly graceMs: number;
 }

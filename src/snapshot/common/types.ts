@@ -1,9 +1,9 @@
-/** A snapshot of a partition as the repository holds it, and what goes in and out of the package. */
+/** The stored form of a partition's snapshot, and this package's input and output types. */
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../base/ids.js';
 import type { ConfState } from '../../raft/types.js';
 import type { StateHash } from '../../state-store/index.js';
 
-/** What the log says of the LSN at which a snapshot is taken, and who takes it. */
+/** The Raft position and state hash of a snapshot, and the replica that takes it. */
 export interface SnapshotFacts {
   readonly lsn: Lsn;
   readonly term: Term;
@@ -15,11 +15,11 @@ export interface SnapshotFacts {
 }
 
 interface ChunkFacts {
-  /** The last part of the object's name: SHA-256 of the content in hex, a dash, and what makes the name unique. */
+  /** The last part of the object's name: the content's SHA-256 in hex, a dash, and a random suffix. */
   readonly name: string;
-  /** Of the content, uncompressed. */
+  /** Size of the uncompressed content. */
   readonly bytes: number;
-  /** Of the object. */
+  /** Size of the stored object. */
   readonly storedBytes: number;
   readonly entries: number;
 }
@@ -43,15 +43,15 @@ export type ManifestChunk = RecordsChunk | IndexChunk;
 export interface Manifest extends SnapshotFacts {
   readonly clusterId: string;
   readonly partitionId: PartitionId;
-  /** By the wall clock of the node that wrote it; for people. */
+  /** By the wall clock of the node that wrote it. Informational only. */
   readonly createdUnixMs: number;
-  /** SHA-256, in hex, over the live index entries in key order, each as an index chunk holds it. */
+  /** SHA-256, in hex, over the live index entries in key order, each encoded as in an index chunk. */
   readonly digest: string;
   /** Index chunks in the order of their keys, then records chunks in the order of their LSNs; ranges do not overlap. */
   readonly chunks: readonly ManifestChunk[];
 }
 
-/** What the name of a manifest says. */
+/** The fields encoded in a manifest's name. */
 export interface ManifestEntry {
   readonly name: string;
   readonly lsn: Lsn;
@@ -61,9 +61,9 @@ export interface ManifestEntry {
 export interface WrittenSnapshot {
   readonly name: string;
   readonly manifest: Manifest;
-  /** Of objects, chunks and manifest. */
+  /** Stored bytes of the uploaded chunks and the manifest. */
   readonly uploadedBytes: number;
-  /** Of the chunks that were there already. */
+  /** Stored bytes of the chunks that already existed. */
   readonly reusedBytes: number;
 }
 
@@ -74,14 +74,14 @@ export interface SnapshotProgress {
 }
 
 export interface SnapshotSizes {
-  /** Content at which a chunk of records ends. One value may be larger. */
+  /** Content size at which a records chunk ends. A single value may be larger. */
   readonly recordsChunkBytes: number;
-  /** Content that a chunk of index entries has on average. */
+  /** Average content size of an index chunk. */
   readonly indexChunkBytes: number;
-  /** Chunks that are compressed, stored or fetched at the same time. */
+  /** Maximum number of chunks that are compressed, stored or fetched at once. */
   readonly chunksInFlightMax: number;
-  /** Content of chunks in flight; one chunk may be larger. */
+  /** Maximum content size of the chunks in flight. A single chunk may be larger. */
   readonly bytesInFlightMax: number;
-  /** Content that is imported between two points from which an interrupted restore goes on. */
+  /** Content bytes imported between two checkpoints, from which an interrupted restore resumes. */
   readonly checkpointBytes: number;
 }

@@ -1,4 +1,4 @@
-/** Chunks with what their manifest says of them, beyond the hash of their content. */
+/** Decodes chunks, and checks their entry count and range against the manifest. The hash is checked elsewhere. */
 import type { IndexEntry } from '../../base/state-machine.js';
 import type { RecordsEntry } from '../../state-store/index.js';
 import { decodeIndexChunk, decodeRecordsChunk } from './chunk.js';

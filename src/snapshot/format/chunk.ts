@@ -34,7 +34,7 @@ export class ChunkBuilder {
   #content: Uint8Array;
   #bytes = chunkHeaderBytes;
 
-  /** @param bytesExpected of the content, where it is known: what grows is copied again and again */
+  /** @param bytesExpected the content size, if known; avoids repeated copying as the buffer grows */
   constructor(kind: ChunkKind, bytesExpected = firstCapacity) {
     this.kind = kind;
     this.#content = Buffer.allocUnsafe(Math.max(chunkHeaderBytes, bytesExpected));
@@ -65,7 +65,7 @@ export class ChunkBuilder {
     this.entries += 1;
   }
 
-  /** The content; the builder is of no more use. */
+  /** Returns the content. The builder must not be used afterwards. */
   seal(): Uint8Array {
     return this.#content.subarray(0, this.#bytes);
   }

@@ -37,7 +37,7 @@ export function encodeConfirmation(confirmation: Confirmation): Uint8Array {
 
 /**
  * @param object where it was read, for errors
- * @param expected what it is to say
+ * @param expected the content that the confirmation must have
  * @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_VERSION_UNSUPPORTED
  */
 export function requireConfirmation(object: string, bytes: Uint8Array, expected: Confirmation): void {

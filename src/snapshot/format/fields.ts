@@ -1,4 +1,4 @@
-/** Strict reading of JSON objects: every field of the right kind, and none that is not expected. */
+/** Strict reader of JSON objects: every field must have the right type, and unknown fields are rejected. */
 import { LogboomError } from '../../base/errors.js';
 import { corrupt } from '../common/failures.js';
 
@@ -36,7 +36,7 @@ export class Fields {
     return new Fields(object, path, value as Record<string, unknown>);
   }
 
-  /** Before everything else: a newer format may have other fields. Answers the version, from `oldest` to `supported`. */
+  /** Returns the version, from `oldest` to `supported`. Read it first, because a newer format may have other fields. */
   version(name: string, supported: number, oldest = supported): number {
     const version = this.integer(name, 1);
     if (version >= oldest && version <= supported) return version;

@@ -1,6 +1,6 @@
 /**
- * The manifest: JSON that people can read, a line a chunk, immutable. `sha256` is over the compact JSON of the other
- * fields in the order in which `encodeManifest` writes them, so a manifest that was cut, edited or damaged is refused.
+ * The manifest: immutable, human-readable JSON with one line per chunk. `sha256` covers the compact JSON of the other
+ * fields, in the order in which `encodeManifest` writes them, so a truncated, edited or corrupt manifest is rejected.
  */
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.js';
@@ -13,7 +13,7 @@ import { hashOfChunkName } from './names.js';
 import type { IndexChunk, Manifest, ManifestChunk, RecordsChunk } from '../common/types.js';
 
 export const manifestVersion = 1;
-/** A chunk takes 300 bytes of it. */
+/** Each chunk takes about 300 bytes of a manifest. */
 export const manifestBytesMax = 256 << 20;
 
 const hex64 = /^[0-9a-f]{64}$/;
@@ -35,9 +35,9 @@ export function encodeManifest(manifest: Manifest): Uint8Array {
   return new TextEncoder().encode(`{\n${lines.join('\n')}\n}\n`);
 }
 
-/** Of manifests that are in use: one that was read is asked for its checksum again by whoever looks for its confirmation. */
+/** Caches checksums, because checking a manifest's confirmation needs its checksum again after parsing. */
 const checksums = new WeakMap<Manifest, string>();
-/** Hashed in pieces: a call costs more than the 300 bytes of a chunk, and one text of all chunks may be too much memory. */
+/** Chunks per hash update. One call per 300-byte chunk is slow, and one string for all may take too much memory. */
 const chunksAtOnce = 256;
 
 /** Identifies the content of a manifest, wherever it came from. */
@@ -155,7 +155,7 @@ function parseChunk(fields: Fields): ManifestChunk {
   return { kind: 'index', ...facts, firstKeyHex, lastKeyHex: fields.text('lastKey', keyHex) };
 }
 
-/** Hexadecimal texts have the order of the bytes that they stand for. */
+/** Hex strings sort in the same order as the bytes that they encode. */
 function requireOrder(object: string, { lsn, chunks }: Manifest): void {
   const index = indexChunksOf(chunks);
   const records = recordsChunksOf(chunks);

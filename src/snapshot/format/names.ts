@@ -4,8 +4,8 @@
  *     manifest   <2^53 - 1 - LSN, 14 hex>-<2^53 - 1 - term, 14 hex>-<replica id>-<8 random hex>.json
  *     chunk      <SHA-256 of its content, 64 hex>-<16 random hex>
  *
- * Manifests sort by descending LSN, then by descending term. Every upload has a unique name. So old and new leaders never
- * collide, and a delayed delete request cannot hit a later upload. src/snapshot/gc/collector.ts relies on this.
+ * Manifests sort by descending LSN, then by descending term. Every upload has a unique name. So old and new leaders
+ * never collide, and a delayed delete request cannot hit a later upload. src/snapshot/gc/collector.ts relies on this.
  */
 import { assert } from '../../base/assert.js';
 import { asLsn, asTerm, type Lsn, type PartitionId, type ReplicaId, type Term } from '../../base/ids.js';
@@ -25,7 +25,7 @@ export const isClusterId = (text: string): boolean => clusterIdPattern.test(text
 /** Prefixes of a partition's objects. */
 export interface PartitionPrefixes {
   readonly manifests: string;
-  /** Under the names of the manifests that they are of. */
+  /** A confirmation has the same name as its manifest. */
   readonly confirmations: string;
   readonly chunks: string;
 }
@@ -44,10 +44,10 @@ export function manifestName(of: { lsn: Lsn; term: Term; replicaId: ReplicaId },
   return `${descending(of.lsn)}-${descending(of.term)}-${of.replicaId}-${randomHex(random, 1)}.json`;
 }
 
-/** What the names of all manifests of one LSN begin with. */
+/** The common name prefix of all manifests of one LSN. */
 export const manifestPrefix = (lsn: Lsn): string => `${descending(lsn)}-`;
 
-/** Undefined for what is no manifest's name. */
+/** Undefined if `name` is not a manifest name. */
 export function parseManifestName(name: string): ManifestEntry | undefined {
   const match = manifestPattern.exec(name);
   if (match === null) return undefined;
@@ -61,12 +61,12 @@ export function chunkName(sha256: string, random: Random): string {
   return `${sha256}-${randomHex(random, 2)}`;
 }
 
-/** The hash in a chunk's name; undefined for what is no chunk's name. */
+/** The hash in a chunk's name; undefined if `name` is not a chunk name. */
 export function hashOfChunkName(name: string): string | undefined {
   return chunkPattern.exec(name)?.[1];
 }
 
-/** Of 32 random bits each. */
+/** Each word has 32 random bits. */
 export function randomHex(random: Random, words: number): string {
   return Array.from({ length: words }, () => random.nextUint32().toString(16).padStart(8, '0')).join('');
 }

@@ -50,7 +50,7 @@ import { NamedChunks } from './named-chunks.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
 import type { ManifestEntry } from '../common/types.js';
 
-/** What one process has seen of one partition's snapshots; empty at first, and kept between the calls. */
+/** One process's observations of one partition's snapshots. Starts empty, and must be kept between collections. */
 export class CollectionMemory {
   readonly manifests = new UselessSince();
   readonly confirmations = new UselessSince();
@@ -59,13 +59,13 @@ export class CollectionMemory {
 }
 
 export interface CollectionOptions extends ObjectOptions {
-  /** Whole snapshots that are kept, the newest; at least 1. */
+  /** Number of newest intact snapshots to keep; at least 1. */
   readonly keep: number;
-  /** At least that of the repository, which counts when it is longer. */
+  /** The repository's grace period is used instead if it is longer. */
   readonly graceMs: number;
-  /** Kept whatever their age: the one that is archived, and those that a replica may be fetching. */
+  /** Manifests to keep regardless of age: the archived one, and those that a replica may be fetching. */
   readonly isPinned?: (manifest: ManifestEntry) => boolean;
-  /** Deletes nothing; what it sees counts for later runs with the same memory. */
+  /** Scan without deleting. The observations count for later runs with the same memory. */
   readonly onlyLooks?: boolean;
 }
 
@@ -74,9 +74,9 @@ export interface CollectionReport {
   readonly deletedManifests: readonly string[];
   readonly deletedChunks: number;
   readonly deletedBytes: number;
-  /** Chunks that no manifest names, with those that were deleted. */
+  /** Number of chunks that no manifest references, including the deleted ones. */
   readonly unreferencedChunks: number;
-  /** Manifests that cannot be read; while there are any, chunks stay. */
+  /** Manifests that cannot be read. No chunk is deleted while there are any. */
   readonly unreadableManifests: readonly string[];
 }
 
@@ -91,13 +91,14 @@ export async function collectGarbage(
   const { onlyLooks = false } = options;
   const { clock } = archive.tools;
   const run = new CollectionRun(archive, memory.named, options.signal);
-  /** Answers what may be deleted. */
+  /** Records an observation, and returns the names that may be deleted. */
   const observe = (since: UselessSince, useless: ReadonlySet<string>, beganMs: number): string[] => {
     since.observe(useless, { beganMs, endedMs: clock.monotonicMs(), gapMsMax: graceMs / 2 });
     return onlyLooks ? [] : since.forAtLeast(graceMs);
   };
 
-  // Chunks first: one that comes later is not seen, and one whose manifest comes in between is seen named.
+  // List chunks before manifests. A chunk uploaded later is not seen, and a chunk whose manifest is stored between the
+  // two listings is seen as referenced.
   const chunks = await run.listChunks();
   await run.listConfirmations();
   let beganMs = clock.monotonicMs();
@@ -106,15 +107,15 @@ export async function collectGarbage(
   const expired = new Set(observe(memory.manifests, old, beganMs));
   let deletedManifests = [...old].filter((name) => expired.has(name));
   if (deletedManifests.length > 0) {
-    // What superseded them may have been damaged since it was read.
+    // Reread the manifests that supersede these, because they may have become corrupt since they were read.
     for (const { name } of found) if (!old.has(name)) memory.named.manifests.delete(name);
     const still = new Set(superseded(await run.findManifests(chunks), options).map(({ name }) => name));
     deletedManifests = deletedManifests.filter((name) => still.has(name));
   }
-  // One at a time, so that whatever happens in between the older ones go first.
+  // Delete one at a time, oldest first, so that an interruption leaves the newer ones.
   for (const name of deletedManifests) await run.delete([`${archive.prefixes.manifests}${name}`]);
 
-  // Again, after a time in which others may have written or deleted some.
+  // List the manifests again, because other processes may have written or deleted some meanwhile.
   beganMs = clock.monotonicMs();
   if (memory.named.isOlderThan(graceMs / 6, beganMs)) memory.named.clear();
   const left = (await run.findManifests(chunks)).map(({ name }) => name);
@@ -136,7 +137,7 @@ export async function collectGarbage(
   };
 }
 
-/** Holds one manifest at a time: of a large partition each has megabytes, and there may be thousands. */
+/** Holds one manifest in memory at a time: a large partition may have thousands, of several megabytes each. */
 class CollectionRun {
   readonly #archive: ArchivedObjects;
   readonly #options: ObjectOptions;
@@ -151,14 +152,14 @@ class CollectionRun {
     this.#options = signal === undefined ? {} : { signal };
   }
 
-  /** Name to bytes. */
+  /** Maps each chunk's name to its stored size. */
   async listChunks(): Promise<Map<string, number>> {
     const { prefixes, tools } = this.#archive;
     const chunks = new Map<string, number>();
     for await (const { name, bytes } of listAll(tools.store, prefixes.chunks, this.#options)) {
       chunks.set(name.slice(prefixes.chunks.length), bytes);
     }
-    // Some manifest is damaged that was whole, or has gone.
+    // If a cached chunk is missing or has changed size, its manifest is now corrupt or deleted, so drop the cache.
     if (!this.#named.areAllIn(chunks)) this.#named.clear();
     return chunks;
   }
@@ -180,7 +181,8 @@ class CollectionRun {
   }
 
   /**
-   * Confirmations whose manifest is gone, by its name: it is there before its confirmation, and its name does not come back.
+   * The names of confirmations whose manifest was deleted. A manifest is stored before its confirmation, and its name
+   * is never reused, so a missing manifest cannot be one that is still to be uploaded.
    *
    * @param manifests listed after the confirmations
    */
@@ -200,7 +202,7 @@ class CollectionRun {
     return this.#flawed.get(name) === 'unreadable';
   }
 
-  /** False when it was deleted meanwhile. */
+  /** Returns false if the manifest was deleted meanwhile. */
   async #readOne(name: string, there: ReadonlyMap<string, number>): Promise<boolean> {
     try {
       const { chunks } = await this.#archive.read(name, this.#options);

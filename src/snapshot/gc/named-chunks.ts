@@ -1,6 +1,6 @@
 import type { ManifestChunk } from '../common/types.js';
 
-/** The chunks that some manifests name, together: the manifests themselves would take gigabytes. */
+/** The union of the chunks that some manifests reference. Caching the manifests themselves would take gigabytes. */
 export class NamedChunks {
   /** Names of the manifests. */
   readonly manifests = new Set<string>();
@@ -15,7 +15,7 @@ export class NamedChunks {
     this.#sinceMs ??= nowMs;
   }
 
-  /** @param there name to bytes */
+  /** @param there the chunks in the repository, from name to stored size */
   areAllIn(there: ReadonlyMap<string, number>): boolean {
     for (const [name, bytes] of this.chunks) if (there.get(name) !== bytes) return false;
     return true;

@@ -1,18 +1,18 @@
-/** What of a partition's snapshots is kept: pure. */
+/** Pure functions that decide which of a partition's snapshots are kept. */
 import type { ManifestEntry } from '../common/types.js';
 
 /**
- * A manifest as it was found: `unconfirmed` when no quorum has said that it is right; else `whole` when it could be read and
- * all its chunks are there.
+ * A listed manifest. It is `unconfirmed` if it has no confirmation. Otherwise it is `whole` if it is readable and all
+ * its chunks exist, and `damaged` if not.
  */
 export interface FoundManifest extends ManifestEntry {
   readonly state: 'whole' | 'damaged' | 'unconfirmed';
 }
 
 export interface RetentionRule {
-  /** Whole snapshots that are kept, the newest; at least 1. */
+  /** Number of newest intact snapshots to keep; at least 1. */
   readonly keep: number;
-  /** Kept whatever their age. */
+  /** Manifests to keep regardless of age. */
   readonly isPinned?: (manifest: ManifestEntry) => boolean;
 }
 
@@ -34,7 +34,7 @@ export function superseded(manifests: readonly FoundManifest[], { keep, isPinned
   return old.toReversed();
 }
 
-/** Chunks that no manifest names. */
+/** Chunks that no manifest references. */
 export function unreferenced(chunks: Iterable<string>, manifests: Iterable<Iterable<string>>): Set<string> {
   const left = new Set(chunks);
   for (const named of manifests) for (const chunk of named) left.delete(chunk);
@@ -42,8 +42,8 @@ export function unreferenced(chunks: Iterable<string>, manifests: Iterable<Itera
 }
 
 /**
- * Since when things have been seen to be without use: without interruption, by observations that are not too far apart.
- * Lives as long as one process collects one partition; a new one begins anew.
+ * Tracks how long each object has been continuously seen unused, by scans that are not too far apart. It is kept in
+ * memory for one partition, so all ages restart with a new process.
  */
 export class UselessSince {
   readonly #since = new Map<string, number>();
@@ -64,7 +64,7 @@ export class UselessSince {
     for (const name of useless) if (!this.#since.has(name)) this.#since.set(name, endedMs);
   }
 
-  /** Useless for at least so long, as of the last observation. */
+  /** The objects that were unused for at least `ageMs`, as of the last scan. */
   forAtLeast(ageMs: number): string[] {
     const atMs = this.#lastBeganMs ?? 0;
     return [...this.#since].filter(([, sinceMs]) => atMs - sinceMs >= ageMs).map(([name]) => name);

@@ -10,7 +10,7 @@ import { manifestPrefix, parseManifestName, partitionPrefixes, type PartitionPre
 import type { SnapshotTools } from '../common/options.js';
 import type { Manifest, ManifestChunk, ManifestEntry } from '../common/types.js';
 
-/** Of one LSN there is one snapshot, unless somebody whose answer was lost has written it again. */
+/** An LSN normally has one manifest. It has more if a writer retried after a lost response. */
 const sameLsnMax = 8;
 
 const isUnusable = (error: unknown): boolean =>
@@ -19,8 +19,8 @@ const isUnusable = (error: unknown): boolean =>
   isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED');
 
 /**
- * What the repository holds of one partition, to be read. All methods reject with LogboomError REPOSITORY_UNAVAILABLE or
- * REPOSITORY_REFUSED, or with the reason of `signal`.
+ * Read access to one partition's objects in the repository. All methods can reject with LogboomError
+ * REPOSITORY_UNAVAILABLE or REPOSITORY_REFUSED, or with the reason of `signal`.
  */
 export class ArchivedObjects implements ChunkSource {
   readonly clusterId: string;
@@ -63,8 +63,9 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /**
-   * Whether there is a snapshot of that LSN that a replica could begin with: a manifest, confirmed, and all its chunks with their
-   * sizes. The manifest alone is not enough: where a repository is being copied it may come before what it names.
+   * Whether a replica could install a snapshot of that LSN: a confirmed manifest exists, and all its chunks have the
+   * right sizes. The manifest alone is not enough: while a repository is being copied, a manifest may arrive before its
+   * chunks.
    */
   async hasSnapshotOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
     const { manifests } = this.prefixes;
@@ -80,7 +81,7 @@ export class ArchivedObjects implements ChunkSource {
     return false;
   }
 
-  /** Whether there is a manifest of that LSN: one small list, for who has seen the whole snapshot before. */
+  /** Whether a manifest of that LSN exists. One small listing, for callers that have checked the full snapshot. */
   async hasManifestOf(lsn: Lsn, options: ObjectOptions = {}): Promise<boolean> {
     return (await this.#manifestsOf(lsn, options)).length > 0;
   }
@@ -93,7 +94,7 @@ export class ArchivedObjects implements ChunkSource {
     return found.map(({ name }) => name.slice(manifests.length));
   }
 
-  /** Names of the manifests that have a confirmation, whatever it says, and whether or not they are still there. */
+  /** Names of the manifests that have a confirmation. Neither its content nor the manifest's existence is checked. */
   async confirmations(options: ObjectOptions = {}): Promise<Set<string>> {
     const { confirmations: prefix } = this.prefixes;
     const names = new Set<string>();
@@ -142,9 +143,9 @@ export class ArchivedObjects implements ChunkSource {
   }
 
   /**
-   * Compares chunks, by name and size, with what is there.
+   * Checks that each chunk exists in the repository with the right size.
    *
-   * @param owner whose they are, for errors
+   * @param owner the manifest that references the chunks, for errors
    * @throws LogboomError SNAPSHOT_CORRUPT
    */
   async requireChunks(owner: string, chunks: Manifest['chunks'], options: ObjectOptions): Promise<void> {

@@ -11,20 +11,20 @@ export interface ChunkSource {
   readonly clusterId: string;
   readonly partitionId: PartitionId;
   readonly tools: Pick<SnapshotTools, 'clock' | 'compressor' | 'sha256' | 'sizes'>;
-  /** What a chunk is called in errors. */
+  /** The chunk's name in error messages. */
   objectOf(chunk: ManifestChunk): string;
   /**
-   * A chunk as it is stored, at most as large as its manifest says; whoever calls verifies it.
+   * Returns a chunk as stored, no larger than its manifest says. The caller must verify it.
    *
-   * @throws LogboomError SNAPSHOT_CORRUPT when it is missing, and what the source throws when it cannot be reached
+   * @throws LogboomError SNAPSHOT_CORRUPT if it is missing; the source's error if the source is unreachable
    */
   getStored(chunk: ManifestChunk, signal: AbortSignal): Promise<Uint8Array>;
 }
 
 /**
- * The content of a chunk, exactly as its name says.
+ * Fetches and decompresses a chunk, and verifies its content against the hash in its name.
  *
- * @throws LogboomError SNAPSHOT_CORRUPT when it is damaged or missing; what the source throws when it cannot be reached
+ * @throws LogboomError SNAPSHOT_CORRUPT if it is corrupt or missing; the source's error if the source is unreachable
  */
 export async function fetchChunk(
   source: ChunkSource,

@@ -21,13 +21,13 @@ import { indexChunksOf } from '../format/manifest.js';
 import type { Manifest, ManifestChunk, ManifestEntry, SnapshotProgress } from '../common/types.js';
 
 export interface VerifiedSnapshot extends ManifestEntry {
-  /** False: no quorum has said that it is right, and nobody uses it. */
+  /** False if no quorum has confirmed the snapshot. It is then never used. */
   readonly isConfirmed: boolean;
   /** Undefined when the manifest cannot be read. */
   readonly createdUnixMs: number | undefined;
-  /** Of its chunks, uncompressed. */
+  /** Uncompressed size of its chunks. */
   readonly bytes: number;
-  /** Empty: it is whole. */
+  /** Empty if the snapshot is intact. */
   readonly problems: readonly string[];
 }
 
@@ -39,13 +39,13 @@ export interface DamagedObject {
 export interface ArchiveVerification {
   /** Newest first. */
   readonly snapshots: readonly VerifiedSnapshot[];
-  /** Chunks whose content was read. */
+  /** Number of chunks that were read. */
   readonly chunks: number;
-  /** Of those, as stored. */
+  /** Stored size of those chunks. */
   readonly storedBytes: number;
-  /** Chunks that no manifest names: of snapshots that were not finished, or old. */
+  /** Number of chunks that no manifest references. They belong to unfinished or deleted snapshots. */
   readonly unreferencedChunks: number;
-  /** Objects that are there and hold something else than they should. */
+  /** Objects that exist but have the wrong content. */
   readonly damaged: readonly DamagedObject[];
 }
 
@@ -74,7 +74,7 @@ class Verification {
   readonly #abort = new AbortController();
   readonly #bandwidth: Bandwidth;
   readonly #damaged = new Map<string, string>();
-  /** Chunks that were read, with what is wrong with them; empty: nothing. */
+  /** Maps each chunk that was read to its problem; empty if it has none. */
   readonly #read = new Map<string, string>();
   #storedBytes = 0;
   #bytesDone = 0;
@@ -101,7 +101,7 @@ class Verification {
   }
 
   async #run(): Promise<ArchiveVerification> {
-    // Before the manifests: what is listed here and named there was there.
+    // List chunks before manifests, so that a snapshot completed between the two listings adds no unreferenced chunks.
     const chunks = await this.#listChunks();
     const found = await this.#findManifests();
     this.#estimate(found.flatMap(({ manifest }) => (manifest === undefined ? [] : [manifest])));
@@ -156,7 +156,7 @@ class Verification {
     return found;
   }
 
-  /** What is damaged twice is damaged, and not the way here. Undefined then. */
+  /** Reads a corrupt or missing object twice, to rule out a transfer error. After two failures it returns undefined. */
   async #attempt<Value>(problems: string[], object: string, read: () => Promise<Value>): Promise<Value | undefined> {
     try {
       return await read().catch((error: unknown) => (isDamage(error) ? read() : Promise.reject(error as Error)));
@@ -202,7 +202,7 @@ class Verification {
     problems.push(`the digest of its index is not ${manifest.digest}, as its manifest says`);
   }
 
-  /** Undefined when it is damaged or missing, which is noted. */
+  /** Returns undefined, and records the problem, if the chunk is corrupt or missing. */
   async #contentOf(chunk: ManifestChunk): Promise<Uint8Array | undefined> {
     const object = `${this.#archive.prefixes.chunks}${chunk.name}`;
     const problems: string[] = [];
@@ -217,7 +217,7 @@ class Verification {
     return content;
   }
 
-  /** A cluster that runs collects what is old. */
+  /** A running cluster may have garbage-collected the manifest during the scan. */
   async #isGone(name: string): Promise<boolean> {
     const prefix = `${this.#archive.prefixes.manifests}${name}`;
     const { store } = this.#archive.tools;
@@ -234,12 +234,12 @@ class Verification {
 const isDamage = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SNAPSHOT_CORRUPT') || isLogboomError(error, 'SNAPSHOT_NOT_FOUND');
 
-/** A chunk that is not there is an error of its own making, with the store's as its cause. */
+/** A missing chunk is reported as SNAPSHOT_CORRUPT, with the store's SNAPSHOT_NOT_FOUND as its cause. */
 const isMissing = ({ cause }: LogboomError): boolean => isLogboomError(cause, 'SNAPSHOT_NOT_FOUND');
 
 /**
- * Deletes objects that were found to be damaged. The next look of the cluster at its snapshots finds them missing, and takes
- * one that does without them.
+ * Deletes objects that were found to be corrupt. The cluster's next check of its snapshots finds them missing, and
+ * takes a new snapshot that does not use them.
  */
 export async function removeDamaged(
   { tools }: ArchivedObjects,

@@ -1,19 +1,19 @@
-/** How far a restore has come, in a file beside the databases that it builds. */
+/** A restore's progress, stored in a file next to the databases that it builds. */
 import { asLsn, type Lsn } from '../../base/ids.js';
 import { isLogboomError } from '../../base/errors.js';
 import { type Disk, isDiskError, replaceFile } from '../../base/ports/disk.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import { Fields } from '../format/fields.js';
 
-/** Format 1 did not say the LSN. */
+/** Format 1 has no LSN. */
 const formatVersion = 2;
 const fileName = 'restore.json';
 
-/** What both databases hold durably. */
+/** The part of the snapshot that both databases hold durably. */
 export interface RestoreProgress {
-  /** Of the manifest that is being restored. */
+  /** Checksum of the manifest that is being restored. */
   readonly manifestSha256: string;
-  /** Of the snapshot; 0: not known. */
+  /** The snapshot's LSN; 0 if unknown. */
   readonly lsn: Lsn;
   readonly indexChunksDone: number;
   readonly recordsChunksDone: number;
@@ -22,7 +22,7 @@ export interface RestoreProgress {
   readonly lastRecordsLsn: Lsn;
 }
 
-/** Undefined when there is none, or none that can be used: then the restore starts over. */
+/** Undefined if the file is missing or unusable. The restore then starts over. */
 export async function readProgress(disk: Disk, directory: string, crc32: Crc32): Promise<RestoreProgress | undefined> {
   try {
     return parseProgress(await disk.readFile(`${directory}/${fileName}`), crc32);
@@ -42,7 +42,7 @@ export async function writeProgress(
   await replaceFile(disk, `${directory}/${fileName}`, encodeProgress(progress, crc32));
 }
 
-/** Then what is there is a finished store, and nothing goes on from it. Durable when it resolves. */
+/** Afterwards the directory is a finished store, and no restore can resume from it. Durable when it resolves. */
 export async function removeProgress(disk: Disk, directory: string): Promise<void> {
   for (const name of await disk.list(directory)) {
     if (name.startsWith(fileName)) await disk.removeFile(`${directory}/${name}`);

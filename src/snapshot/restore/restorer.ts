@@ -30,7 +30,7 @@ import type { IndexChunk, Manifest, ManifestChunk, RecordsChunk, SnapshotProgres
 export interface RestoreSnapshotParts {
   readonly source: ChunkSource;
   readonly manifest: Manifest;
-  /** Where the state store is built, absolute; nothing else is in it. Its parent is there. */
+  /** Absolute path at which the store is built. It must contain nothing else, and its parent must exist. */
   readonly directory: string;
   readonly disk: Disk;
   readonly storeProvider: OrderedStoreProvider;
@@ -40,11 +40,11 @@ export interface RestoreSnapshotParts {
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly bytesPerSecondMax?: number;
-  /** Free bytes of the disk that are for others: without room besides them it does not begin. */
+  /** Disk space that must stay free for other uses. The restore does not start unless it fits in the rest. */
   readonly reserveBytes?: number;
   /**
-   * Leaves what the same call goes on from also when it is done. Whoever puts the store in its place removes it before
-   * (`removeProgress`): should that fail, what was fetched is not lost.
+   * Keeps the progress file after success, so that a repeated call fetches nothing again if the installation fails. The
+   * caller must call `removeProgress` before it moves the store into place.
    */
   readonly keepsProgress?: boolean;
 }
@@ -65,10 +65,10 @@ export interface RestoreSnapshotParts {
  *
  * Memory use is bounded by the chunks in flight, whatever the size of the partition.
  *
- * @throws LogboomError SNAPSHOT_CORRUPT when a chunk is damaged or missing, or the snapshot does not fit together: take an
- * older one; DATA_CORRUPT when what was imported was damaged on the disk; after these two the directory is gone. DISK_FULL
- * when there is not enough space, before anything is written; STATE_STORE_FAILED when a database fails;
- * what the source throws when it cannot be reached
+ * @throws LogboomError SNAPSHOT_CORRUPT if a chunk is corrupt or missing, or the snapshot is inconsistent: use an older
+ * one. DATA_CORRUPT if the imported data was corrupted on disk. Both remove the directory. DISK_FULL if there is not
+ * enough space, before anything is written; STATE_STORE_FAILED if a database fails; the source's error if the source is
+ * unreachable
  */
 export async function restoreSnapshot(parts: RestoreSnapshotParts): Promise<void> {
   const { signal } = parts;
@@ -144,21 +144,21 @@ class Restore {
             `is inconsistent: its index points to ${pointers} batches, but it holds ${records}`,
           );
         }
-        // Of the part since the last checkpoint too: nothing is fetched again for what fails behind here.
+        // Checkpoint the last part too, so that a failure after this point fetches nothing again.
         if (this.#parts.keepsProgress === true) await this.#checkpoint(target);
         await target.finish({ appliedLsn: manifest.lsn, stateHash: manifest.stateHash });
       } finally {
         await target.close();
       }
     } catch (error) {
-      // What was imported may be what is wrong: nothing goes on from it.
+      // The imported data may itself be corrupt, so no later attempt may resume from it.
       if (isDamage(error)) await disk.removeTree(directory);
       throw this.#storeError(error);
     }
     if (this.#parts.keepsProgress !== true) await removeProgress(disk, directory);
   }
 
-  /** With what an earlier call for the same manifest has left, or empty. */
+  /** Resumes from an earlier call for the same manifest, or starts with an empty directory. */
   async #prepareDirectory(): Promise<void> {
     const { directory, disk, crc32 } = this.#parts;
     const found = (await disk.exists(directory)) ? await readProgress(disk, directory, crc32) : undefined;
@@ -184,14 +184,14 @@ class Restore {
     return [...this.#indexChunks.slice(0, indexChunksDone), ...this.#recordsChunks.slice(0, recordsChunksDone)];
   }
 
-  /** All of the content, its index twice, for it is compacted; and what the databases write before it becomes a table. */
+  /** Requires space for the remaining content, a second copy of the index for compaction, and the write buffers. */
   async #requireSpace(): Promise<void> {
     const { directory, disk, manifest } = this.#parts;
     const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
     const buffers = this.#sizes.records.writeBufferBytes + this.#sizes.index.writeBufferBytes;
     const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * this.#bytesTotal);
-    // One that goes on has left the reserve when it began. If others have taken of it since, its end is what gives room back: that
-    // of the store whose place it takes, and of the log that waits for it.
+    // A resumed restore ignores the reserve, which it respected when it began. If others have used that space since,
+    // only finishing frees space: that of the store which it replaces, and of the WAL that is retained meanwhile.
     const reserveBytes = this.#bytesDone > 0 ? 0 : (this.#parts.reserveBytes ?? 0);
     const freeBytes = await disk.freeBytes(directory);
     if (freeBytes >= neededBytes + reserveBytes) return;
@@ -322,7 +322,7 @@ function isAlive(object: string, target: StateImport, view: LogicalView, { lsn, 
   return entry !== undefined && view.isLive(owner, entry) && view.recordsLsn(owner, entry) === lsn;
 }
 
-/** Cut so that one write of a database is neither long nor large. */
+/** Splits entries into groups that bound the duration and size of one database write. */
 function* groups<Entry>(entries: readonly Entry[], bytesOf: (entry: Entry) => number): Generator<Entry[]> {
   let group: Entry[] = [];
   let bytes = 0;
@@ -337,7 +337,7 @@ function* groups<Entry>(entries: readonly Entry[], bytesOf: (entry: Entry) => nu
   if (group.length > 0) yield group;
 }
 
-/** As an index chunk holds them. */
+/** Encodes entries as an index chunk does. */
 function encodePage(page: readonly IndexEntry[]): Uint8Array {
   const bytes = Buffer.allocUnsafe(page.reduce((sum, { key, value }) => sum + indexEntryBytes(key, value), 0));
   let at = 0;

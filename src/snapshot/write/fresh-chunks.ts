@@ -3,13 +3,13 @@ import type { ManifestChunk } from '../common/types.js';
 
 export interface FreshChunk {
   readonly chunk: ManifestChunk;
-  /** Monotonic; it was not there before. */
+  /** Monotonic time before the upload began. The chunk did not exist earlier. */
   readonly uploadedMs: number;
 }
 
 /**
- * Chunks that this process has uploaded and that no manifest names yet, by the hash of their content: what a repetition
- * after a failure does not upload again. Only those are kept that are young enough for a manifest to come in time.
+ * Chunks that this process has uploaded and that no manifest references yet, by content hash. A retry after a failure
+ * reuses them. A chunk is dropped once it is too old for a manifest to be written before the writer's deadline.
  */
 export class FreshChunks {
   readonly #clock: Clock;
@@ -32,7 +32,7 @@ export class FreshChunks {
     this.#chunks.set(sha256, { chunk, uploadedMs });
   }
 
-  /** They are in a manifest, or not to be trusted. */
+  /** Call when the chunks are in a manifest, or can no longer be trusted. */
   forget(): void {
     this.#chunks.clear();
   }

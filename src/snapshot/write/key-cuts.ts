@@ -1,10 +1,10 @@
-/** Where chunks of index entries end: at keys that the content itself picks, so that a change moves no cut but those near it. */
+/** Content-defined chunking of index entries, so that a change moves only the chunk boundaries near it. */
 import type { Crc32 } from '../../base/ports/environment.js';
 
 /**
- * Ends a chunk behind an entry with a probability of its bytes over the average, decided by a hash of its key; not before a
- * quarter of the average, and at the latest at four times of it. Two writers that have the same entries from some point on
- * cut at the same places from the next common cut on.
+ * Ends a chunk after an entry with probability (entry size / average chunk size), decided by a hash of the entry's key.
+ * It never cuts before a quarter of the average size, and always cuts at four times the average. Two writers whose
+ * entries are equal from some point on choose the same boundaries after their next common boundary.
  */
 export class KeyCuts {
   readonly #crc32: Crc32;
@@ -15,7 +15,7 @@ export class KeyCuts {
     this.#averageBytes = averageBytes;
   }
 
-  /** @param chunkBytes of the chunk with this entry */
+  /** @param chunkBytes size of the chunk including this entry */
   endsBehind(key: Uint8Array, entryBytes: number, chunkBytes: number): boolean {
     if (chunkBytes < this.#averageBytes / 4) return false;
     if (chunkBytes >= this.#averageBytes * 4) return true;
@@ -23,7 +23,7 @@ export class KeyCuts {
   }
 }
 
-/** The finisher of MurmurHash3: a CRC is linear, and neighbouring keys would have neighbouring values. */
+/** MurmurHash3's finalizer. A CRC is linear, so neighbouring keys would otherwise have correlated values. */
 function mixed(word: number): number {
   let hash = word | 0;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);

@@ -1,12 +1,9 @@
 import { ObjectStoreError, type ObjectEntry, type ObjectStore } from '../../object-store/types.js';
 
-/**
- * Keeps of each object its name and size alone: what a snapshot that is written to it would take, without the room that it
- * would take.
- */
+/** An object store that keeps only each object's name and size. It measures a snapshot without using the space. */
 export class MeasuringStore implements ObjectStore {
   readonly description = 'nowhere';
-  /** All in one list: each sorts all names, and lets nothing else have a turn. */
+  /** List everything in one page, because each listing sorts all names and blocks the event loop. */
   readonly pageObjects = Number.MAX_SAFE_INTEGER;
   readonly #bytes = new Map<string, number>();
 

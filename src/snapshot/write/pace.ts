@@ -1,30 +1,30 @@
 import { type Clock, sleep } from '../../base/ports/clock.js';
 
-/** A rest is looked at anew so often: what the work gives way to may have ended. */
+/** A pause is recomputed this often, because the competing load may have ended. */
 const lookEveryMs = 100;
-/** No timer is finer. */
+/** The resolution of timers. */
 const restMsMin = 1;
 
-/** Makes work give way to other work: it rests behind each step, so long that steps take no more than a share of the time. */
+/** Throttles work by pausing after each step, so that the steps take at most a given fraction of the time. */
 export class Pace {
   readonly #clock: Clock;
   readonly #share: () => number;
   #stepSinceMs: number;
   #waitedMs = 0;
 
-  /** @param share of the time, above 0; 1: no rests */
+  /** @param share the fraction of time allowed, above 0; 1 means no pauses */
   constructor(clock: Clock, share: () => number) {
     this.#clock = clock;
     this.#share = share;
     this.#stepSinceMs = clock.monotonicMs();
   }
 
-  /** Whether it gives way now. */
+  /** Whether the work is currently throttled. */
   get givesWay(): boolean {
     return this.#share() < 1;
   }
 
-  /** So much of the step was waiting already, for something that takes nothing from anybody. */
+  /** Excludes time from the current step that was spent waiting, and used no resources. */
   waited(ms: number): void {
     this.#waitedMs += ms;
   }
@@ -35,7 +35,7 @@ export class Pace {
     const workedMs = Math.max(0, startedMs - this.#stepSinceMs - this.#waitedMs);
     const leftMs = (): number => workedMs * (1 / this.#share() - 1) - (this.#clock.monotonicMs() - startedMs);
     let leftNowMs = leftMs();
-    // It is part of the next step then.
+    // Too short for a timer: carry it over into the next step.
     if (leftNowMs > 0 && leftNowMs < restMsMin) return;
     for (; leftNowMs >= restMsMin && !signal.aborted; leftNowMs = leftMs()) {
       await sleep(this.#clock, Math.min(leftNowMs, lookEveryMs), signal);

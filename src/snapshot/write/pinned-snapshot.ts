@@ -29,7 +29,7 @@ export interface PinSnapshotParts {
   readonly environment: Pick<Environment, 'clock' | 'crc32' | 'sha256' | 'compressor' | 'random' | 'logger'>;
   readonly clusterId: string;
   readonly partitionId: PartitionId;
-  /** Exactly at `facts.lsn`. It belongs to the snapshot from here on, also when this fails. */
+  /** Must be exactly at `facts.lsn`. The snapshot takes ownership of it, even if pinning fails. */
   readonly state: StateSnapshot;
   readonly logicalView: (state: StateSnapshot) => Promise<LogicalView>;
   readonly facts: SnapshotFacts;
@@ -46,7 +46,7 @@ export interface PinSnapshotParts {
  */
 export class PinnedSnapshot {
   readonly manifest: Manifest;
-  /** Identifies it: of two that were made, also of one state, it differs. */
+  /** Unique: two pinned snapshots have different ids, even if they are of the same state. */
   readonly id: string;
   readonly encodedManifest: Uint8Array;
   readonly #parts: PinSnapshotParts;
@@ -65,7 +65,7 @@ export class PinnedSnapshot {
   /** @throws LogboomError DATA_CORRUPT when the stored state is damaged; the reason of `signal` */
   static async of(parts: PinSnapshotParts): Promise<PinnedSnapshot> {
     const { environment, state, facts, signal, onProgress, bytesPerSecondMax } = parts;
-    // Nothing is stored that a collector could take.
+    // Nothing is stored, so garbage collection imposes no deadline.
     const tools = { ...environment, store: new MeasuringStore(), graceMs: Infinity };
     const sizes = { ...defaultSnapshotSizes, ...parts.sizes };
     try {
@@ -92,7 +92,8 @@ export class PinnedSnapshot {
   /**
    * A chunk as it would be stored.
    *
-   * @throws LogboomError SNAPSHOT_NOT_FOUND when it has no such chunk; DATA_CORRUPT when the state does not give it any more
+   * @throws LogboomError SNAPSHOT_NOT_FOUND if there is no such chunk; DATA_CORRUPT if the state no longer yields the
+   * same content
    */
   async chunk(name: string): Promise<Uint8Array> {
     const chunk = this.#chunks.get(name);
@@ -146,7 +147,7 @@ export class PinnedSnapshot {
   }
 }
 
-/** The first key above. */
+/** The smallest key greater than `key`. */
 function behind(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);

@@ -1,9 +1,9 @@
-/** Which chunks of records of an earlier snapshot are used again, and which ranges of LSNs are read from the store: pure. */
+/** Decides which records chunks of an earlier snapshot to reuse, and which LSN ranges to read from the store. Pure. */
 import { asLsn, type Lsn } from '../../base/ids.js';
 import { recordsEntryBytes } from '../format/chunk.js';
 import type { RecordsChunk } from '../common/types.js';
 
-/** What live index entries point to. */
+/** Number and size of the values that live index entries point to. */
 interface Live {
   entries: number;
   bytes: number;
@@ -11,7 +11,7 @@ interface Live {
 
 export type RecordsStep =
   | { readonly reuse: RecordsChunk }
-  /** Values with `from <= lsn < to`, of which so many are alive. */
+  /** Read the values with `from <= lsn < to`. `live` counts the live ones among them. */
   | { readonly from: Lsn; readonly to: Lsn; readonly live: Readonly<Live> };
 
 /**
@@ -27,13 +27,13 @@ export class RecordsPlan {
   readonly #chunks: readonly RecordsChunk[];
   readonly #chunkBytes: number;
   readonly #endLsn: Lsn;
-  /** Gap 0, chunk 0, gap 1, ... gap n: the last is what came after the earlier snapshot. */
+  /** Gap 0, chunk 0, gap 1, ... gap n. The last gap holds the values written after the earlier snapshot. */
   readonly #live: Live[];
 
   /**
-   * @param chunks usable ones, ascending, at or below `lsn`
-   * @param lsn of the snapshot to be written
-   * @param chunkBytes at which a chunk of records ends
+   * @param chunks the earlier snapshot's usable chunks, ascending, at or below `lsn`
+   * @param lsn LSN of the snapshot to be written
+   * @param chunkBytes size at which a records chunk ends
    */
   constructor(chunks: readonly RecordsChunk[], lsn: Lsn, chunkBytes: number) {
     this.#chunks = chunks;
@@ -77,7 +77,7 @@ export class RecordsPlan {
     const isRewritten = this.#live.map(({ entries, bytes }, element) => {
       const chunk = this.#chunkAt(element);
       if (chunk === undefined) return entries > 0;
-      // More alive than it holds: it is not what it should be.
+      // A chunk with fewer entries than the index expects is inconsistent, so it is rewritten too.
       return entries > chunk.entries || 2 * bytes < chunk.bytes;
     });
     const withLive = [...this.#live.keys()].filter((element) => (this.#live[element]?.entries ?? 0) > 0);
@@ -114,7 +114,7 @@ export class RecordsPlan {
       if ((this.#chunks[middle]?.lastLsn ?? 0) < lsn) low = middle + 1;
       else high = middle;
     }
-    // `low` is the first chunk that ends at or behind it.
+    // `low` is the first chunk that ends at or after `lsn`.
     const chunk = this.#chunks[low];
     return chunk !== undefined && chunk.firstLsn <= lsn ? 2 * low + 1 : 2 * low;
   }

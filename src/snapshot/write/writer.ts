@@ -34,33 +34,33 @@ import type {
 export interface WriteSnapshotParts extends ObjectOptions {
   /** Exactly at `facts.lsn`. It stays open. */
   readonly state: StateSnapshot;
-  /** Of `state`. */
+  /** The logical view of `state`. */
   readonly view: LogicalView;
   readonly facts: SnapshotFacts;
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly bytesPerSecondMax?: number;
-  /** Which part of the time it may work, above 0 and at most 1, asked again and again. Default: all of it. */
+  /** The fraction of time for which the writer may work, above 0 and at most 1. Polled repeatedly. Default: 1. */
   readonly share?: () => number;
   /**
-   * Whether chunks of this manifest may be used again. A replica that has diverged may have written one that nobody
-   * confirmed: say no to what is not known to be right. Default: yes.
+   * Whether this manifest's chunks may be reused. An unconfirmed manifest may come from a diverged replica, so return
+   * false unless it is known to be correct. Default: true.
    */
   readonly mayReuse?: (manifestName: string) => boolean;
 }
 
 const pageEntries = 1000;
 const pageBytes = 1 << 20;
-/** Manifests that are looked at for one whose chunks can be used again. */
+/** Maximum number of earlier manifests tried as the base for chunk reuse. */
 const previousMax = 8;
-/** What a chunk holds, apart from its bytes. */
+/** A chunk's kind and its range of keys or LSNs. */
 type Range =
   Pick<RecordsChunk, 'kind' | 'firstLsn' | 'lastLsn'> | Pick<IndexChunk, 'kind' | 'firstKeyHex' | 'lastKeyHex'>;
 
 /**
- * Writes one snapshot. Memory: the chunks in flight, a page of the store, and the lists of chunks of two manifests.
+ * Writes one snapshot. It holds in memory the chunks in flight, one page of the store, and two manifests' chunk lists.
  *
- * The manifest is written last, and only within half the grace period from the moment when the first of its chunks was
- * found or uploaded; src/snapshot/gc/collector.ts argues why none of its chunks can be collected then.
+ * The manifest is written last, and only within half the grace period after the first of its chunks was found or
+ * uploaded. src/snapshot/gc/collector.ts proves that none of its chunks can then be collected.
  */
 export class SnapshotWriter {
   readonly #archive: ArchivedObjects;
@@ -70,9 +70,9 @@ export class SnapshotWriter {
   readonly #pace: Pace;
   readonly #abort = new AbortController();
   readonly #tasks: TasksInFlight;
-  /** Monotonic; moves back when a chunk is used that was uploaded before. */
+  /** Monotonic. Moves earlier when a chunk from an earlier attempt is reused. */
   #deadlineMs: number;
-  /** Chunks of the earlier snapshot that are there, by the hash of their content. */
+  /** The earlier snapshot's chunks that still exist, by content hash. */
   readonly #earlier = new Map<string, ManifestChunk>();
   /** In the order of the manifest; filled as uploads end. */
   readonly #chunks: (ManifestChunk | undefined)[] = [];
@@ -89,7 +89,8 @@ export class SnapshotWriter {
     this.#bandwidth = new Bandwidth(clock, parts.bytesPerSecondMax);
     this.#tasks = new TasksInFlight(sizes, (error) => this.#abort.abort(error));
     this.#deadlineMs = clock.monotonicMs() + graceMs / 2;
-    // It does not give way in the second half of its time; chunks of an earlier try may leave it no more than that.
+    // No throttling in the last quarter of a grace period before the deadline. Reusing chunks of an earlier attempt may
+    // leave only that much time.
     const hasTime = (): boolean => clock.monotonicMs() + graceMs / 4 < this.#deadlineMs;
     this.#pace = new Pace(clock, () => (hasTime() ? (parts.share?.() ?? 1) : 1));
     const { state, facts } = parts;
@@ -132,13 +133,13 @@ export class SnapshotWriter {
   }
 
   /**
-   * The chunks that are there of the newest manifest that can be used, at or below this LSN: of a newer one, records may be
-   * missing that this snapshot has.
+   * The existing chunks of the newest usable manifest at or below this LSN. A manifest above this LSN may lack records
+   * that this snapshot needs.
    */
   async #findEarlier(): Promise<readonly ManifestChunk[]> {
     const { facts, mayReuse } = this.#parts;
     const options = { signal: this.#abort.signal };
-    // Before the count: many that may not be used must not hide the one that may.
+    // Filter before applying the limit, so that many non-reusable manifests cannot hide a reusable one.
     const entries = (await this.#archive.manifests(options)).filter(
       ({ lsn, name }) => lsn <= facts.lsn && mayReuse?.(name) !== false,
     );
@@ -180,7 +181,7 @@ export class SnapshotWriter {
     return manifest.chunks.filter((chunk) => present.has(chunk));
   }
 
-  /** Answers the digest; counts for the plan what is alive. */
+  /** Writes the index chunks and returns their digest. Also counts the live values for `plan`. */
   async #writeIndex(plan: RecordsPlan): Promise<string> {
     const { state, view, facts } = this.#parts;
     const { crc32, sizes } = this.#archive.tools;
@@ -264,7 +265,7 @@ export class SnapshotWriter {
     const at = this.#chunks.push(undefined) - 1;
     await this.#tasks.start(content.length, () => this.#store(at, content, entries, range));
     if (!this.#pace.givesWay) return;
-    // One after another, and what each takes is part of a step.
+    // While throttled, store chunks one at a time, so that the time for each counts toward a step.
     await this.#tasks.finish();
     await this.#pace.rest(this.#abort.signal);
   }
@@ -277,7 +278,7 @@ export class SnapshotWriter {
     else this.#reuse(at, known);
   }
 
-  /** A chunk of the same content that is there already. */
+  /** An existing chunk with the same content, if any. */
   #known(sha256: string, range: Range): ManifestChunk | undefined {
     const earlier = this.#earlier.get(sha256);
     if (earlier?.kind === range.kind) return earlier;
@@ -332,7 +333,7 @@ export class SnapshotWriter {
     this.#abort.signal.throwIfAborted();
     this.#requireTime();
     await this.#put(object, encodeManifest(manifest));
-    // It may have arrived too late; then nobody confirms it.
+    // The upload may have finished after the deadline. Failing here leaves the manifest unconfirmed.
     this.#requireTime();
     this.#fresh.forget();
     this.#bytesTotal = this.#bytesDone;
@@ -340,7 +341,10 @@ export class SnapshotWriter {
     return { name, manifest, uploadedBytes: this.#uploadedBytes, reusedBytes: this.#reusedBytes };
   }
 
-  /** `exists`: an earlier try of the object store had arrived, for nobody else uses the name. The listing compares the size. */
+  /**
+   * Names are unique, so `exists` means that an earlier try of this same upload succeeded. The later listing checks the
+   * size.
+   */
   async #put(object: string, bytes: Uint8Array): Promise<void> {
     const { store } = this.#archive.tools;
     await onObject(store, object, () => store.putIfAbsent(object, [bytes], { signal: this.#abort.signal }));
@@ -378,7 +382,7 @@ function requireLsn(lsn: Lsn, appliedLsn: Lsn): Lsn {
   );
 }
 
-/** Of what the caller gave, that which a manifest has. */
+/** Picks the caller's facts that belong in a manifest. */
 function pick({ lsn, term, confState, stateHash, replicaId, nodeId, softwareVersion }: WriteSnapshotParts['facts']) {
   return { lsn, term, confState, stateHash, replicaId, nodeId, softwareVersion };
 }
