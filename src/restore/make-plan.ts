@@ -1,4 +1,4 @@
-/** Chooses what a cluster is restored from: of each partition the newest snapshot that is confirmed and complete. */
+/** Plans a restore: chooses the newest confirmed and complete snapshot of each partition. */
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import { asNodeId, asPartitionId } from '../base/ids.js';
 import { nextIdentity } from '../base/ports/random.js';
@@ -12,9 +12,9 @@ import { metadataPartition } from '../cluster/common/replicas.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
 
 export interface PlanOptions {
-  /** Undefined: the only cluster that the repository has snapshots of. */
+  /** May be undefined if the repository has snapshots of only one cluster. */
   readonly sourceClusterId: string | undefined;
-  /** Names of manifests that are not to be used. */
+  /** Names of manifests to exclude. */
   readonly without: readonly string[];
   /** Whether partitions without a usable snapshot may begin empty. */
   readonly allowMissing: boolean;
@@ -22,8 +22,9 @@ export interface PlanOptions {
 }
 
 /**
- * @throws LogboomError SNAPSHOT_NOT_FOUND when there is nothing to restore, or nothing of a partition; CONFIGURATION_INVALID when the
- * old cluster was another than this configuration is for; INVALID_ARGUMENT when it is not clear which cluster
+ * @throws LogboomError SNAPSHOT_NOT_FOUND if the cluster or one of its partitions has no usable snapshot;
+ * CONFIGURATION_INVALID if the configuration does not match the old cluster; INVALID_ARGUMENT if the source cluster is
+ * ambiguous
  */
 export async function makePlan(
   { clock, random }: Pick<Environment, 'clock' | 'random'>,
@@ -78,7 +79,7 @@ export async function findRestoreRefusal(
 
 type ChoiceOptions = Omit<PlanOptions, 'sourceClusterId'>;
 
-/** What a repository says about the partitions of a cluster. */
+/** A cluster's partitions, as far as the repository shows them. */
 interface Layout {
   readonly clusterId: string;
   /** Without `slots` there may have been more partitions. */
@@ -95,7 +96,7 @@ async function readLayout(repository: SnapshotRepository, clusterId: string, opt
   return { clusterId, lastPartition: Math.max(...(state?.partitions.keys() ?? []), ...found), slots: state?.slots };
 }
 
-/** The one decision whether a cluster can be restored, for `snapshot restore` and `snapshot verify` alike. */
+/** Decides whether a cluster can be restored. Shared by `snapshot restore` and `snapshot verify`, so they agree. */
 async function planPartitions(
   repository: SnapshotRepository,
   layout: Layout,
@@ -113,7 +114,7 @@ async function planPartitions(
   return partitions;
 }
 
-/** Those of the new cluster: the list of the configuration, or this node alone. */
+/** The nodes of the new cluster: the configured list, or only this node. */
 export function nodesOf({ cluster, nodeId }: Configuration): Configuration['cluster']['nodes'] {
   return cluster.nodes.length > 0 ? cluster.nodes : [{ id: nodeId, linkAddress: '' }];
 }
@@ -173,7 +174,7 @@ function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable
   return { manifest: name, manifestSha256: manifestSha256(manifest), lsn, term, createdUnixMs, bytes };
 }
 
-/** Streams are found by their hash slots: those must lie where they lay. */
+/** Streams are located by hash slot, so every slot must map to the same partition as before. */
 function checkPartitions(partitions: number, { clusterId, lastPartition: last, slots }: Layout): void {
   const isOther = slots === undefined ? last > partitions : last !== partitions;
   if (isOther) {
@@ -193,7 +194,7 @@ function checkPartitions(partitions: number, { clusterId, lastPartition: last, s
   );
 }
 
-/** Of what can be read: a chunk may have rotted at its size. */
+/** Uses the newest readable snapshot. A chunk may be corrupt even though its size is right. */
 async function newestClusterState(
   metadata: PartitionArchive,
   options: ChoiceOptions,
@@ -221,7 +222,7 @@ async function clusterStateOf(
   return machine.state;
 }
 
-/** A small state in memory. */
+/** An in-memory reader for a small state. */
 function readerOf(entries: readonly IndexEntry[], { lsn }: Manifest): StateReader {
   const isIn = (key: Uint8Array, from: Uint8Array, to: Uint8Array): boolean =>
     Buffer.compare(key, from) >= 0 && Buffer.compare(key, to) < 0;

@@ -1,4 +1,4 @@
-/** Work on a snapshot repository without a node. */
+/** Access to a snapshot repository without a running node. */
 import { noLogger } from '../base/ports/logger.js';
 import { noMetrics } from '../base/ports/metrics.js';
 import type { Environment } from '../base/ports/environment.js';
@@ -8,11 +8,12 @@ import { nodeEnvironmentParts } from '../platform/node-environment.js';
 import { ZstdCompressor } from '../platform/zstd-compressor.js';
 
 /**
- * Opens a repository that is there, and closes it afterwards.
+ * Opens an existing repository, calls `use`, and closes the repository.
  *
- * @param url as the setting snapshots.repository
- * @param writes whether anything is put into it; else it may be full, or be there to be read only
- * @throws LogboomError CONFIGURATION_INVALID, SNAPSHOT_NOT_FOUND when there is none, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED
+ * @param url in the format of the setting snapshots.repository
+ * @param writes whether `use` writes to the repository; if not, it may be full or read-only
+ * @throws LogboomError CONFIGURATION_INVALID, SNAPSHOT_NOT_FOUND if there is no repository, REPOSITORY_UNAVAILABLE,
+ * REPOSITORY_REFUSED
  */
 export async function withRepository<Result>(
   url: string,

@@ -1,10 +1,10 @@
 /**
- * What a restore makes of a repository: which snapshot each partition comes back from, and who holds it. Made once, and then
- * followed by every node of the new cluster, so that all replicas of a partition begin with the same state.
+ * The restore plan: the snapshot from which each partition is restored, and the nodes that hold it. It is made once and
+ * followed by every node of the new cluster, so that all replicas of a partition start from the same state.
  *
- * The plan lies in the repository, under the id of the new cluster, as `restore.json`; beside it each node that
- * was restored leaves `restored/<node id>.json`, put-if-absent, by which a second directory for the same node is refused:
- * it would know nothing of what the first has voted for.
+ * The plan is stored in the repository as `restore.json`, under the new cluster's id. Next to it, each restored node
+ * writes `restored/<node id>.json` with put-if-absent. This claim rejects a second directory for the same node, which
+ * would lack the votes of the first.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -21,7 +21,7 @@ const lsn = z.int().min(1).transform(asLsn);
 
 const partitionSchema = z.object({
   id: z.int().min(1).transform(asPartitionId),
-  /** Undefined: it has no snapshot that can be used, and begins empty. */
+  /** Undefined if the partition has no usable snapshot, and starts empty. */
   snapshot: z
     .object({
       manifest: z.string(),
@@ -39,16 +39,16 @@ const partitionSchema = z.object({
 });
 
 export const planSchema = z.object({
-  /** Of the new cluster. */
+  /** Id of the new cluster. */
   clusterId: identity,
   sourceClusterId: z.string(),
   repositoryId: z.string(),
   createdUnixMs: z.number(),
-  /** Makes the new epochs of streams of the old ones: [1, 2^53). */
+  /** Derives each stream's new epoch from its old one. In [1, 2^53). */
   salt: z.int().min(1),
   partitionCount: z.int().min(1),
   replicationFactor: z.int().min(1),
-  /** Ascending by id; of one node alone without an address. */
+  /** Ascending by id. A single node has an empty address. */
   nodes: z
     .array(z.object({ id: z.int().min(1).transform(asNodeId), linkAddress: z.string(), incarnation: identity }))
     .min(1),
@@ -94,7 +94,7 @@ export function parsePlan(object: string, bytes: Uint8Array): RestorePlan {
 
 const checksum = (fields: object): string => createHash('sha256').update(JSON.stringify(fields)).digest('hex');
 
-/** The new cluster as if it had been formed: what its members write as cluster.json. Names and addresses they tell later. */
+/** The new cluster's cluster.json, as if it had formed normally. Members report their names and addresses later. */
 export function recordOf(plan: RestorePlan): FormationRecord {
   const { clusterId, createdUnixMs, partitionCount, replicationFactor, nodes } = plan;
   return {

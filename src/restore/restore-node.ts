@@ -1,19 +1,23 @@
 /**
- * Makes the data directory of a node from a snapshot repository, after the cluster is lost.
+ * Builds a node's data directory from a snapshot repository, after the cluster is lost.
  *
  * ```
- *   restored.json    first of all: the plan, and a mark of this directory. Without node.json nothing else counts
+ *   restored.json    written first: the plan and this directory's mark. Without node.json, no other file counts
  *   partitions/7     each replica's store, restored (src/partition/install/restored-replica.ts)
- *   wal/             each replica's log, empty, beginning behind its store
+ *   wal/             each replica's log, empty, beginning after its store's LSN
  *   cluster.json     the new cluster
- *   node.json        last: from here on it is a node's directory
+ *   node.json        written last: from here on a node can use the directory
  * ```
  *
- * Safety. A directory without node.json is no node's, so a restore that was interrupted never serves; called again, it goes
- * on. The new cluster shares nothing with the old one: another id, by which links refuse one another, another place in the
- * repository, other epochs of streams. And of each of its nodes there is one directory at most: before node.json is
- * written, the node is claimed in the repository for the mark of this directory. A second one, made later from the same
- * plan, would have forgotten what the first has voted for and acknowledged; it is refused.
+ * Safety:
+ *
+ * - A directory without node.json belongs to no node, so an interrupted restore never serves. Repeating the restore
+ *   resumes it.
+ * - The new cluster shares nothing with the old one. It has a new id, so peer connections between the two are refused.
+ *   It also has a new prefix in the repository, and new stream epochs.
+ * - Each node has at most one directory. Before node.json is written, the node is claimed in the repository with this
+ *   directory's random mark. A second directory from the same plan is rejected, because it would lack the votes and
+ *   acknowledged entries of the first.
  */
 import { hostname } from 'node:os';
 import path from 'node:path';
@@ -43,14 +47,14 @@ import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
 export interface RestoreOptions extends PlanOptions {
   /** Id of the new cluster, when another node has made the plan. */
   readonly joinPlan: string | undefined;
-  /** Told once, before anything is restored. */
+  /** Called once, before anything is restored. */
   readonly onPlan?: (plan: RestorePlan, isResumed: boolean) => Promise<void>;
   readonly onProgress?: (partition: PartitionId, progress: SnapshotProgress) => void;
   readonly onRestored?: (partition: RestoredPartition) => Promise<void>;
 }
 
 export interface RestoredPartition extends PlannedPartition {
-  /** Undefined: this node does not hold it, or it begins empty. */
+  /** Number of streams; undefined if this node does not hold the partition, or the partition starts empty. */
   readonly streams: number | undefined;
 }
 
@@ -60,14 +64,14 @@ const advice = 'Empty the directory, and start the restore again';
 interface Held {
   readonly plan: RestorePlan;
   readonly nodeId: NodeId;
-  /** Of this directory; 14 hexadecimal digits. */
+  /** Random id of this directory; 14 hexadecimal digits. */
   readonly mark: string;
 }
 
 /**
- * What a restore would do, from a repository that is not changed by it.
+ * Returns the plan that a restore would follow, without changing the repository.
  *
- * @throws LogboomError as {@link makePlan} does; CONFIGURATION_INVALID for a node that is to join a cluster
+ * @throws LogboomError as {@link makePlan} does; CONFIGURATION_INVALID if the node is configured to join a cluster
  */
 export async function planRestore(
   environment: Environment,
@@ -91,8 +95,9 @@ export async function planRestore(
 /**
  * Restores this node. Resolves when its directory can be started with the same configuration.
  *
- * @throws LogboomError as {@link makePlan} does; DATA_DIRECTORY_MISMATCH for a directory that is not empty; CLUSTER_MISMATCH when the node was
- * restored before, into another directory; SNAPSHOT_CORRUPT when a snapshot of the plan turns out to be damaged; DISK_FULL
+ * @throws LogboomError as {@link makePlan} does; DATA_DIRECTORY_MISMATCH if the directory is not empty;
+ * CLUSTER_MISMATCH if the node was already restored into another directory; SNAPSHOT_CORRUPT if a snapshot of the plan
+ * is corrupt; DISK_FULL
  */
 export async function restoreNode(
   environment: Environment,
@@ -107,7 +112,7 @@ export async function restoreNode(
     const begun = await readHeld(environment, directory);
     const held = begun ?? (await begin(environment, repository, configuration, options, directory));
     checkResumed(held, configuration, options, directory);
-    // It may have been done again elsewhere since.
+    // The node may have been restored into another directory since the interruption.
     if (begun !== undefined) await checkClaim(repository, held, options.signal);
     await options.onPlan?.(held.plan, begun !== undefined);
     await new NodeRestore({ environment, repository, configuration, options, directory, held }).run();
@@ -139,7 +144,7 @@ async function begin(
   const plan = await planRestore(environment, repository, configuration, options);
   const mark = nextIdentity(environment.random).toString(16).padStart(14, '0');
   const held = { plan, nodeId: asNodeId(configuration.nodeId), mark };
-  // A node that has been restored by this plan needs no terabyte to be told so.
+  // Fail early if the node was already restored from this plan, before downloading any snapshot.
   await checkClaim(repository, held, options.signal);
   await writeChecksummedJson(environment, `${directory}/${restoredFile}`, { formatVersion, ...held });
   return held;
@@ -166,7 +171,7 @@ function checkResumed(
   checkConfiguration(configuration, plan);
 }
 
-/** A node that had joined later would come back as a cluster of its own, beside that of the others. */
+/** Rejects a node configured with only cluster.join, which would be restored as a separate cluster. */
 function checkBegins({ nodeId, cluster }: Configuration): void {
   if (cluster.join.length === 0 || cluster.nodes.length > 0) return;
   throw new LogboomError(
@@ -178,7 +183,7 @@ function checkBegins({ nodeId, cluster }: Configuration): void {
   );
 }
 
-/** All nodes of the new cluster are configured alike, as they are for a cluster that forms itself. */
+/** All nodes of the new cluster must have the same configuration, as when a cluster forms normally. */
 function checkConfiguration(configuration: Configuration, plan: RestorePlan): void {
   const { nodeId } = configuration;
   if (!plan.nodes.some(({ id }) => id === nodeId)) {
@@ -304,7 +309,7 @@ class NodeRestore {
     });
   }
 
-  /** From here on the directory is a node's. */
+  /** Writes node.json, which makes the directory usable by a node. */
   async #writeIdentity(): Promise<void> {
     const { plan, nodeId } = this.#held;
     const planned = plan.nodes.find(({ id }) => id === nodeId);
@@ -319,7 +324,7 @@ class NodeRestore {
   }
 }
 
-/** Where the new cluster puts the partition, as its first command will say; undefined: not on this node. */
+/** This node's replica of the partition, as the new cluster's first command will place it; undefined if it has none. */
 function placementOf(plan: RestorePlan, nodeId: NodeId, partitionId: PartitionId): ReplicaPlacement | undefined {
   const partition = initialCommand(recordOf(plan)).partitions.find(({ id }) => id === partitionId);
   const own = partition?.replicas.find((replica) => replica.nodeId === nodeId);
@@ -330,7 +335,7 @@ function placementOf(plan: RestorePlan, nodeId: NodeId, partitionId: PartitionId
   return { partitionId, replicaId: asReplicaId(own.replicaId), confState: confStateOf(voters) };
 }
 
-/** The very snapshot of the plan. */
+/** Reads the manifest, and checks that it is exactly the one that the plan names. */
 async function readPlanned(
   archive: PartitionArchive,
   snapshot: PlannedSnapshot,
@@ -346,7 +351,7 @@ async function readPlanned(
 
 const claimSchema = z.object({ formatVersion: z.literal(1), nodeId: z.int(), mark: z.string() });
 
-/** Whose the node is: of this directory, of another one, or of none yet. */
+/** The mark of the directory that has claimed the node; undefined if none has. */
 async function readClaim(
   repository: SnapshotRepository,
   { plan, nodeId }: Held,
@@ -377,7 +382,7 @@ async function checkClaim(repository: SnapshotRepository, held: Held, signal: Ab
   );
 }
 
-/** Of several directories for one node exactly one gets it. */
+/** Claims the node with put-if-absent, so that exactly one of several directories succeeds. */
 async function claim(repository: SnapshotRepository, held: Held, signal: AbortSignal): Promise<void> {
   const { plan, nodeId, mark } = held;
   const bytes = new TextEncoder().encode(`${JSON.stringify({ formatVersion: 1, nodeId, mark })}\n`);
@@ -386,7 +391,7 @@ async function claim(repository: SnapshotRepository, held: Held, signal: AbortSi
 }
 
 /**
- * Of all partitions together, before hours are spent on the first ones.
+ * Checks the space for all partitions together, before hours are spent on restoring the first ones.
  *
  * @throws LogboomError DISK_FULL
  */
