@@ -24,12 +24,12 @@ export function isJoint(conf: ConfState): boolean {
   return conf.votersOutgoing.length > 0;
 }
 
-/** Voter now or, in a joint configuration, before. */
+/** Whether the replica is a voter, in either half of a joint configuration. */
 export function isVoter(conf: ConfState, replica: ReplicaId): boolean {
   return conf.voters.includes(replica) || conf.votersOutgoing.includes(replica);
 }
 
-/** Everyone the leader sends to, ascending. */
+/** All voters and learners, ascending. */
 export function membersOf(conf: ConfState): ReplicaId[] {
   return sorted(new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext]));
 }
@@ -80,7 +80,7 @@ export function enterJointConf(conf: ConfState, steps: readonly ConfChangeStep[]
   return finish(draft);
 }
 
-/** Only the incoming half counts from now on; voters that were to become learners do. */
+/** Only the incoming half counts from now on; `learnersNext` become learners. */
 export function leaveJointConf(conf: ConfState): ConfState {
   if (!isJoint(conf)) throw new ConfChangeError("can't leave a non-joint config");
   const draft = draftOf(conf);
@@ -111,7 +111,7 @@ function draftOf(conf: ConfState): Draft {
 
 function applySteps(draft: Draft, steps: readonly ConfChangeStep[]): void {
   for (const { type, replica } of steps) {
-    // Replica 0 is "none": a host neutralizes a step by setting it.
+    // Replica 0 is "none": a host neutralizes a step by setting its replica to 0.
     if (replica === 0 || type === 'update') continue;
     if (type === 'add-voter') {
       forget(draft, replica);
@@ -120,8 +120,8 @@ function applySteps(draft: Draft, steps: readonly ConfChangeStep[]): void {
       forget(draft, replica);
     } else if (!draft.learners.has(replica)) {
       forget(draft, replica);
-      // One that still votes in the outgoing half becomes a learner when the joint configuration is left: nobody is
-      // voter and learner at once.
+      // An outgoing voter becomes a learner only when the joint configuration is left, because no replica may be both
+      // voter and learner.
       (draft.outgoing.has(replica) ? draft.learnersNext : draft.learners).add(replica);
     }
   }

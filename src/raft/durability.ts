@@ -3,17 +3,17 @@ import { assert } from '../base/assert.js';
 import type { Lsn, Term } from '../base/ids.js';
 import type { DurabilityToken } from './types.js';
 
-/** What becomes true when a handing-over is durable. */
+/** One write passed to the WAL, with the facts that the core may rely on once the write is durable. */
 export interface Handover {
   readonly token: DurabilityToken;
-  /** Term of this replica when it handed over. */
+  /** This replica's term at the time of the write. */
   readonly term: Term;
-  /** The end of the log at that time; everything up to it was handed over. */
+  /** The end of the log at that time. This write and the earlier ones cover all entries up to it. */
   readonly lastLsn: Lsn;
   readonly lastTerm: Term;
-  /** It carries this replica's vote for itself in `term`. */
+  /** Whether the write contains this replica's vote for itself in `term`. */
   readonly votesForSelf: boolean;
-  /** It carries entries that this replica appended as leader of `term`: their ends. Empty otherwise. */
+  /** The last LSNs of the appends in this write that this replica made as leader of `term`. Empty if there are none. */
   readonly ownAppends: readonly Lsn[];
 }
 
@@ -32,7 +32,7 @@ export class Durability {
     return this.#durable;
   }
 
-  /** The last token that was handed over with something to sync; 0 before. */
+  /** Token of the last write that needs a sync; 0 before the first. */
   get lastSyncToken(): DurabilityToken {
     return this.#lastSync;
   }
@@ -48,7 +48,7 @@ export class Durability {
     this.#lastSync = handover.token;
   }
 
-  /** Answers what is durable now, oldest first. */
+  /** Returns the writes that this report makes durable, oldest first. */
   reported(token: DurabilityToken): readonly Handover[] {
     assert(token < this.#next, () => `durability of token ${token} reported, ${this.#next - 1} were handed over`);
     if (token <= this.#durable) return [];
@@ -64,7 +64,7 @@ export class Durability {
     return outstanding.splice(0, count);
   }
 
-  /** The log was replaced by a snapshot: what is outstanding says nothing about the new one. */
+  /** The log was replaced by a snapshot: the outstanding writes say nothing about the new log. */
   forget(): void {
     this.#outstanding = [];
   }
@@ -72,7 +72,7 @@ export class Durability {
 
 const noAppends: readonly Lsn[] = [];
 
-/** Ends of this replica's own appends since the last handing-over. */
+/** The last LSNs of the leader's own appends since the previous WAL write. */
 export class OwnAppends {
   readonly #each: boolean;
   #ends: Lsn[] = [];

@@ -1,4 +1,4 @@
-/** The consensus core: what a host needs of it. */
+/** The consensus core's public API, for its host. */
 export {
   decodeConfChange,
   emptyConfState,

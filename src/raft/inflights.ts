@@ -3,14 +3,13 @@ import { assert } from '../base/assert.js';
 import type { Lsn } from '../base/ids.js';
 
 /**
- * Append messages that are on their way to one follower: a ring of (last LSN, bytes), oldest first. Bounded in
- * messages and in bytes; the message that crosses the byte limit is still let through, so that one large entry is
- * never stuck.
+ * Append messages in flight to one follower: a ring of (last LSN, bytes), oldest first. Bounded in messages and in
+ * bytes; the message that crosses the byte limit is still let through, so that one large entry is never stuck.
  */
 export class Inflights {
   readonly #messagesMax: number;
   readonly #bytesMax: number;
-  /** Grows by doubling up to `messagesMax`: most followers have few messages on their way. */
+  /** Grows by doubling up to `messagesMax`: most followers have few messages in flight. */
   #lsns: number[] = [];
   #sizes: number[] = [];
   #start = 0;

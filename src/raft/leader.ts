@@ -19,7 +19,7 @@ import {
 const noData = new Uint8Array(0);
 const accepted: RequestResult = { ok: true };
 
-/** What only a leader does: append, replicate, commit, confirm reads, hand over. Inert in every other role. */
+/** The leader's logic: append, replicate, commit, confirm reads, transfer leadership. Unused in other roles. */
 export class Leader {
   readonly #state: ReplicaState;
   readonly #replication: Replication;
@@ -28,14 +28,17 @@ export class Leader {
   /** LSN of the empty entry that began the term: entries from here on are of this term. */
   #termStart: Lsn = asLsn(0);
   #transferee: ReplicaId = noReplica;
-  /** A successor was told to campaign in this term: others may elect it at any time, so no lease holds any more. */
+  /** A successor was told to campaign in this term. It may be elected at any time, so the lease is no longer valid. */
   #timeoutNowSent = false;
-  /** A configuration entry may be pending up to here; no other is taken until it is applied. */
+  /** A configuration entry may be pending up to here; no further change is accepted until this LSN is applied. */
   #pendingConfLsn: Lsn = asLsn(0);
-  /** Ticks for which there was nothing to do, and where the log ended meanwhile. */
+  /** Consecutive idle ticks, and the log's last LSN during them. */
   #restTicks = 0;
   #restLsn: Lsn = asLsn(0);
-  /** Followers that answered this round, or a later one, with being quiet are; undefined while nobody is to be. */
+  /**
+   * The first round in which `quiet` was sent. A follower counts as quiesced once it has sent a `quiet-response` for
+   * this round or a later one. Undefined while the leader is not trying to quiesce.
+   */
   #quietFromRound: number | undefined;
 
   constructor(state: ReplicaState, stepDown: () => void) {
@@ -49,7 +52,7 @@ export class Leader {
     return this.#transferee;
   }
 
-  /** The replica was just elected. The empty entry is what lets entries of earlier terms commit (dissertation 3.6.2). */
+  /** Called when elected. The empty entry lets entries of earlier terms commit (dissertation 3.6.2). */
   start(): void {
     const { log, tracker, term, id } = this.#state;
     this.#heartbeatElapsed = 0;
@@ -98,7 +101,7 @@ export class Leader {
     return this.#transferee === noReplica ? undefined : 'transferring';
   }
 
-  /** Something may always be under way, however large; and empty entries are never refused. */
+  /** A proposal of any size is accepted when no data is uncommitted. Empty entries are always accepted. */
   #exceedsUncommitted(bytes: number): boolean {
     const held = this.#state.uncommitted.bytes;
     return held > 0 && bytes > 0 && held + bytes > this.#state.limits.uncommittedBytesMax;
@@ -129,14 +132,14 @@ export class Leader {
     return this.#pendingConfLsn > applied || this.#termStart > applied;
   }
 
-  /** A joint configuration that asked for it is left as soon as it is applied and nothing else is pending. */
+  /** A joint configuration with `autoLeave` is left as soon as it is applied and no other change is pending. */
   shouldLeaveJoint(): boolean {
     return this.#state.tracker.conf.autoLeave && this.#state.log.applied >= this.#pendingConfLsn;
   }
 
   /** The configuration changed and this replica still is a voter in it. */
   onConfChanged(): void {
-    // A smaller quorum may have more in common; and newcomers should not wait for the next heartbeat.
+    // The new quorum may already hold more entries. Also, new members should not wait for the next heartbeat.
     if (!this.advanceCommit()) this.#replication.broadcastMissing();
     if (this.#transferee !== noReplica && !isVoter(this.#state.tracker.conf, this.#transferee))
       this.#transferee = noReplica;
@@ -164,7 +167,7 @@ export class Leader {
   /** Entries of this leader are durable in its own WAL. */
   onOwnDurable(handover: Handover): void {
     const own = this.#state.tracker.get(this.#state.id);
-    // Removed from the configuration: its copy counts for nothing any more.
+    // Removed from the configuration: the leader's own copy no longer counts toward a quorum.
     if (own === undefined) return;
     for (const lsn of handover.ownAppends) {
       own.recentActive = true;
@@ -183,8 +186,9 @@ export class Leader {
   }
 
   /**
-   * The follower's hint skips its tail of terms above the probe's; this skips the own entries of terms above the hint's.
-   * Together a probe rules out at least one term of either log (dissertation 5.3, footnote on fewer round trips).
+   * The follower's hint skips its entries with terms above the probe's term. The leader then skips its own entries with
+   * terms above the hint's term. So each probe rules out at least one term of either log (dissertation 5.3, footnote on
+   * fewer round trips).
    */
   #onRejected(message: AppendResponse, progress: Progress): void {
     const { log } = this.#state;
@@ -197,14 +201,15 @@ export class Leader {
   #onAccepted(message: AppendResponse, progress: Progress): void {
     const { log } = this.#state;
     const { from, lsn } = message;
-    // An old match still tells a probing leader that the logs meet there.
+    // A response that does not advance `match` still tells a probing leader that the logs match at that LSN.
     if (!progress.advance(lsn) && !(progress.match === lsn && progress.state === 'probe')) return;
     if (progress.state === 'probe') {
       progress.becomeReplicate();
     } else if (progress.state === 'replicate') {
       progress.inflights.freeUpTo(lsn);
     } else if (progress.match + 1 >= log.firstLsn) {
-      // Whatever it bootstrapped from, the log continues there: what it was asked for does not matter.
+      // The leader's log continues from the follower's match LSN, so it does not matter whether the follower installed
+      // the requested snapshot or another one.
       progress.becomeProbe();
       progress.becomeReplicate();
     }
@@ -219,7 +224,7 @@ export class Leader {
     if (progress === undefined) return;
     progress.recentActive = true;
     progress.paused = false;
-    // Awake again: what it has said before does not count for the group.
+    // The follower is awake, so its earlier `quiet-response` no longer counts.
     if (message.type === 'heartbeat-response') progress.quietRound = 0;
     if (progress.match < log.lastLsn || progress.state === 'probe') this.#replication.sendAppend(message.from, true);
     if (message.round <= progress.ackedRound) return;
@@ -235,7 +240,10 @@ export class Leader {
     this.#fallQuiet();
   }
 
-  /** A bootstrap ended; after success the follower's own answer is due, after failure some time passes. */
+  /**
+   * A follower's snapshot install ended. Appends stay paused: after success until the follower's append response, after
+   * failure until its next heartbeat response.
+   */
   onSnapshotReport(replica: ReplicaId, succeeded: boolean): void {
     const progress = this.#state.tracker.get(replica);
     if (progress?.state !== 'snapshot') return;
@@ -244,7 +252,7 @@ export class Leader {
     progress.paused = true;
   }
 
-  /** Messages are being lost: do not send ahead of its answers. */
+  /** Messages are being lost: stop pipelining appends to this follower. */
   onUnreachable(replica: ReplicaId): void {
     const progress = this.#state.tracker.get(replica);
     if (progress?.state === 'replicate') progress.becomeProbe();
@@ -256,13 +264,14 @@ export class Leader {
 
   // ---- Reads -------------------------------------------------------------------------------------------------------
 
-  /** @returns false when there are too many */
+  /** @returns false when too many reads are pending */
   addRead(origin: ReplicaId, context: number): boolean {
     const { log, tracker, reads, limits, leases, id } = this.#state;
     if (reads.waiting >= limits.pendingReadsMax) return false;
     this.#stir();
     if (log.commit < this.#termStart) {
-      // What earlier leaders committed is known to be committed only now that this term has (dissertation 6.4, step 1).
+      // The commit LSN may lag behind an earlier leader's until an entry of this term commits, so the read waits for
+      // that (dissertation 6.4, step 1).
       reads.addEarly(origin, context);
       return true;
     }
@@ -277,7 +286,7 @@ export class Leader {
     return true;
   }
 
-  /** Those that a quorum has answered for by now. */
+  /** Answers the reads whose heartbeat round a quorum has acknowledged. */
   #confirmReads(): void {
     const { reads, tracker } = this.#state;
     for (const read of reads.confirm(tracker.confirmedRound())) this.#answerRead(read.origin, read.context, read.lsn);
@@ -298,7 +307,7 @@ export class Leader {
     if (this.#transferee === replica) return accepted;
     this.#transferee = noReplica;
     if (replica === state.id) return accepted;
-    // It has one election timeout for it.
+    // The transfer has one election timeout to complete.
     state.electionElapsed = 0;
     this.#transferee = replica;
     if (progress.match === state.log.lastLsn) this.#sendTimeoutNow(replica);
@@ -306,7 +315,10 @@ export class Leader {
     return accepted;
   }
 
-  /** Before a leader gives up on its own: the voter whose log is furthest is to campaign at once. */
+  /**
+   * Before a leader steps down voluntarily: tells the recently active voter with the highest match LSN to campaign
+   * immediately.
+   */
   nominateSuccessor(): void {
     const { tracker, id } = this.#state;
     let best: ReplicaId | undefined;
@@ -351,14 +363,14 @@ export class Leader {
 
   // ---- Rest --------------------------------------------------------------------------------------------------------
 
-  /** The group was quiet; everybody is to hear at the next tick that it is not. */
+  /** Leaves quiescence. The next tick sends heartbeats, which wake the followers. */
   wake(): void {
     this.#state.electionElapsed = 0;
     this.#heartbeatElapsed = this.#state.options.heartbeatTicks;
     this.#stir();
   }
 
-  /** Nothing is heard of the nodes of some followers any more. Answers whether there are any. */
+  /** Marks the followers on silent nodes as inactive. Returns whether there are any. */
   onSilence(isSilent: (replica: ReplicaId) => boolean): boolean {
     let found = false;
     for (const [replica, progress] of this.#state.tracker.progress) {
@@ -369,7 +381,7 @@ export class Leader {
     return found;
   }
 
-  /** There is, or may be, something to do. */
+  /** Restarts the idle count and cancels any attempt to quiesce, because there may be work. */
   #stir(): void {
     this.#restTicks = 0;
     this.#quietFromRound = undefined;
@@ -395,7 +407,7 @@ export class Leader {
     if (quiet === undefined || this.#restTicks < quiet.afterTicks) return this.#replication.broadcastHeartbeat(round);
     this.#quietFromRound ??= round;
     this.#replication.broadcastQuiet(round, quiet.epoch());
-    // Alone in its group, it waits for nobody.
+    // A leader without followers has no response to wait for.
     this.#fallQuiet();
   }
 
@@ -406,7 +418,7 @@ export class Leader {
     for (const [replica, progress] of tracker.progress) {
       if (replica !== id && progress.quietRound < fromRound) return;
     }
-    // They have just answered, and their nodes are heard.
+    // All followers have just responded, and their nodes are sending heartbeats.
     for (const progress of tracker.progress.values()) progress.recentActive = true;
     this.#state.quiet = true;
   }

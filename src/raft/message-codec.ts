@@ -1,6 +1,6 @@
 /**
- * Messages on the wire. One version byte leads; a receiver refuses versions it does not know, and the group is upgraded
- * by teaching receivers first.
+ * Messages on the wire. The first byte is the version. A receiver rejects unknown versions, so all receivers must
+ * support a new version before any sender uses it.
  *
  * ```
  * u8 version = 1 | u8 type | varint from | varint to | varint term | body
@@ -31,7 +31,7 @@ import { ByteReader, ByteWriter, RaftDecodeError, type ByteSink } from './wire.j
 
 const formatVersion = 1;
 
-/** Position is the number on the wire: append only. */
+/** The array index is the type's number on the wire, so only append to this list. */
 const types: readonly WireMessage['type'][] = [
   'append',
   'append-response',
@@ -64,7 +64,7 @@ export function encodeMessage(message: WireMessage): Uint8Array {
   return writer.bytes;
 }
 
-/** Writes exactly `messageBytes(message)` bytes to `sink`; the data of entries and proposals goes through `sink.blob`. */
+/** Writes exactly `messageBytes(message)` bytes to `sink`; entry and proposal data goes through `sink.blob`. */
 export function writeMessage(sink: ByteSink, message: WireMessage): void {
   sink.byte(formatVersion);
   sink.byte(types.indexOf(message.type));
@@ -75,7 +75,7 @@ export function writeMessage(sink: ByteSink, message: WireMessage): void {
 }
 
 /**
- * The message in `bytes`, all of it. Data of entries are views of `bytes`.
+ * Decodes one message, which must fill `bytes`. The entries' data are views of `bytes`.
  *
  * @throws RaftDecodeError for anything that `encodeMessage` does not make
  */

@@ -1,7 +1,7 @@
 import { asTerm, type Lsn, type ReplicaId, type Term } from '../base/ids.js';
 import type { Entry, LogStart, Message, Proposal } from './types.js';
 
-/** Forwarded requests carry no term: the leader takes them as if they were its own. */
+/** Forwarded requests carry no term: the leader treats them as local requests. */
 const noTerm = asTerm(0);
 const nothing: Message[] = [];
 
@@ -145,7 +145,10 @@ export class Outbox {
     this.#appendResponse(to, term, lsn, false, 0 as Lsn, noTerm);
   }
 
-  /** Promises nothing, but rests on a log that may not be durable yet; waiting keeps the order of answers. */
+  /**
+   * Promises nothing, but is based on a log that may not be durable yet. Waiting for the sync keeps the responses in
+   * order.
+   */
   appendRejected(to: ReplicaId, term: Term, lsn: Lsn, hintLsn: Lsn, hintTerm: Term): void {
     this.#appendResponse(to, term, lsn, true, hintLsn, hintTerm);
   }

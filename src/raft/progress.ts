@@ -3,36 +3,36 @@ import { asLsn, type Lsn } from '../base/ids.js';
 import { Inflights } from './inflights.js';
 
 /**
- * `probe`: where the logs match is not known; one message at a time. `replicate`: messages are pipelined, `next` runs
- * ahead optimistically. `snapshot`: the follower was sent to a bootstrap; nothing is sent until it answers.
+ * `probe`: the match point is unknown; one message at a time. `replicate`: messages are pipelined, `next` runs ahead
+ * optimistically. `snapshot`: the follower was told to install a snapshot; no appends are sent until it responds.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
 const lower = (a: Lsn, b: Lsn): Lsn => (a < b ? a : b);
 const higher = (a: Lsn, b: Lsn): Lsn => (a > b ? a : b);
 
-/** What a leader knows of one replica's log, and how much it may send it. */
+/** The leader's view of one replica's log, and the flow control state for that replica. */
 export class Progress {
-  /** The replica's log is durable and the same as the leader's up to here. Never goes back within a term. */
+  /** The replica's log is durable and the same as the leader's up to here. Never decreases within a term. */
   match: Lsn = asLsn(0);
   /** Next LSN to send; always above `match`. */
   next: Lsn;
   state: ProgressState = 'probe';
-  /** LSN of the bootstrap it was sent to; 0 outside `snapshot`. */
+  /** LSN of the snapshot that the replica was told to install; 0 outside `snapshot`. */
   pendingSnapshot: Lsn = asLsn(0);
-  /** It was heard of since the last check of the quorum. */
+  /** Whether the replica has responded since the last quorum check. */
   recentActive = false;
-  /** No further append until something is heard: a probe is out, or the window is full and a probe of it is out. */
+  /** No further append is sent until the replica responds: a probe is in flight, or the window is full. */
   paused = false;
   learner: boolean;
-  /** Highest heartbeat round it answered; see read-index.ts. */
+  /** Highest heartbeat round that the replica answered; see read-index.ts. */
   ackedRound = 0;
-  /** The last round that it answered with being quiet. */
+  /** The last round that the replica answered with a `quiet-response`. */
   quietRound = 0;
-  /** Its next entries have to be loaded from disk by the host first. */
+  /** The host must load the replica's next entries from disk before they can be sent. */
   awaitingLog = false;
   readonly inflights: Inflights;
-  /** Highest commit LSN sent to it that it can use; below `next`. */
+  /** Highest commit LSN sent to the replica that it can use; below `next`. */
   #sentCommit: Lsn = asLsn(0);
 
   constructor(next: Lsn, learner: boolean, inflightMessagesMax: number, inflightBytesMax: number) {
@@ -57,7 +57,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // After a bootstrap that was reported as done, the log can be continued above it.
+    // After a snapshot install that was reported successful, replication continues above the snapshot's LSN.
     const base = this.state === 'snapshot' ? higher(this.match, this.pendingSnapshot) : this.match;
     this.#enter('probe');
     this.#restartAbove(base);
@@ -75,14 +75,14 @@ export class Progress {
     this.#sentCommit = lsn;
   }
 
-  /** An append with `count` entries of `bytes` left. */
+  /** Records that an append with `count` entries and `bytes` of data was sent. */
   sentEntries(count: number, bytes: number): void {
     if (this.state === 'replicate') {
       if (count > 0) {
         this.next = asLsn(this.next + count);
         this.inflights.add(asLsn(this.next - 1), bytes);
       }
-      // When the window is full this message is the last before an answer; without this, empty ones would go on.
+      // With a full window, pause until the follower responds. Otherwise empty appends would keep being sent.
       this.paused = this.inflights.full;
     } else if (count > 0) {
       this.paused = true;
@@ -98,7 +98,7 @@ export class Progress {
     return commit > this.#sentCommit && this.#sentCommit < this.next - 1;
   }
 
-  /** The follower confirmed its log up to `lsn`. False when that is old news. */
+  /** The follower confirmed its log up to `lsn`. Returns false if the response is stale. */
   advance(lsn: Lsn): boolean {
     if (lsn <= this.match) return false;
     this.match = lsn;
@@ -107,14 +107,17 @@ export class Progress {
     return true;
   }
 
-  /** The follower rejected an append after `rejected`; its log may match at `hint`. False when that is old news. */
+  /**
+   * The follower rejected an append after `rejected`; its log may match at `hint`. Returns false if the rejection is
+   * stale.
+   */
   retreat(rejected: Lsn, hint: Lsn): boolean {
     if (this.state === 'replicate') {
       if (rejected <= this.match) return false;
       this.#restartAbove(this.match);
       return true;
     }
-    // One probe at a time: a rejection of anything but the current one is a leftover.
+    // One probe at a time: a rejection of any other append is stale.
     if (this.next - 1 !== rejected) return false;
     this.#restartAbove(higher(asLsn(lower(rejected, asLsn(hint + 1)) - 1), this.match));
     this.paused = false;

@@ -24,7 +24,10 @@ import type {
 /** A transfer skips the pre-vote: the leader itself asked for it, so it disturbs nobody. */
 type CampaignKind = 'pre-vote' | 'election' | 'transfer';
 
-/** Roles, elections and messages: which rule applies to what comes in (dissertation, figure 3.1 and chapters 4, 9). */
+/**
+ * Roles, elections and messages: applies Raft's rules to each incoming message (dissertation, figure 3.1 and chapters
+ * 4, 9).
+ */
 export class Protocol {
   readonly #state: ReplicaState;
   readonly leader: Leader;
@@ -58,7 +61,7 @@ export class Protocol {
     state.role = 'candidate';
   }
 
-  /** Asks before it disturbs: neither term nor vote changes (dissertation 9.6). */
+  /** A pre-vote changes neither term nor vote, so it cannot disrupt the group (dissertation 9.6). */
   #becomePreCandidate(): void {
     const state = this.#state;
     assert(state.role !== 'leader', () => `leader of term ${state.term} became pre-candidate`);
@@ -76,7 +79,11 @@ export class Protocol {
     this.leader.start();
   }
 
-  /** Something happened to the group. @param elapsed ticks for which nothing has been heard of the leader */
+  /**
+   * Wakes this replica if it is quiesced.
+   *
+   * @param elapsed ticks since the leader was last heard from
+   */
   wake(elapsed: number): void {
     const state = this.#state;
     if (!state.quiet) return;
@@ -86,16 +93,19 @@ export class Protocol {
     state.asksLeader = true;
   }
 
-  /** A follower that is awake on its own account has its leader wake: it would take silence for its end. */
+  /**
+   * A follower that woke without its leader asks the leader to wake too. Otherwise it would mistake the quiesced
+   * leader's silence for a failure.
+   */
   askLeader(): void {
     const { role, leader, asksLeader, outbox, term } = this.#state;
-    // As to a heartbeat that was never sent: the leader learns that this replica is there, and nothing else.
+    // Round 0 answers no real heartbeat: it tells the leader that this replica is alive, but confirms no reads.
     if (asksLeader && role === 'follower' && leader !== noReplica) outbox.heartbeatResponse(leader, term, 0);
   }
 
   // ---- Elections ---------------------------------------------------------------------------------------------------
 
-  /** A voter that is not waiting for a bootstrap. */
+  /** Whether this replica is a voter with no snapshot install pending. */
   get promotable(): boolean {
     const own = this.#state.tracker.get(this.#state.id);
     const { installing, installBegun } = this.#state;
@@ -107,11 +117,11 @@ export class Protocol {
     if (role === 'leader' || !this.promotable) return;
     if (kind !== 'transfer' && this.#isPatient) return;
     if (storageFault !== undefined) {
-      // Nobody leads that it hears of, and its host should know.
+      // This replica cannot campaign, but the host must learn that it no longer hears from a leader.
       if (kind !== 'transfer') this.#state.leader = noReplica;
       return;
     }
-    // It would count votes under a configuration that is replaced already.
+    // A campaign would count votes under a configuration that is already superseded.
     if (log.hasUnappliedConfChange) return;
     this.#askForVotes(kind);
   }
@@ -151,7 +161,8 @@ export class Protocol {
       outbox.voteResponse(message.from, term, preVote, true);
       return;
     }
-    // In the request's term: a pre-candidate is ahead of ours, and ignores answers from behind it.
+    // Respond in the request's term: a pre-candidate asks in a term above ours, and ignores responses from terms below
+    // its own.
     outbox.voteResponse(message.from, message.term, preVote, false);
     if (preVote) return;
     this.#state.electionElapsed = 0;
@@ -160,7 +171,7 @@ export class Protocol {
 
   // ---- Messages ----------------------------------------------------------------------------------------------------
 
-  /** Answers a refusal when the message was a forwarded proposal that could not be taken. */
+  /** Returns a refusal if the message was a forwarded proposal that was rejected. */
   step(message: Message): Refusal | undefined {
     const { id, tracker } = this.#state;
     if (message.to !== id) return undefined;
@@ -175,7 +186,10 @@ export class Protocol {
     return undefined;
   }
 
-  /** What comes of a repeated `quiet` is decided where it is taken; a late answer to one says what the leader knows. */
+  /**
+   * Whether the message leaves a quiesced replica asleep. For a repeated `quiet`, `#onQuiet` decides whether to wake. A
+   * late `quiet-response` tells the leader nothing new.
+   */
   #leavesQuiet({ type, term }: Message): boolean {
     const { role, term: own } = this.#state;
     return type === 'quiet' || (type === 'quiet-response' && role === 'leader' && term === own);
@@ -190,14 +204,14 @@ export class Protocol {
       return false;
     }
     if (message.term === term) return true;
-    // Pre-votes speak of a term that does not exist yet.
+    // A pre-vote carries a term that has not started yet, so that term is not adopted.
     if (message.type === 'pre-vote') return true;
     if (message.type === 'pre-vote-response' && !message.rejected) return true;
     this.becomeFollower(message.term, isFromLeader(message) ? message.from : noReplica);
     return true;
   }
 
-  /** While a leader is alive, candidates are ignored altogether, unless it sent them (dissertation 4.2.3, 6.2). */
+  /** While a leader is alive, vote requests are ignored, except in a leadership transfer (dissertation 4.2.3, 6.2). */
   #isHeldOff(message: Message): boolean {
     if (message.type !== 'vote' && message.type !== 'pre-vote') return false;
     const { checkQuorum, leader, electionElapsed, options, term } = this.#state;
@@ -213,8 +227,8 @@ export class Protocol {
   #answerLowerTerm(message: Message): void {
     const { checkQuorum, preVote, outbox, term } = this.#state;
     if ((checkQuorum || preVote) && isFromLeader(message) && message.type !== 'snapshot') {
-      // As candidates cannot raise the leader's term while it is alive, this answer is what frees a replica that is
-      // ahead of its leader.
+      // A replica whose term is above its leader's cannot rejoin through an election, because its vote requests are
+      // ignored while the leader is alive. This response makes the leader adopt the higher term instead.
       outbox.appendAccepted(message.from, term, asLsn(0));
     } else if (message.type === 'pre-vote') {
       // So that a pre-candidate that is behind learns of the term.
@@ -305,7 +319,7 @@ export class Protocol {
     const state = this.#state;
     const { log, outbox, term, canStore, installBegun } = state;
     const { from, previousLsn, previousTerm, entries, commit } = message;
-    // A disk that does not write must not make entries pile up in memory; the leader comes again.
+    // Drop the entries, or they would pile up in memory while the disk cannot write. The leader resends them.
     if (!canStore && entries.length > 0) return;
     if (installBegun !== undefined) return;
     if (previousLsn < log.commit) {
@@ -336,7 +350,9 @@ export class Protocol {
     return entries.length === 0 && previousLsn === answeredLsn && options.acknowledgeEachAppend !== true;
   }
 
-  /** The leader has trimmed what this replica needs next. Its configuration need not contain this replica. */
+  /**
+   * The leader has trimmed entries that this replica needs. The snapshot's configuration need not include this replica.
+   */
   #onSnapshot(message: SnapshotRequest): void {
     const state = this.#state;
     const { log, outbox, term } = state;
@@ -348,7 +364,8 @@ export class Protocol {
     }
     state.installFrom = from;
     if (state.installBegun !== undefined) return;
-    // Told again, for the message or the answer may be lost; when the leader has trimmed on, an older snapshot is of no use.
+    // The leader repeats its request in case a message was lost. Only a higher LSN is passed to the host: the leader
+    // has then trimmed further, and the older snapshot is useless.
     if (state.installing !== undefined && start.lsn <= state.installing.lsn) return;
     state.installing = start;
     state.snapshotToInstall = start;
@@ -384,7 +401,7 @@ export class Protocol {
     state.installBegun = undefined;
     state.installing = undefined;
     state.snapshotToInstall = undefined;
-    // It may come from a later leader than the one that asked.
+    // The snapshot may be from a later term than that of the leader that requested the install.
     if (start.term > state.term) this.becomeFollower(start.term, noReplica);
     state.log.restart(start);
     state.tracker.restart(start.confState, start.lsn);
@@ -408,7 +425,7 @@ export class Protocol {
     return undefined;
   }
 
-  /** A follower's way with proposals: pass them on, if it may and knows to whom. */
+  /** Forwards proposals to the leader, if forwarding is enabled and the leader is known. */
   proposeElsewhere(origin: ReplicaId, proposals: readonly Proposal[]): Refusal {
     const state = this.#state;
     if (state.leader === noReplica || state.role !== 'follower') return state.refuse('no-leader');

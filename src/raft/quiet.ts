@@ -27,7 +27,7 @@ import type { Progress } from './progress.js';
 import type { ReplicaState } from './replica-state.js';
 import type { QuietRequest } from './types.js';
 
-/** Whether a leader has nothing to do for anyone: everything is on every member's disk, and committed and applied here. */
+/** Whether the leader is idle: its whole log is durable on every member, and committed and applied here. */
 export function leaderRests(state: ReplicaState): boolean {
   const { log, tracker, reads, storageFault, leases, id } = state;
   const { quiet } = state.options;
@@ -40,7 +40,7 @@ export function leaderRests(state: ReplicaState): boolean {
   return quiet.isIdle();
 }
 
-/** Whether a follower may stop to watch its leader, which has just said that the group is at rest. */
+/** Whether a follower may quiesce, and so stop its election timer, in response to its leader's `quiet` message. */
 export function followerRests(state: ReplicaState, { from, commit, epoch }: QuietRequest): boolean {
   const { log, storageFault, leases, installing, installBegun, forwardedReads, tracker, id } = state;
   const { quiet } = state.options;
@@ -48,14 +48,15 @@ export function followerRests(state: ReplicaState, { from, commit, epoch }: Quie
   if (installing !== undefined || installBegun !== undefined || forwardedReads.size > 0) return false;
   if (log.lastLsn !== commit || log.commit !== commit) return false;
   if (!isSettled(state) || quiet.epochOf(from) !== epoch) return false;
-  // Leadership may go to any of them, and the one that it left is not silent for that.
+  // Every member's node must be sending heartbeats: leadership may move to any member, and the old leader's node keeps
+  // sending its heartbeats when that happens.
   for (const replica of tracker.progress.keys()) {
     if (replica !== id && quiet.epochOf(replica) === undefined) return false;
   }
   return quiet.isIdle();
 }
 
-/** What this replica knows to be committed is on its disk and applied. */
+/** Whether the whole log is durable here and every committed entry is applied. */
 function isSettled({ log }: ReplicaState): boolean {
   return !log.hasUnstable && log.durable === log.lastLsn && log.applied === log.commit;
 }

@@ -2,7 +2,7 @@ import { at } from './at.js';
 import type { ReplicaId } from '../base/ids.js';
 import type { ConfState } from './types.js';
 
-/** `pending`: the votes that are still out decide. */
+/** `pending`: the outstanding votes will decide. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /** Votes that make a majority of `voterCount`. */
@@ -43,7 +43,7 @@ export function jointReached(
   return outgoing.length === 0 ? first : Math.min(first, majorityReached(outgoing, reached));
 }
 
-/** Whether a majority of `voters` said yes; `undefined` is a vote still out. Won without voters. */
+/** Whether a majority of `voters` said yes; `undefined` is an outstanding vote. Won without voters. */
 export function majorityVote(
   voters: readonly ReplicaId[],
   voteOf: (replica: ReplicaId) => boolean | undefined,

@@ -15,21 +15,26 @@ export class RaftLog {
   readonly #unstable = new Unstable();
   #lastLsn: Lsn;
   #lastTerm: Term;
-  /** Never goes back; at or below the last entry; in time equal on all replicas. */
+  /** Never decreases; at or below the last entry; eventually equal on all replicas. */
   #commit: Lsn;
-  /** Never goes back; at or below commit. */
+  /** Never decreases; at or below commit. */
   #applied: Lsn;
-  /** Synced here, and still what the log holds. Goes back only when a suffix that was not committed is replaced. */
+  /** The last entry of the current log that is synced here. Decreases only when an uncommitted suffix is replaced. */
   #durable: Lsn;
   /**
-   * Configuration entries above `applied`, ascending. They are counted here because the entries themselves need not
-   * be in memory when an election asks.
+   * Configuration entries above `applied`, ascending. Their LSNs are tracked here because the entries may not be in
+   * memory when a campaign checks for them.
    */
   #confChangeLsns: Lsn[] = [];
-  /** At or below it there may be configuration entries that were not in memory at start. */
+  /**
+   * Entries up to this LSN may include configuration entries that the scan at start missed because they were not in
+   * memory.
+   */
   #unscannedUpTo: Lsn;
 
-  /** @param pageBytes how much of the log is looked through at a time: what is not in memory is brought there */
+  /**
+   * @param pageBytes bytes per read when scanning the log for configuration entries; the reader may load them from disk
+   */
   constructor(reader: LogReader, commit: Lsn, applied: Lsn, pageBytes: number) {
     this.#reader = reader;
     this.#lastLsn = reader.lastLsn;
@@ -70,7 +75,7 @@ export class RaftLog {
     return this.#durable;
   }
 
-  /** What may be applied: committed, and synced in this replica's own WAL (safety rule "LSN order"). */
+  /** The last entry that may be applied: committed, and synced in this replica's own WAL (safety rule "LSN order"). */
   get appliable(): Lsn {
     return this.#commit < this.#durable ? this.#commit : this.#durable;
   }
@@ -90,17 +95,20 @@ export class RaftLog {
     return this.termAt(lsn) === term;
   }
 
-  /** Whether a log that ends at (term, lsn) may lead this one (dissertation 3.6.1). */
+  /** Whether a log that ends at (term, lsn) is at least as up to date as this one (dissertation 3.6.1). */
   isUpToDate(term: Term, lsn: Lsn): boolean {
     return term > this.#lastTerm || (term === this.#lastTerm && lsn >= this.#lastLsn);
   }
 
-  /** A committed configuration entry is not applied yet, as far as can be known. */
+  /** Whether a committed configuration entry is, or may be, still unapplied. */
   get hasUnappliedConfChange(): boolean {
     return this.unappliedConfLsn > 0;
   }
 
-  /** LSN of the last of those, or, of entries that were not looked at, the last that may be one; 0 when there is none. */
+  /**
+   * LSN of the last committed, unapplied configuration entry; 0 when there is none. Every unscanned entry counts as a
+   * possible configuration entry.
+   */
   get unappliedConfLsn(): Lsn {
     const known = this.#confChangeLsns.findLast((lsn) => lsn <= this.#commit) ?? 0;
     const unknown = Math.min(this.#unscannedUpTo, this.#commit);
@@ -115,8 +123,8 @@ export class RaftLog {
   }
 
   /**
-   * Follower side of AppendEntries (dissertation 3.5): when the log holds (previousLsn, previousTerm), stores what it
-   * does not hold yet and answers the last LSN that is now known to match; otherwise undefined.
+   * Follower side of AppendEntries (dissertation 3.5): when the log holds (previousLsn, previousTerm), stores the
+   * missing entries and returns the last LSN that is now known to match; otherwise undefined.
    */
   tryAppend(previousLsn: Lsn, previousTerm: Term, entries: readonly Entry[], leaderCommit: Lsn): Lsn | undefined {
     if (!this.matches(previousLsn, previousTerm)) return undefined;
@@ -135,7 +143,7 @@ export class RaftLog {
     return lastNew;
   }
 
-  /** Raises the commit LSN; a lower one is old news. */
+  /** Raises the commit LSN; a lower value is ignored. */
   commitTo(lsn: Lsn): void {
     if (lsn <= this.#commit) return;
     assert(
@@ -162,7 +170,7 @@ export class RaftLog {
 
   /**
    * The highest (lsn, term) at or below `lsn` whose term is at or below `term`: where logs may still match, skipping
-   * whole terms at a time (dissertation 5.3 calls for one round trip a term).
+   * whole terms at a time (dissertation 5.3 calls for one round trip per term).
    */
   lastAtOrBelowTerm(lsn: Lsn, term: Term): { lsn: Lsn; term: Term } {
     for (let candidate = lsn; candidate > 0; candidate = asLsn(candidate - 1)) {
@@ -195,12 +203,12 @@ export class RaftLog {
     );
   }
 
-  /** Hands the unstable entries over. From now on the reader must show them. */
+  /** Passes the unstable entries to the host. From now on the reader must show them. */
   takeUnstable(): readonly Entry[] {
     return this.#unstable.take();
   }
 
-  /** The host replaced log and state by a snapshot: everything before `start` is gone, nothing is after it. */
+  /** The host replaced log and state by a snapshot: the log is now empty and continues after `start`. */
   restart(start: LogStart): void {
     assert(start.lsn > this.#commit, () => `snapshot at ${start.lsn} is not above commit ${this.#commit}`);
     const reader = this.#reader;
@@ -248,7 +256,8 @@ export class RaftLog {
     while (from < end) {
       const page = this.#reader.entriesInMemory(from, end, pageBytes);
       if (page === undefined || page.length === 0) {
-        // The rest is unknown: no campaign until all of it that is committed is applied.
+        // The remaining entries may include a configuration change, so do not campaign until the committed ones among
+        // them are applied.
         this.#unscannedUpTo = this.#lastLsn;
         return;
       }

@@ -44,7 +44,7 @@ export class RaftCore {
   readonly #protocol: Protocol;
   readonly #durability = new Durability();
 
-  // What the previous output said, to tell what changed.
+  // Values as of the previous output, to detect changes.
   #handedState: HardState;
   #handedRole: Role = 'follower';
   #handedLeader: ReplicaId = noReplica;
@@ -60,7 +60,7 @@ export class RaftCore {
     this.#handedAppliable = log.applied;
   }
 
-  // ---- What the host may look at -----------------------------------------------------------------------------------
+  // ---- State for the host -------------------------------------------------------------------------------------------
 
   get id(): ReplicaId {
     return this.#state.id;
@@ -87,7 +87,7 @@ export class RaftCore {
     return this.#state.log.applied;
   }
 
-  /** Last entry of the log, handed over or not. */
+  /** Last entry of the log, including entries not yet passed to the host. */
   get lastLsn(): Lsn {
     return this.#state.log.lastLsn;
   }
@@ -106,12 +106,12 @@ export class RaftCore {
     return this.#state.tracker.get(replica) !== undefined;
   }
 
-  /** Nothing is to be done for the group: the host need not call `tick` until something happens to it; see quiet.ts. */
+  /** Whether this replica is quiesced. The host need not call `tick` until an event wakes it; see quiet.ts. */
   get isQuiet(): boolean {
     return this.#state.quiet;
   }
 
-  /** The bootstrap that the host was asked for and did not report on yet. */
+  /** The snapshot install that the host was asked for and has not reported on yet. */
   get installing(): LogStart | undefined {
     return this.#state.installing;
   }
@@ -160,14 +160,17 @@ export class RaftCore {
     return all;
   }
 
-  /** The last configuration that is committed and not applied yet, as far as can be known; 0 when there is none. */
+  /**
+   * LSN of the last committed, unapplied configuration entry, or an upper bound if the log was not fully scanned; 0
+   * when there is none.
+   */
   get unappliedConfLsn(): Lsn {
     return this.#state.log.unappliedConfLsn;
   }
 
   // ---- Output ------------------------------------------------------------------------------------------------------
 
-  /** True when `takeOutput` would answer something. */
+  /** True when `takeOutput` would return an output. */
   get hasOutput(): boolean {
     return this.#state.log.appliable > this.#handedAppliable || this.hasOutputBesidesAppliable;
   }
@@ -198,7 +201,7 @@ export class RaftCore {
     return log.commit !== handed.commit || term !== handed.term || vote !== handed.vote;
   }
 
-  /** Everything there is to do since the last call; undefined when there is nothing. */
+  /** The host's work since the last call; undefined when there is none. */
   takeOutput(): RaftOutput | undefined {
     if (!this.hasOutput) return undefined;
     const state = this.#state;
@@ -218,7 +221,7 @@ export class RaftCore {
     if (output.droppedReads !== nothing) state.droppedReads = [];
     state.snapshotToInstall = undefined;
     state.reads.closeRound();
-    // A pre-vote for itself promises nothing: it counts as soon as the requests to the others are on their way.
+    // The replica's own pre-vote needs no sync, so it counts as soon as the requests to the other voters are output.
     if (state.selfVote === 'pre-vote') {
       state.selfVote = 'none';
       this.#protocol.onVote(state.id, true, true);
@@ -290,7 +293,10 @@ export class RaftCore {
     }
   }
 
-  /** Whether this replica leads, or has heard of its leader within an election timeout; of a quiet group nothing is to be heard. */
+  /**
+   * Whether this replica leads, or has heard from its leader within an election timeout. A quiesced follower expects no
+   * messages, so it counts as hearing its leader.
+   */
   get hearsLeader(): boolean {
     const { role, leader, quiet, electionElapsed, electionTimeout } = this.#state;
     return role === 'leader' || (leader !== 0 && (quiet || electionElapsed < electionTimeout));
@@ -304,14 +310,14 @@ export class RaftCore {
     return this.#state.isMute;
   }
 
-  /** A message arrived. Answers a refusal when it was a forwarded proposal that was not taken. */
+  /** Handles a received message. Returns a refusal if it was a forwarded proposal that was rejected. */
   step(message: Message): Refusal | undefined {
     return this.#protocol.step(message);
   }
 
   /**
-   * The WAL synced everything that was handed over up to and including `token`: never report a token, not even one that
-   * needs no sync, while an earlier one is not synced. Lower tokens than before are ignored.
+   * Reports that the WAL has synced all writes up to and including `token`. Never report a token, even one that needs
+   * no sync, while an earlier write is unsynced. A token below one already reported is ignored.
    */
   onWalDurable(token: DurabilityToken): void {
     const { log } = this.#state;
@@ -334,7 +340,10 @@ export class RaftCore {
     this.#leaveJoint();
   }
 
-  /** Refused while leadership is on its way elsewhere: then the next leader does it, or a tick after the transfer has failed. */
+  /**
+   * The proposal is rejected during a leadership transfer. The next leader then leaves the joint configuration, or this
+   * leader does on a tick after the transfer has failed.
+   */
   #leaveJoint(): void {
     if (this.#state.role === 'leader' && this.#protocol.leader.shouldLeaveJoint()) this.proposeConfChange(leaveJoint);
   }
@@ -352,8 +361,9 @@ export class RaftCore {
   }
 
   /**
-   * State store, log and configuration now begin at `start`, durably, and the LogReader shows it. Answers like
-   * `beginSnapshot`, which it stands for when that was not called; after a yes of it, always true.
+   * Reports that the state store, log and configuration now durably start at `start`, and that the LogReader shows
+   * this. If `beginSnapshot` was not called, calls it and returns its result. After a successful `beginSnapshot`,
+   * always returns true.
    */
   onSnapshotDone(start: LogStart): boolean {
     if (this.#state.installBegun === undefined && !this.beginSnapshot(start)) return false;
@@ -363,12 +373,12 @@ export class RaftCore {
     return true;
   }
 
-  /** The bootstrap failed; the leader will ask again. */
+  /** The snapshot install failed; the leader will ask again. */
   onSnapshotFailed(): void {
     this.#protocol.installFailed();
   }
 
-  /** Leader: the bootstrap of a follower ended, as far as this host can tell. */
+  /** Leader: a follower's snapshot install ended, as far as this host can tell. */
   reportSnapshot(replica: ReplicaId, succeeded: boolean): void {
     this.wake();
     if (this.#state.role === 'leader') this.#protocol.leader.onSnapshotReport(replica, succeeded);
@@ -392,7 +402,8 @@ export class RaftCore {
     if (!quiet) return;
     const isLeader = role === 'leader';
     if (isLeader ? !this.#protocol.leader.onSilence(isSilent) : !this.#isAnotherSilent(isSilent)) return;
-    // Where it is not the leader's node, leadership may have gone to it unheard: the leader is asked for its word.
+    // Even if the silent node is not the known leader's, leadership may have moved to it unnoticed. So ask the known
+    // leader to confirm that it still leads.
     this.#protocol.wake(isLeader || isSilent(leader) ? ticks : 0);
     this.#protocol.askLeader();
   }
@@ -403,7 +414,7 @@ export class RaftCore {
     return false;
   }
 
-  /** The host has something to do for the group, for which it must be awake. */
+  /** Wakes a quiesced replica, because the host has work for the group. */
   wake(): void {
     this.#protocol.wake(0);
   }
@@ -428,7 +439,7 @@ export class RaftCore {
     this.#state.electionElapsed = 0;
   }
 
-  /** Entries that `log.entriesInMemory` could not answer are in memory now. */
+  /** Entries that `log.entriesInMemory` could not return are in memory now. */
   onLogLoaded(): void {
     if (this.#state.role === 'leader') this.#protocol.leader.onLogLoaded();
   }
@@ -437,7 +448,7 @@ export class RaftCore {
 
   /**
    * Appends entries, in order and together, to the group's log: one message to each follower and one sync for all of
-   * them. Only a leader does; `datas` must not change any more.
+   * them. Only a leader appends. The caller must not modify `datas` afterwards.
    */
   propose(datas: readonly Uint8Array[], kind: EntryKind = EntryKind.normal): ProposeResult {
     assert(datas.length > 0, () => 'nothing to propose');
@@ -455,7 +466,7 @@ export class RaftCore {
   }
 
   /**
-   * The host reached a configuration entry while applying. Answers the configuration now in force, to be stored in the
+   * The host reached a configuration entry while applying. Returns the configuration now in force, to be stored in the
    * same atomic batch as the applied LSN.
    */
   applyConfChange(change: ConfChange): ConfState {
@@ -470,7 +481,7 @@ export class RaftCore {
     return conf;
   }
 
-  /** Changes are checked before they are proposed, one at a time: a committed one that does not fit is a bug. */
+  /** Changes are validated when proposed, one at a time, so an invalid committed change is a bug. */
   #changedConf(change: ConfChange): ConfState {
     try {
       return changeConf(this.#state.tracker.conf, change);
@@ -480,7 +491,10 @@ export class RaftCore {
     }
   }
 
-  /** Hands leadership to `to` (dissertation 3.10). A follower passes the request on. Gives up after an election timeout. */
+  /**
+   * Transfers leadership to `to` (dissertation 3.10). A follower forwards the request. The transfer is abandoned after
+   * an election timeout.
+   */
   transferLeader(to: ReplicaId): RequestResult {
     const state = this.#state;
     this.wake();
@@ -491,8 +505,9 @@ export class RaftCore {
   }
 
   /**
-   * Asks for an LSN at which a read is linearizable; it comes as a confirmed read, or a dropped one, with the same
-   * `context`, unless the messages of a follower's read are lost. `context` is unique among this replica's open reads.
+   * Requests an LSN at which a read is linearizable. The result is output as a confirmed or dropped read with the same
+   * `context`. A follower's read gets no result if its messages are lost. `context` must be unique among this replica's
+   * open reads.
    */
   readIndex(context: number): RequestResult {
     const state = this.#state;
@@ -507,7 +522,7 @@ export class RaftCore {
     return accepted;
   }
 
-  /** A read that another replica was asked to confirm is given up: its answer was lost, or will be ignored. */
+  /** Abandons a read that was forwarded to the leader. A late response is ignored. */
   forgetRead(context: number): void {
     this.#state.forwardedReads.delete(context);
   }
@@ -518,7 +533,10 @@ export class RaftCore {
     this.#protocol.campaign(this.#state.preVote ? 'pre-vote' : 'election');
   }
 
-  /** Takes the leader for dead, so this replica may vote at once. Not with leases: they rely on it waiting out the election timeout. */
+  /**
+   * Treats the leader as dead, so that this replica may vote immediately. Not with lease reads: a lease relies on
+   * followers waiting out the election timeout.
+   */
   forgetLeader(): void {
     this.wake();
     if (this.#state.role === 'follower' && !this.#state.leases) this.#state.leader = noReplica;

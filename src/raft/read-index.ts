@@ -1,14 +1,14 @@
 import { at } from './at.js';
 import type { Lsn, ReplicaId } from '../base/ids.js';
 
-/** A read that asked for the commit LSN; `origin` is the replica it came in at. */
+/** A read that asked for the commit LSN; `origin` is the replica that received it. */
 export interface ReadRequest {
   readonly origin: ReplicaId;
   readonly context: number;
 }
 
 export interface PendingRead extends ReadRequest {
-  /** Commit LSN when it came in: the read sees at least this. */
+  /** Commit LSN when the read arrived: the read sees at least this. */
   readonly lsn: Lsn;
   /** It is confirmed when a quorum answered this heartbeat round, or a later one. */
   readonly round: number;
@@ -77,7 +77,7 @@ export class ReadIndex {
     return taken;
   }
 
-  /** A quorum answered `round`. Answers the reads that this confirms, oldest first. */
+  /** A quorum answered `round`. Returns the reads that this confirms, oldest first. */
   confirm(round: number): readonly PendingRead[] {
     if (round <= this.#confirmedRound) return [];
     this.#confirmedRound = round;
@@ -95,7 +95,7 @@ export class ReadIndex {
     return tick - this.#leaseStartTick < this.#leaseTicks;
   }
 
-  /** At a change of role or term: answers the reads that will not be confirmed. */
+  /** At a change of role or term: returns the reads that will not be confirmed. */
   reset(): readonly ReadRequest[] {
     const dropped = [...this.#pending, ...this.#early];
     this.#pending = [];
@@ -108,9 +108,10 @@ export class ReadIndex {
 }
 
 /**
- * How many ticks a lease lasts. A follower refuses other candidates for `electionTicks` of its own after it heard the
- * leader; a clock at most `driftBound` times as fast as the leader's needs at least electionTicks / driftBound of the
- * leader's ticks for that. One tick of each side is lost to granularity: either may have begun almost a tick earlier.
+ * How many ticks a lease lasts. After hearing from the leader, a follower rejects candidates for `electionTicks` of its
+ * own ticks. Its clock runs at most `driftBound` times as fast as the leader's, so that takes at least electionTicks /
+ * driftBound of the leader's ticks. Each side loses one tick to granularity, because its current tick may have begun
+ * almost a whole tick earlier.
  */
 export function leaseTicksFor(electionTicks: number, driftBound: number): number {
   return Math.max(0, Math.floor((electionTicks - 1) / driftBound));

@@ -18,7 +18,9 @@ import {
   type StorageFault,
 } from './types.js';
 
-/** What the parts of the core share: everything a replica knows, and the few changes that have to stay together. */
+/**
+ * The replica's state, shared by all parts of the core, and the few updates that must change several fields together.
+ */
 export class ReplicaState {
   readonly id: ReplicaId;
   readonly options: RaftOptions;
@@ -35,27 +37,27 @@ export class ReplicaState {
   readonly uncommitted = new UncommittedBytes();
 
   role: Role = 'follower';
-  /** A vote for itself that waits to be durable or, of a pre-vote, for the next output. */
+  /** The replica's own vote, not counted yet. A vote counts when it is durable, a pre-vote at the next output. */
   selfVote: 'none' | 'pre-vote' | 'vote' = 'none';
-  /** Of this term's leader: up to here this replica has answered its appends. */
+  /** The LSN in this replica's last response that accepted an append from the current leader. */
   answeredLsn: Lsn = asLsn(0);
   storageFault: StorageFault | undefined;
-  /** A bootstrap that the host was asked for and did not finish. */
+  /** A snapshot install that the host was asked for and has not finished. */
   installing: LogStart | undefined;
-  /** The host is replacing state and log by this one: nothing is appended until it is done. */
+  /** The snapshot with which the host is replacing the state and the log. Nothing is appended until it finishes. */
   installBegun: LogStart | undefined;
-  /** The leader that asked for it. */
+  /** The leader that requested the install. */
   installFrom: ReplicaId = noReplica;
 
-  /** Nothing is to be done: time does not pass, and the leader is not watched; see quiet.ts. */
+  /** Quiesced: ticks are ignored, so the election timer does not run; see quiet.ts. */
   quiet = false;
-  /** A follower that woke by itself asks its leader to wake until it hears of it. */
+  /** Set while a follower that woke by itself asks its leader to wake. Cleared by the leader's next message. */
   asksLeader = false;
 
   /** See `RaftCore.isMute`. */
   isMute = false;
 
-  /** Ticks since start, but for those that were slept through. */
+  /** Ticks since start, excluding the time spent quiesced. */
   ticks = 0;
   electionElapsed = 0;
   electionTimeout = 0;
@@ -63,12 +65,12 @@ export class ReplicaState {
   snapshotToInstall: LogStart | undefined;
   confirmedReads: ConfirmedRead[] = [];
   droppedReads: number[] = [];
-  /** Contexts of reads that the leader was asked for. */
+  /** Contexts of reads forwarded to the leader. */
   readonly forwardedReads = new Set<number>();
 
-  /** Never goes back; durable before anything is promised in it. */
+  /** Never decreases. Durable before any vote or acknowledgement is sent in this term. */
   #term: Term;
-  /** Within a term it changes once, from none. */
+  /** Set at most once per term. */
   #vote: ReplicaId;
   #leader: ReplicaId = noReplica;
 
@@ -104,7 +106,10 @@ export class ReplicaState {
     return this.storageFault === undefined || this.storageFault === 'stall';
   }
 
-  /** Whole ticks, so that the rounds of one tick share an entry; a lease that began within a tick ends the earlier. */
+  /**
+   * Rounded down, so that the rounds of one tick share one record in `ReadIndex`. Rounding a lease's start down only
+   * makes it expire earlier.
+   */
   get leaseTick(): number {
     const { leaseClock } = this.options;
     return this.leases && leaseClock !== undefined ? Math.floor(leaseClock()) : this.ticks;
@@ -126,7 +131,7 @@ export class ReplicaState {
   set leader(leader: ReplicaId) {
     if (leader === this.#leader) return;
     this.#leader = leader;
-    // Whoever was asked for a read does not lead any more: no answer has to be expected.
+    // The reads were forwarded to a replica that is no longer the leader, so no response can be expected.
     for (const context of this.forwardedReads) this.droppedReads.push(context);
     this.forwardedReads.clear();
   }
@@ -139,7 +144,7 @@ export class ReplicaState {
     this.#vote = candidate;
   }
 
-  /** Common start of every role in a term: nothing of the role before is left. */
+  /** Clears the previous role's state. Called when a replica becomes follower, candidate or leader. */
   reset(term: Term): void {
     assert(term >= this.#term, () => `term ${term} after ${this.#term}`);
     if (term !== this.#term) {

@@ -7,7 +7,7 @@ import type { Entry, LogStart, RaftLimits } from './types.js';
 
 const noEntries: readonly Entry[] = [];
 
-/** A leader's sending side: who gets which entries, within the limits of flow control. */
+/** A leader's sending side: decides which entries each follower gets, within the limits of flow control. */
 export class Replication {
   readonly #id: ReplicaId;
   readonly #log: RaftLog;
@@ -15,7 +15,7 @@ export class Replication {
   readonly #outbox: Outbox;
   readonly #limits: RaftLimits;
   readonly #snapshotPoint: () => LogStart | undefined;
-  /** Of the leader; set when it is elected. */
+  /** The leader's term; set when it is elected. */
   term: Term = asTerm(0);
 
   constructor(
@@ -34,12 +34,12 @@ export class Replication {
     this.#snapshotPoint = snapshotPoint ?? (() => this.#trimPoint());
   }
 
-  /** Sends to everyone who may get something; an empty message still carries the commit LSN. */
+  /** Sends an append to every follower that is not blocked. An empty append still carries the commit LSN. */
   broadcastAppend(): void {
     for (const replica of this.#tracker.progress.keys()) if (replica !== this.#id) this.sendAppend(replica, true);
   }
 
-  /** Sends what newcomers lack, without bothering those who have it. */
+  /** Sends appends only to followers with entries left to send, such as new members. */
   broadcastMissing(): void {
     for (const replica of this.#tracker.progress.keys()) if (replica !== this.#id) this.sendAppend(replica, false);
   }
@@ -49,15 +49,15 @@ export class Replication {
     while (this.sendAppend(to, false));
   }
 
-  /** One message at most; `evenIfEmpty` also one without entries. Answers whether one was sent. */
+  /** Sends at most one message, and an append without entries only if `evenIfEmpty`. Returns whether one was sent. */
   sendAppend(to: ReplicaId, evenIfEmpty: boolean): boolean {
     const progress = this.#tracker.get(to);
     if (progress === undefined || progress.blocked) return false;
     const previousLsn = asLsn(progress.next - 1);
     const previousTerm = this.#log.termAt(previousLsn);
     if (previousTerm === undefined) return this.#sendSnapshot(to, progress);
-    // With a full window an empty message goes on being sent after heartbeats: if all of the window was lost, its
-    // rejection is what frees it.
+    // With a full window, an empty append is still sent after each heartbeat response. If all messages in flight were
+    // lost, the follower rejects that append, which resets the window.
     let entries: readonly Entry[] | undefined = noEntries;
     if (progress.state !== 'replicate' || !progress.inflights.full) {
       entries = this.#log.entriesFrom(progress.next, this.#limits.messageBytesMax);
@@ -84,12 +84,12 @@ export class Replication {
     }
   }
 
-  /** The commit LSN goes along as far as the follower is known to hold the entries: beyond, its log may differ. */
+  /** A heartbeat's commit LSN is capped at the follower's match LSN, because its log may differ beyond that. */
   broadcastHeartbeat(round: number): void {
     this.#broadcast(round, (replica, known) => this.#outbox.heartbeat(replica, this.term, known, round));
   }
 
-  /** In the place of heartbeats, to followers that are known to hold everything. */
+  /** Sends `quiet` instead of heartbeats. All followers are known to hold the whole log. */
   broadcastQuiet(round: number, epoch: number): void {
     this.#broadcast(round, (replica, known) => this.#outbox.quiet(replica, this.term, known, round, epoch));
   }
@@ -107,7 +107,9 @@ export class Replication {
     }
   }
 
-  /** Those who were sent to a bootstrap are told again: the message, or their answer, may be lost. */
+  /**
+   * Repeats the snapshot request to followers in the `snapshot` state, in case the request or its response was lost.
+   */
   repeatSnapshotRequests(): void {
     for (const [replica, progress] of this.#tracker.progress) {
       if (progress.state !== 'snapshot') continue;
@@ -118,7 +120,7 @@ export class Replication {
   }
 
   #sendSnapshot(to: ReplicaId, progress: Progress): boolean {
-    // Not while it is silent: it would only be told over and over.
+    // Skip an unresponsive follower: the request would only be repeated over and over.
     if (!progress.recentActive) return false;
     const start = this.#snapshotPoint();
     if (start === undefined) return false;

@@ -51,7 +51,7 @@ export class Tracker {
     this.#progress = progress;
   }
 
-  /** Everyone starts from nothing, as after a snapshot. */
+  /** Discards the progress of all members, as after a snapshot install. */
   restart(conf: ConfState, lastLsn: Lsn): void {
     this.#progress = new Map();
     this.switchTo(conf, lastLsn);
@@ -60,7 +60,7 @@ export class Tracker {
   #newcomer(lastLsn: Lsn, learner: boolean): Progress {
     const next = asLsn(Math.max(1, lastLsn));
     const progress = new Progress(next, learner, this.#inflightMessagesMax, this.#inflightBytesMax);
-    // It gets one check-quorum interval to be heard of; otherwise adding it could depose the leader at once.
+    // A new member gets one check-quorum interval to respond; otherwise adding it could depose the leader at once.
     progress.recentActive = true;
     return progress;
   }

@@ -5,7 +5,7 @@
 import type { Lsn, ReplicaId, Term } from '../base/ids.js';
 import type { Random } from '../base/ports/random.js';
 
-/** What an entry holds; the numbers are on disk and on the wire. */
+/** The type of an entry's payload. The numbers are part of the disk and wire formats. */
 export const EntryKind = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
@@ -13,11 +13,11 @@ export interface Entry {
   readonly term: Term;
   readonly lsn: Lsn;
   readonly kind: EntryKind;
-  /** Empty for the entry that every new leader appends. Never changed after it was handed over. */
+  /** Empty for the entry that every new leader appends. Immutable once passed to the core. */
   readonly data: Uint8Array;
 }
 
-/** What must survive a restart besides the log. A change of `commit` alone needs no sync of its own. */
+/** Raft state, besides the log, that must survive a restart. A change of `commit` alone needs no sync of its own. */
 export interface HardState {
   readonly term: Term;
   /** 0 when this replica has not voted in `term`. */
@@ -25,7 +25,9 @@ export interface HardState {
   readonly commit: Lsn;
 }
 
-/** A group's configuration; `votersOutgoing` is not empty only while a joint configuration is in force. Lists ascend. */
+/**
+ * A group's configuration; `votersOutgoing` is non-empty only while a joint configuration is in force. Lists ascend.
+ */
 export interface ConfState {
   readonly voters: readonly ReplicaId[];
   readonly votersOutgoing: readonly ReplicaId[];
@@ -36,7 +38,7 @@ export interface ConfState {
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader';
 
-/** Where the log begins: everything up to `lsn` is gone from the log and is covered by `confState` and the state store. */
+/** The start of the log. Entries up to `lsn` are trimmed; `confState` and the state store hold their effects. */
 export interface LogStart {
   readonly lsn: Lsn;
   readonly term: Term;
@@ -55,8 +57,8 @@ export interface LogReader {
   /** Term of an entry in [firstLsn - 1, lastLsn]; undefined outside. Always answered from memory. */
   termAt(lsn: Lsn): Term | undefined;
   /**
-   * Entries of [from, to) as far as they are in memory, at least one when `from` is there, and cut so that their data
-   * stays under `maxBytes`. Undefined when `from` is not in memory: the host loads it and calls `onLogLoaded`.
+   * Entries of [from, to) that are in memory, limited to `maxBytes` of data, but at least one. Undefined when `from` is
+   * not in memory: the host loads it and calls `onLogLoaded`.
    */
   entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly Entry[] | undefined;
 }
@@ -67,18 +69,21 @@ export interface ConfirmedRead {
   readonly context: number;
 }
 
-/** Names one handing-over of {@link RaftOutput.persist}; grows by one each time, never reused within one core. */
+/** Identifies one {@link RaftOutput.persist} write. Increases by one per write; a core never reuses a token. */
 export type DurabilityToken = number;
 
 export interface Persist {
   readonly token: DurabilityToken;
   /** Present when it changed since the last output. */
   readonly hardState: HardState | undefined;
-  /** Contiguous. `entries[0].lsn` may be at or below the last stored LSN: what is stored from there on is replaced. */
+  /**
+   * Contiguous. `entries[0].lsn` may be at or below the last stored LSN: the stored entries from that LSN on are then
+   * replaced.
+   */
   readonly entries: readonly Entry[];
   /**
-   * False when only `hardState.commit` changed: it may ride with the next sync, and the core waits for no report of its
-   * token. Whenever one comes, it still says that all lower tokens are synced too.
+   * False when only `hardState.commit` changed. The write may then wait for the next sync, and the core does not wait
+   * for its token. If the host reports the token anyway, the report still means that all lower tokens are synced.
    */
   readonly mustSync: boolean;
 }
@@ -121,16 +126,16 @@ export interface AppendResponse extends MessageBase {
   /** Accepted: the follower's log matches the leader's up to here, durably. Rejected: the request's previousLsn. */
   readonly lsn: Lsn;
   readonly rejected: boolean;
-  /** Of a rejection: where the follower's log may match (dissertation 5.3, fast backtracking). */
+  /** For a rejection: the last LSN at which the follower's log may match (dissertation 5.3, fast backtracking). */
   readonly hintLsn: Lsn;
   readonly hintTerm: Term;
 }
 
 export interface HeartbeatRequest extends MessageBase {
   readonly type: 'heartbeat';
-  /** Never above what the receiver is known to store. */
+  /** Never above the receiver's match LSN. */
   readonly commit: Lsn;
-  /** The leader's count of heartbeat broadcasts; the answer to it confirms leadership at the time it was sent. */
+  /** The number of this heartbeat broadcast. A response confirms leadership as of the time the heartbeat was sent. */
   readonly round: number;
 }
 
@@ -139,17 +144,17 @@ export interface HeartbeatResponse extends MessageBase {
   readonly round: number;
 }
 
-/** In the place of a heartbeat: nothing is to be done for the group, all of whose log is committed; see quiet.ts. */
+/** Sent instead of a heartbeat when the group is idle and its whole log is committed; see quiet.ts. */
 export interface QuietRequest extends MessageBase {
   readonly type: 'quiet';
   /** The last LSN of the leader's log, all of which the receiver is known to store. */
   readonly commit: Lsn;
   readonly round: number;
-  /** Signs of life of the leader's node with this epoch stand for heartbeats from here on. */
+  /** From now on, node heartbeats with this epoch from the leader's node replace the group's Raft heartbeats. */
   readonly epoch: number;
 }
 
-/** The sender is quiet; one that is not answers as to a heartbeat. */
+/** The follower has quiesced. A follower that stays awake sends a heartbeat response instead. */
 export interface QuietResponse extends MessageBase {
   readonly type: 'quiet-response';
   readonly round: number;
@@ -159,7 +164,7 @@ export interface VoteRequest extends MessageBase {
   readonly type: 'vote' | 'pre-vote';
   readonly lastLsn: Lsn;
   readonly lastTerm: Term;
-  /** Set when the leader asked for it: such a candidate is not held off by a leader that is alive. */
+  /** Set when the leader requested this election. Voters then respond even if they have a live leader. */
   readonly leadershipTransfer: boolean;
 }
 
@@ -168,13 +173,13 @@ export interface VoteResponse extends MessageBase {
   readonly rejected: boolean;
 }
 
-/** "Bootstrap at or above `start.lsn`": the state itself does not travel here. */
+/** Tells a follower to install a snapshot at or above `start.lsn`. The message does not carry the snapshot's data. */
 export interface SnapshotRequest extends MessageBase {
   readonly type: 'snapshot';
   readonly start: LogStart;
 }
 
-/** The follower could not bootstrap: the leader may try another way. */
+/** The follower could not install a snapshot. The leader may try another way. */
 export interface SnapshotFailedResponse extends MessageBase {
   readonly type: 'snapshot-failed';
 }
@@ -184,12 +189,12 @@ export interface TimeoutNowRequest extends MessageBase {
   readonly type: 'timeout-now';
 }
 
-/** A follower passes on a request for leadership transfer; `from` is the replica that shall lead. */
+/** A leadership transfer request, forwarded by a follower. `from` is the transfer's target. */
 export interface TransferLeaderRequest extends MessageBase {
   readonly type: 'transfer-leader';
 }
 
-/** A follower passes on proposals; the leader sets term and LSN. */
+/** Proposals forwarded by a follower. The leader assigns term and LSN. */
 export interface ProposeRequest extends MessageBase {
   readonly type: 'propose';
   readonly proposals: readonly Proposal[];
@@ -207,8 +212,8 @@ export interface ReadIndexResponse extends MessageBase {
 }
 
 /**
- * What the hosts of two replicas tell each other on the same way as their cores. No core takes or makes one. `term` is that of
- * the sender when it was sent.
+ * A message between the hosts of two replicas, sent over the same channel as Raft messages. The core never sends or
+ * receives one. `term` is the sender's term at the time of sending.
  */
 export interface HostMessage extends MessageBase {
   readonly type: 'host';
@@ -232,7 +237,7 @@ export type Message =
   | ReadIndexRequest
   | ReadIndexResponse;
 
-/** What travels between two replicas. */
+/** Any message between two replicas. */
 export type WireMessage = Message | HostMessage;
 
 export interface Proposal {
@@ -240,14 +245,14 @@ export interface Proposal {
   readonly data: Uint8Array;
 }
 
-/** Why a proposal, read or transfer was not taken. Nothing was appended. */
+/** Why a proposal, read or transfer was rejected. Nothing was appended. */
 export type RefusalReason =
   /** Another replica leads, see `leader`. */
   | 'not-leader'
   | 'no-leader'
-  /** Leadership is on its way to `leader`. */
+  /** A leadership transfer to `leader` is in progress. */
   | 'transferring'
-  /** The leader holds as many uncommitted bytes as it may: try again when some are committed. */
+  /** The leader has reached its limit of uncommitted bytes. Retry when some are committed. */
   | 'uncommitted-limit'
   /** One entry is larger than `limits.entryBytesMax`. */
   | 'too-large'
@@ -255,7 +260,10 @@ export type RefusalReason =
   | 'storage-fault'
   /** This leader is no member of the configuration any more. */
   | 'removed'
-  /** Not appended here but sent on to `leader`; whether and where it is appended is not known. Only without `disableProposalForwarding`. */
+  /**
+   * Forwarded to `leader`; whether and at which LSN it is appended is unknown. Proposals are forwarded only if
+   * `disableProposalForwarding` is false.
+   */
   | 'forwarded'
   /** Reads only: too many unconfirmed reads. */
   | 'reads-limit'
@@ -269,7 +277,10 @@ export interface Refusal {
   readonly leader: ReplicaId;
 }
 
-/** The proposals were appended, in order, at `firstLsn` ... `lastLsn`; they are lost if leadership is before commit. */
+/**
+ * The proposals were appended, in order, at `firstLsn` ... `lastLsn`. They may be lost if the leader is deposed before
+ * they commit.
+ */
 export interface Appended {
   readonly ok: true;
   readonly term: Term;
@@ -290,11 +301,11 @@ export interface Leadership {
 export interface RaftLimits {
   /** Data bytes of one append message; it holds at least one entry. */
   readonly messageBytesMax: number;
-  /** Append messages on their way to one follower. */
+  /** Append messages in flight to one follower. */
   readonly inflightMessagesMax: number;
-  /** Data bytes on their way to one follower; one message may go over it. */
+  /** Data bytes in flight to one follower. The last message may exceed the limit. */
   readonly inflightBytesMax: number;
-  /** Data bytes a leader holds uncommitted; a single proposal larger than it is taken when there is nothing else. */
+  /** Uncommitted data bytes on a leader. A larger proposal is accepted if no other data is uncommitted. */
   readonly uncommittedBytesMax: number;
   /** Data bytes of one entry. */
   readonly entryBytesMax: number;
@@ -325,13 +336,14 @@ export type ReadMode =
 export type StorageFault = 'hang' | 'full' | 'stall';
 
 /**
- * One handing-over to the host. Order for the host: (1) hand `persist` to the WAL, so that the LogReader shows it;
- * (2) send `messages`; (3) the rest in any order. A further output may be taken before this one is durable.
+ * One batch of work for the host, which must act in this order: (1) pass `persist` to the WAL, so that the LogReader
+ * shows it; (2) send `messages`; (3) the rest, in any order. The host may take the next output before this one is
+ * durable.
  */
 export interface RaftOutput {
   /**
-   * May leave at once, in order, also before `persist` is durable: a leader's appends go out in parallel with its own
-   * WAL write (dissertation 10.2.1). None of them promises anything that is not durable yet.
+   * May be sent immediately, in order, even before `persist` is durable: a leader's appends go out in parallel with its
+   * own WAL write (dissertation 10.2.1). None of them promises anything that is not durable yet.
    */
   readonly messages: readonly Message[];
   /**
@@ -340,28 +352,27 @@ export interface RaftOutput {
    */
   readonly persist: Persist | undefined;
   /**
-   * Promises about this replica's disk (votes, accepted appends): may leave, in order, only once `durableAfter` has
-   * been reported durable. When it has been already, they may leave at once.
+   * Messages that promise durability (votes, accepted appends). Send them in order, and only after the token
+   * `durableAfter` has been reported durable, which may already be the case.
    */
   readonly messagesAfterDurable: readonly Message[];
   /** The token that `messagesAfterDurable` wait for; 0 when they wait for nothing. */
   readonly durableAfter: DurabilityToken;
   /**
-   * Apply everything up to here, reading the entries from the WAL: min(commit, own durable index). Never goes back;
-   * undefined when it did not move. Configuration entries go through `applyConfChange` on the way, and
-   * `onApplied` reports progress.
+   * Apply everything up to here, reading the entries from the WAL: min(commit, own durable index). Never decreases;
+   * undefined when unchanged. The host calls `applyConfChange` for each configuration entry, and reports progress with
+   * `onApplied`.
    */
   readonly appliable: Lsn | undefined;
   /** Serve each when its `lsn` is applied. In order of confirmation. */
   readonly confirmedReads: readonly ConfirmedRead[];
-  /**
-   * Reads that will never be confirmed (leadership or the leader was lost): their contexts. The reader tries again.
-   */
+  /** Contexts of reads that will never be confirmed, because leadership or the leader was lost. The reader retries. */
   readonly droppedReads: readonly number[];
   /**
-   * Bootstrap, outside the core, at or above `lsn`: the leader no longer has the entries this replica needs. When it is
-   * ready to replace state and log, ask `beginSnapshot`, replace them, and call `onSnapshotDone`; on failure call
-   * `onSnapshotFailed`. No further request comes before one of these. `confState` is only what the leader knew.
+   * Asks the host to install a snapshot at or above `lsn`, because the leader has trimmed entries that this replica
+   * needs. When the host is ready to replace the state and the log, it calls `beginSnapshot`, replaces them, and calls
+   * `onSnapshotDone`; on failure it calls `onSnapshotFailed`. Until then the request is repeated only with a higher
+   * LSN. `confState` is only the leader's view of the configuration.
    */
   readonly snapshotToInstall: LogStart | undefined;
   /** Present when role, leader or term changed. Act on it after the above. */
@@ -377,7 +388,7 @@ export interface ProgressStatus {
   readonly learner: boolean;
   readonly paused: boolean;
   readonly recentActive: boolean;
-  /** LSN of the bootstrap it was sent to; 0 when none. */
+  /** LSN of the snapshot that the follower was told to install; 0 when none. */
   readonly pendingSnapshot: Lsn;
   readonly inflightMessages: number;
   readonly inflightBytes: number;
@@ -407,21 +418,21 @@ export interface RaftStatus {
   readonly progress: readonly ProgressStatus[];
 }
 
-/** What a core that may fall quiet asks its host, see quiet.ts. */
+/** Settings and host callbacks for quiescence; see quiet.ts. */
 export interface QuietOptions {
-  /** Ticks for which a leader has nothing to do before it says so. */
+  /** Idle ticks before a leader asks its followers to quiesce. */
   readonly afterTicks: number;
-  /** Of this replica's node, as it sends it now. */
+  /** The epoch that this replica's node currently sends in its node heartbeats. */
   readonly epoch: () => number;
-  /** Of the node of another replica, as it was heard last; undefined when nothing was heard lately. */
+  /** The epoch last received from another replica's node; undefined without a recent node heartbeat. */
   readonly epochOf: (replica: ReplicaId) => number | undefined;
-  /** Whether the host, too, has nothing to do for the group for which that would have to be awake. */
+  /** Whether the host also has no work that needs the group to be awake. */
   readonly isIdle: () => boolean;
 }
 
 export interface RaftOptions {
   readonly id: ReplicaId;
-  /** Ticks without a sign of a leader before an election; randomized up to twice that. Above `heartbeatTicks`. */
+  /** Ticks without a message from a leader before an election; randomized up to twice that. Above `heartbeatTicks`. */
   readonly electionTicks: number;
   readonly heartbeatTicks: number;
   readonly log: LogReader;
@@ -430,20 +441,24 @@ export interface RaftOptions {
    * snapshot starts with at least the snapshot's term.
    */
   readonly hardState: HardState;
-  /** Of the state store. The commit LSN starts at max(hardState.commit, applied). */
+  /** The state store's applied LSN. The commit LSN starts at max(hardState.commit, applied). */
   readonly applied: Lsn;
   /** The configuration in force at `applied`. */
   readonly confState: ConfState;
   readonly random: Random;
   /**
-   * Where a follower that needs trimmed entries shall bootstrap: the newest snapshot that it can fetch, at or above
-   * trim point. Undefined: none at the moment, and the follower waits. Default: at or above the trim point.
+   * The snapshot for a follower that needs trimmed entries: the newest one that it can fetch, at or above the trim
+   * point. If this returns undefined, none is available and the follower waits. Default: any snapshot at or above the
+   * trim point.
    */
   readonly snapshotPoint?: () => LogStart | undefined;
   readonly limits?: Partial<RaftLimits>;
   /** Default true. */
   readonly preVote?: boolean;
-  /** Default true. A leader that a quorum does not answer steps down; a replica that hears a leader ignores candidates (dissertation 6.2, 4.2.3). */
+  /**
+   * Default true. A leader steps down when no quorum responds, and a replica with a live leader ignores candidates
+   * (dissertation 6.2, 4.2.3).
+   */
   readonly checkQuorum?: boolean;
   /** Default 'read-index'. 'lease' needs `checkQuorum`. */
   readonly readMode?: ReadMode;
@@ -453,21 +468,22 @@ export interface RaftOptions {
    */
   readonly clockDriftBound?: number;
   /**
-   * Lease reads only: a clock in ticks that goes on while the process stands still, when nobody calls `tick`.
-   * Default: the calls are counted, and a pause stretches the lease.
+   * Lease reads only: a clock, in ticks, that keeps running while the process is paused and `tick` is not called.
+   * Default: the count of `tick` calls, so a pause extends the lease.
    */
   readonly leaseClock?: () => number;
-  /** Default true: `propose` on a follower is refused with the leader's id instead of being sent on. */
+  /** Default true: `propose` on a follower is refused with the leader's id instead of being forwarded. */
   readonly disableProposalForwarding?: boolean;
-  /** Default true: a leader that is no voter any more, once that is applied, steps down. */
+  /** Default true: a leader steps down when it applies a configuration in which it is not a voter. */
   readonly stepDownOnRemoval?: boolean;
   /** Default false; for tests: configuration changes are not checked when proposed. */
   readonly disableConfChangeValidation?: boolean;
   /**
-   * Default false; to replay transcripts of etcd-io/raft, which acknowledges each append of a leader on its own where
-   * one acknowledgement a sync says the same, and also those that bring only a commit LSN and whose answer says nothing new.
+   * Default false; for replaying transcripts of etcd-io/raft. That library acknowledges each of a leader's appends
+   * separately, where this core needs one acknowledgement per sync. It also answers appends that carry only a commit
+   * LSN, where this core omits the redundant response.
    */
   readonly acknowledgeEachAppend?: boolean;
-  /** Undefined: the group never falls quiet. */
+  /** Undefined: the group never quiesces. */
   readonly quiet?: QuietOptions;
 }

@@ -6,8 +6,8 @@ import type { Entry } from './types.js';
 const none: Entry[] = [];
 
 /**
- * The tail of the log that was not handed to the host yet. Where it starts at or below the last stored LSN it hides
- * what is stored from there on: that is how a conflicting suffix is replaced.
+ * The tail of the log that has not been passed to the host yet. If it starts at or below the last stored LSN, it hides
+ * the stored entries from that LSN on. This is how a conflicting suffix is replaced.
  */
 export class Unstable {
   #entries: Entry[] = none;
@@ -30,7 +30,7 @@ export class Unstable {
     return this.#entries[lsn - this.firstLsn]?.term;
   }
 
-  /** Adds at `entry.lsn`, dropping what is at or above it. */
+  /** Adds at `entry.lsn`, dropping the entries at or above that LSN. */
   put(entry: Entry): void {
     if (this.#entries.length === 0) {
       this.#entries = [entry];
@@ -55,7 +55,7 @@ export class Unstable {
     return this.#entries.slice(Math.max(0, from - first), Math.max(0, to - first));
   }
 
-  /** Everything, which is the host's from now on. */
+  /** Removes and returns all entries. The host owns them from now on. */
   take(): readonly Entry[] {
     const taken = this.#entries;
     this.#entries = none;

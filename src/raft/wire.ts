@@ -1,7 +1,7 @@
 import { allocateBytes } from '../base/bytes.js';
 import { readVarint, varintBytes, writeVarint } from '../base/varint.js';
 
-/** What could not be decoded. The only error that decoders of this folder throw, whatever the bytes are. */
+/** Malformed input. The only error that decoders of this folder throw, whatever the bytes are. */
 export class RaftDecodeError extends Error {
   override readonly name = 'RaftDecodeError';
 }
@@ -91,7 +91,10 @@ export class ByteReader {
     return value === 1;
   }
 
-  /** A count of things that take at least `bytesEach` bytes, so that garbage cannot make anyone allocate for it. */
+  /**
+   * Reads a count of items of at least `bytesEach` bytes each. Rejects a count that exceeds the remaining input, so
+   * that garbage cannot cause a large allocation.
+   */
   count(bytesEach: number): number {
     const value = this.varint();
     if (value * bytesEach > this.remaining)
