@@ -1,15 +1,15 @@
-/** Entries in memory: the newest of every partition, and older ones that were asked for. */
+/** Entries in memory: the newest of every partition, and older ones loaded on demand. */
 import { asLsn, type Lsn } from '../base/ids.js';
 import type { Entry } from '../raft/types.js';
 
-/** What an entry costs besides its data. */
+/** Memory overhead per entry, besides its data. */
 const entryOverheadBytes = 96;
 const costOf = (entry: Entry): number => entry.data.length + entryOverheadBytes;
 
 /** The newest entries of one partition: contiguous, ending at its last LSN. Those not yet durable are always here. */
 export class EntryWindow {
   private entries: Entry[] = [];
-  /** Slots of `entries` in front that are given up. */
+  /** Number of evicted slots at the front of `entries`. */
   private head = 0;
 
   get length(): number {
@@ -33,7 +33,7 @@ export class EntryWindow {
     this.entries.push(entry);
   }
 
-  /** Forgets entries from `from` on; answers their cost. */
+  /** Forgets entries from `from` on; returns their cost. */
   cut(from: Lsn): number {
     if (from >= this.first + this.length) return 0;
     const keep = Math.max(0, Math.min(this.length, from - this.first));
@@ -42,7 +42,7 @@ export class EntryWindow {
     return cost;
   }
 
-  /** Forgets entries at or below `lsn`; answers their cost. */
+  /** Forgets entries at or below `lsn`; returns their cost. */
   dropThrough(lsn: Lsn): number {
     let cost = 0;
     while (this.length > 0 && this.first <= lsn) {
@@ -92,13 +92,13 @@ interface LoadedRange {
 }
 
 /**
- * Bounds the windows of all partitions together, oldest piece out first, and holds the loaded ranges, least recently
- * used out first. Entries not yet durable stay whatever the bound says; the WAL's back-pressure bounds them.
+ * Bounds the total size of all partitions' windows, evicting the oldest piece first. Also holds the loaded ranges, with
+ * LRU eviction. Entries that are not durable yet are never evicted; the WAL's backpressure bounds them.
  */
 export class EntryCache {
   private readonly recentBytesMax: number;
   private readonly loadedBytesMax: number;
-  /** What one eviction gives up: recent entries are tracked in pieces of about this size. */
+  /** The unit of eviction: recent entries are tracked in pieces of about this size. */
   private readonly pieceBytes: number;
   private recentBytes = 0;
   private loadedBytes = 0;
@@ -143,13 +143,13 @@ export class EntryCache {
     }
   }
 
-  /** Gives up recent entries beyond the bound, as far as they are durable. */
+  /** Evicts recent entries above the limit, but only durable ones. */
   evict(): void {
     while (this.recentBytes > this.recentBytesMax && this.piecesHead < this.pieces.length) {
       const piece = this.pieces[this.piecesHead] as RecentPiece;
-      // A truncation may have taken the piece's end; what came instead is in a later piece.
+      // A truncation may have removed the piece's last entries. Their replacements are in a later piece.
       const through = asLsn(Math.min(piece.lastLsn, piece.log.lastLsn));
-      // Of a log that was emptied, as that of a removed replica, nothing is kept: it never gets durable any more.
+      // Do not wait for an emptied log, such as a removed replica's: its entries will never become durable.
       if (piece.log.window.length > 0 && through > piece.log.durableLsn) break;
       this.recentBytes -= piece.log.window.dropThrough(through);
       this.piecesHead++;
@@ -182,7 +182,7 @@ export class EntryCache {
     this.loaded.add(range);
     this.loadedBytes += bytes;
     for (const oldest of this.loaded) {
-      // The newest stays, however large: whoever loaded it is about to read it.
+      // Keep the newest range, however large: the caller that loaded it is about to read it.
       if (this.loadedBytes <= this.loadedBytesMax || oldest === range) break;
       this.forget(oldest);
     }

@@ -42,12 +42,12 @@ export class EntryIndex {
     return this.runs[0]?.segment;
   }
 
-  /** Whether entries from `first` on can follow what is here, replacing what is at or above it. */
+  /** Whether entries from `first` on can be appended without a gap. They replace any entries at or above `first`. */
   accepts(first: Lsn): boolean {
     return this.empty || first <= this.last + 1;
   }
 
-  /** Entries [first, last] were stored in the section; what was here from `first` on is replaced. */
+  /** Entries [first, last] were stored in the section; they replace the indexed entries from `first` on. */
   append(segment: Segment, section: SegmentSection, first: Lsn, last: Lsn): void {
     assert(this.accepts(first), () => `entry index: LSN ${first} after ${this.last}`);
     this.cut(first);
@@ -72,7 +72,7 @@ export class EntryIndex {
     return { segment, offset: section.offsetOf(lsn), dataBytes: section.dataBytesOf(lsn) };
   }
 
-  /** Where the position of an entry is to be found. */
+  /** The segment and section that hold an entry's position. */
   sectionOf(lsn: Lsn): { readonly segment: Segment; readonly section: SegmentSection } {
     return this.runOf(lsn);
   }
@@ -93,7 +93,7 @@ export class EntryIndex {
     return run;
   }
 
-  /** Term runs of all entries here, for a start. */
+  /** Term runs of all indexed entries; used at startup. */
   termRuns(): TermRun[] {
     const result: TermRun[] = [];
     for (const { section, first, last } of this.runs) {
@@ -113,7 +113,7 @@ export class EntryIndex {
   }
 }
 
-/** The terms of a log's entries. Terms never fall along a log, so there are few runs. */
+/** The terms of a log's entries. Terms never decrease along a log, so there are few runs. */
 export class TermRuns {
   private readonly runs: TermRun[];
 

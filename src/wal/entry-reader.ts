@@ -12,10 +12,10 @@ import type { WalMetrics } from './metrics.js';
 import type { OpenSegments, Segment } from './segment.js';
 import type { PositionMemory, SegmentSection } from './segment-index.js';
 
-/** Frames of other partitions between two wanted ones are read along up to this size: cheaper than another read. */
+/** A read spans gaps of other partitions' frames up to this size, which is cheaper than another read. */
 const gapBytesMax = 16 * 1024;
 const spanBytesMax = 4 * 1024 * 1024;
-/** Reads of one call; what is not read is left to the next call. */
+/** Disk reads per call. The remaining entries are left to the next call. */
 const spansMax = 256;
 /** Smaller data is copied out of the span, so that one small entry does not keep a large buffer alive. */
 const copiedBytesMax = 16 * 1024;
@@ -28,8 +28,8 @@ interface Span {
 }
 
 /**
- * Waiting times between attempts to read. A process out of descriptors, or a volume behind a network, fails now and then;
- * what fails for longer is lost as far as this replica is concerned.
+ * Delays between read attempts. Reads can fail transiently, when the process is out of file descriptors or the volume
+ * is on a network. If a read keeps failing, this replica treats the data as lost.
  */
 const retryDelaysMs = [10, 100, 1000, 5000];
 
@@ -75,8 +75,8 @@ export class EntryReader {
   }
 
   /**
-   * Entries of [from, to), cut at `maxBytes` of data, at least one, and where positions are not in memory. All of them
-   * must be in the index, the position of the first one in memory.
+   * Entries of [from, to), cut at `maxBytes` of data, but at least one. Stops early at an entry whose position is not
+   * in memory. All entries must be in the index, and the first one's position must be in memory.
    *
    * @throws LogboomError DATA_CORRUPT naming file and offset
    */

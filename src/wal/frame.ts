@@ -1,5 +1,5 @@
 /**
- * Frames: what a write-ahead log is made of. A pure codec; docs/formats/wal.md draws the whole file.
+ * Frames, the units of the write-ahead log. A pure codec; docs/formats/wal.md draws the whole file.
  *
  * All numbers are little-endian. `u64` holds a safe integer. A frame begins at a multiple of 8 in its file:
  *
@@ -57,7 +57,7 @@ export type FrameType = (typeof FrameType)[keyof typeof FrameType];
 
 /**
  * The random id of a segment, new each time a file is used again. Both halves are in its header and in each group end;
- * together they make it impossible to take the frames of a file's former use for those of its present one.
+ * together they keep stale frames in a recycled file from being mistaken for current ones.
  */
 export interface SegmentId {
   /** Start value of every CRC: under another seed the same bytes always have another CRC. */
@@ -77,7 +77,7 @@ export function confStateBytes(confState: ConfState): number {
   return 16 + 8 * (voters.length + votersOutgoing.length + learners.length + learnersNext.length);
 }
 
-/** Everything about a partition that is not entries. */
+/** A partition's state, apart from its entries. */
 export interface PartitionState {
   readonly replicaId: ReplicaId;
   readonly hardState: HardState;
@@ -90,7 +90,7 @@ export interface PartitionState {
 
 export interface SegmentStart {
   readonly sequence: number;
-  /** The end of the segment before: all of it must be there. Zeros in the first segment. */
+  /** Where the previous segment ends. It must be intact up to there. Zeros in the first segment. */
   readonly previous: { readonly id: SegmentId; readonly lastGroup: number; readonly endOffset: number };
   readonly partitions: number;
 }
@@ -176,7 +176,7 @@ export function readFrame(source: Buffer, offset: number, id: SegmentId, crc32: 
   };
 }
 
-/** What a body says. Decoders answer undefined for a body that no version of this code writes. */
+/** The decoded body of an entry frame. Decoders return undefined for a body that no version of this code writes. */
 export interface EntryHead {
   readonly lsn: Lsn;
   readonly term: Term;

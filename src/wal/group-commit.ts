@@ -22,11 +22,11 @@ export interface GroupCommitHost {
   readonly options: WalOptions;
   readonly metrics: WalMetrics;
   readonly openSegments: OpenSegments;
-  /** Partitions known to the frames encoded so far. */
+  /** The partitions that exist according to the frames encoded so far. */
   writtenPartitions(): Iterable<PartitionTarget>;
   /** The next segment; undefined when there will be none. */
   takeSegment(): Promise<Segment | undefined>;
-  /** The first group of `segment` is synced: `sealed` gets no more. */
+  /** The first group of `segment` is synced: no more groups are written to `sealed`. */
   onRolled(segment: Segment, sealed: Segment | undefined): void;
   /** A group is synced and its callbacks have run. */
   onSynced(): void;
@@ -34,19 +34,19 @@ export interface GroupCommitHost {
 }
 
 /**
- * From this size on, a copy into the page cache costs more than it gains. Smaller ones are
- * written and synced in one step: docs/performance.md.
+ * Groups of at least this size bypass the page cache, where the copy costs more than it gains. Smaller groups are
+ * written and synced in one call; see docs/performance.md.
  */
 const uncachedBytesMin = 256 * 1024;
 const uncached = { uncached: true } as const;
 
-/** Kept free in every segment: the end of the group, and the empty group of a clean stop. */
+/** Kept free in every segment, for the group end frame and for the empty group of a clean stop. */
 const reservedBytes = 2 * groupEndBytes;
 
 export class GroupCommit {
   private readonly host: GroupCommitHost;
   private segment: Segment | undefined;
-  /** Taken to be written next, while its first group is not synced yet. */
+  /** The segment being rolled to, until its first group is synced. */
   private nextSegment: Segment | undefined;
   private queue: Operation[] = [];
   private queueHead = 0;
@@ -56,14 +56,16 @@ export class GroupCommit {
   private lazyTimer: Timer | undefined;
   private flushing = false;
   private ended = false;
-  /** When the write under way began. */
+  /** When the write in progress began. */
   private writingSinceMs: number | undefined;
   private arena = Buffer.allocUnsafeSlow(64 * 1024);
   private readonly zerosAhead: ZerosAhead;
-  /** Whether the newest group holds nothing that could be missed. */
+  /** Whether the newest group is empty, so that truncating it as a torn write would lose nothing. */
   private tailGuarded: boolean;
 
-  /** @param tailGuarded whether the last group of `segment` is an empty one, for which alone a segment keeps room */
+  /**
+   * @param tailGuarded whether the last group of `segment` is empty; a segment reserves room for only one such group
+   */
   constructor(host: GroupCommitHost, segment: Segment | undefined, tailGuarded: boolean) {
     this.host = host;
     this.zerosAhead = new ZerosAhead(host.options);
@@ -76,7 +78,7 @@ export class GroupCommit {
     return this.segment;
   }
 
-  /** Bytes that the segment at hand still takes: of the one being rolled to, from the moment that it is taken. */
+  /** Free bytes in the current segment or, during a roll, in the segment being rolled to. */
   get roomBytes(): number {
     return (this.nextSegment ?? this.segment)?.room ?? 0;
   }
@@ -85,7 +87,7 @@ export class GroupCommit {
     return this.queuedBytes;
   }
 
-  /** How long the disk has been at a group; 0 when it is at none. */
+  /** Age of the group write in progress; 0 when there is none. */
   get writeAgeMs(): number {
     return this.writingSinceMs === undefined ? 0 : this.host.environment.clock.monotonicMs() - this.writingSinceMs;
   }
@@ -107,12 +109,15 @@ export class GroupCommit {
     }
   }
 
-  /** Begins a segment without any operation: a new log is not accepted before it is on disk. */
+  /** Starts the first segment with no operations, so that a new log is on disk before it accepts any. */
   async begin(): Promise<void> {
     if (this.segment === undefined) await this.writeGroup();
   }
 
-  /** Writes what is queued, then an empty group, so that the last one with content is not the tail; ends the loop. */
+  /**
+   * Writes the queued operations and ends the write loop. Appends an empty group, so that recovery cannot mistake
+   * corruption of the last group with data for a torn write.
+   */
   async finish(): Promise<void> {
     this.flushing = true;
     this.start();
@@ -139,7 +144,7 @@ export class GroupCommit {
 
   private async run(): Promise<void> {
     try {
-      // What is appended in the same turn of the event loop goes into the same group.
+      // Everything appended in the same turn of the event loop goes into the same group.
       await Promise.resolve();
       while (this.hasWork()) await this.writeGroup();
       // At once, not a microtask later: an operation enqueued in between would start no loop.
@@ -164,7 +169,7 @@ export class GroupCommit {
     return this.queuedUrgent > 0 || this.flushing;
   }
 
-  /** No function of its own to wait in: with small groups, what a group costs is the promises on its way. */
+  /** Deliberately not `async`: promises are a main cost of a small group. */
   private writeGroup(): Promise<void> {
     const { segment } = this;
     const pieces = segment === undefined ? [] : this.plan(segment.room - reservedBytes);
@@ -199,7 +204,7 @@ export class GroupCommit {
     return next;
   }
 
-  /** Takes from the queue what fits into one group. */
+  /** Dequeues the pieces that fit into one group. */
   private plan(roomBytes: number): Piece[] {
     const pieces: Piece[] = [];
     let room = roomBytes;
@@ -248,8 +253,8 @@ export class GroupCommit {
       const openedMs = clock.monotonicMs();
       let writtenMs = openedMs;
       if (bytes < uncachedBytesMin) {
-        // In one step: what a small group costs is the ways to the thread pool and back. Nothing that was written before
-        // relies on the sync of a group.
+        // Write and sync in one call: a small group's cost is the round trips to the thread pool. It is enough to sync
+        // only this write, because no earlier write relies on a group's sync.
         await file.writeDurably(zeros === undefined ? parts : [...parts, zeros], offset);
       } else {
         await file.write(parts, offset, uncached);
@@ -289,7 +294,7 @@ export class GroupCommit {
     return encoder;
   }
 
-  /** The group is durable: tells everybody, in the order of the operations. */
+  /** The group is durable: updates the indexes, then runs the callbacks in the order of the operations. */
   private report(segment: Segment, offset: number, bytes: number, pieces: readonly Piece[]): void {
     const { metrics } = this.host;
     let entries = 0;
@@ -341,7 +346,7 @@ export class GroupCommit {
   }
 }
 
-/** A commit LSN that no entry of the group carried. */
+/** Writes a hard state frame for a commit LSN that no entry of the group carried. */
 function encodeCommit(encoder: GroupEncoder, partition: PartitionTarget): void {
   const { written, commitToWrite } = partition;
   if (!partition.isWritten || commitToWrite <= written.hardState.commit || commitToWrite > written.lastLsn) return;

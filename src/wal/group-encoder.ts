@@ -1,4 +1,4 @@
-/** Encodes one commit group: frames, and the group end that makes them count. */
+/** Encodes one commit group: its frames, and the group end frame without which they are invalid. */
 import { assert } from '../base/assert.js';
 import type { Lsn, PartitionId, ReplicaId } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
@@ -22,14 +22,14 @@ export const copiedDataBytesMax = 8 * 1024;
 
 const zeros = new Uint8Array(8);
 
-/** What the group needs of the arena for an entry. */
+/** Arena bytes needed for an entry. */
 export function arenaBytesOfEntry(dataBytes: number): number {
   return dataBytes <= copiedDataBytesMax ? frameBytes(entryBodyBytes + dataBytes) : frameHeaderBytes + entryBodyBytes;
 }
 
 /**
- * One use encodes one group. The headers and small data go into `arena`, large data is referred to: neither may change
- * until the group is written.
+ * An instance encodes one group. Headers and small data are copied into `arena`, and large data is referenced. Neither
+ * may change until the group is written.
  */
 export class GroupEncoder {
   private readonly crc32: Crc32;
@@ -50,7 +50,7 @@ export class GroupEncoder {
     this.arena = arena;
   }
 
-  /** Answers where the frame begins, from the start of the group. */
+  /** Returns the frame's offset from the start of the group. */
   entry(partition: PartitionId, entry: Entry, commit: Lsn): number {
     const { data } = entry;
     const offset = this.bytes;

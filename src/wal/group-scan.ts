@@ -8,8 +8,8 @@ export interface ScannedGroup {
 }
 
 /**
- * The commit group `number` at `offset`, or where it stops being one: the first frame that is not intact or does not
- * belong to it.
+ * The commit group `number` at `offset`. If the group is invalid, the offset of the first frame that is not intact or
+ * does not belong to it.
  */
 export function scanGroup(
   source: Buffer,
@@ -48,8 +48,8 @@ function groupEndFits(
 }
 
 /**
- * The first intact frame at or after `offset` that belongs to a later group than `number`: proof that the group `number`
- * was synced, because no byte of a group is written before the sync of the group before it returned.
+ * The first intact frame at or after `offset` that belongs to a later group than `number`. It proves that group
+ * `number` was synced, because no byte of a group is written before the sync of the group before it returned.
  *
  * The search needs no frame boundaries: every frame header carries the segment's random tag.
  */

@@ -6,30 +6,33 @@ export interface WalOptions {
   readonly segmentBytes: number;
   /** A commit group ends at about this size. */
   readonly maxGroupBytes: number;
-  /** Entries handed over and not yet durable, over all partitions; at or above it the WAL asks for no more. */
+  /** Limit on bytes submitted and not yet durable, over all partitions. At the limit, `canAccept` is false. */
   readonly maxPendingBytes: number;
-  /** Newest entries kept in memory, over all partitions. Those not yet durable are kept besides. */
+  /** Newest entries kept in memory, over all partitions. Those not yet durable are kept even beyond this limit. */
   readonly recentEntriesCacheBytes: number;
   /** Older entries brought into memory for `entriesInMemory`, over all partitions. */
   readonly loadedEntriesCacheBytes: number;
-  /** Positions of entries in sealed segments kept in memory, 8 bytes an entry; others are read from the footers. */
+  /** Positions of entries in sealed segments kept in memory, 8 bytes per entry; others are read from the footers. */
   readonly positionBytesMax: number;
   /** Dropped segment files kept for reuse; more are deleted. */
   readonly spareSegments: number;
   /** A new segment file is made only if this much stays free on the file system. */
   readonly minFreeBytes: number;
-  /** How often making a segment is tried again on a full disk. */
+  /** Interval between attempts to create a segment on a full disk. */
   readonly spaceRetryMs: number;
-  /** How long hard states that need no sync, and trim points, wait for a group to ride with. */
+  /**
+   * How long hard states that need no sync, and trim points, wait for another write's commit group before they get
+   * their own.
+   */
   readonly lazySyncDelayMs: number;
   /**
-   * Pace of zero-filling a segment ahead of time, as long as appends do not need it sooner. The fill competes with their
-   * commit groups for the disk, and with the flushes of the state stores: a fast one delays both.
+   * Rate at which the next segment is zero-filled, unless appends need it sooner. The fill competes for the disk with
+   * commit groups and state store flushes, so a fast fill delays both.
    */
   readonly zeroFillBytesPerSecond: number;
   /**
-   * Groups below this size should find blocks that were written before: the first write to a reserved block makes its sync commit
-   * file system metadata as well. Larger ones take so long that it hardly shows.
+   * Groups below this size should be written to zero-filled blocks, because the first write to a reserved block makes
+   * its sync commit file system metadata too. For larger groups that extra cost is negligible.
    */
   readonly zeroedGroupBytes: number;
   /** Segment files that stay open for reading. */

@@ -1,4 +1,4 @@
-/** One partition's log: what was handed over, what is encoded, and what is durable. */
+/** One partition's log, tracked at three stages: submitted, encoded and durable. */
 import { assert } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type Term } from '../base/ids.js';
@@ -16,9 +16,9 @@ export interface PartitionHost {
   readonly maxEntryBytes: number;
   /** @throws LogboomError WAL_FAILED, SHUTTING_DOWN */
   enqueue(operation: Operation): void;
-  /** The same; resolves when it is durable, and rejects when the log fails or stops first. */
+  /** Like `enqueue`. Resolves when the operation is durable, and rejects if the WAL fails or stops first. */
   durably(operation: (onDurable: () => void) => Operation): Promise<void>;
-  /** Something may have become droppable. */
+  /** A segment may have become droppable. */
   onDroppable(): void;
 }
 
@@ -37,10 +37,10 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
   private readonly terms: TermRuns;
   private handed: { hardState: HardState; trimPoint: Lsn; trimTerm: Term; lastLsn: Lsn };
   private persistedLsn = asLsn(0);
-  /** Of the last reset; what the index still holds at or below it is void. */
+  /** LSN of the last reset. Entries that the index still holds at or below it are void. */
   private resetLsn = asLsn(0);
   private isRemoved = false;
-  /** Grows whenever entries are replaced: a read from disk that began before may be of the old ones. */
+  /** Incremented whenever entries are replaced. A disk read that began earlier may return the old entries. */
   private cuts = 0;
   /** Operations with entries that are not durable yet, in order. */
   private readonly pendingPersists: PersistOperation[] = [];
@@ -133,7 +133,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
         continue;
       }
       const { cuts } = this;
-      // From the window on the index may still speak of entries that are being replaced.
+      // From the window's first LSN on, the index may still point to entries that are being replaced.
       const until = this.window.length > 0 ? asLsn(Math.min(end, this.window.first)) : end;
       const entries = await this.host.reader.read(this.partitionId, this.index, { from, to: until, maxBytes });
       if (cuts === this.cuts) return entries;
@@ -144,7 +144,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     if (this.host.cache.get(this, from, to, maxBytes) !== undefined) return;
     const { cuts } = this;
     const entries = await this.read(from, to, maxBytes);
-    // Replaced meanwhile, between the read and here: the next load gets the new ones.
+    // Do not cache entries that were replaced after the read. The next load gets the new ones.
     if (cuts === this.cuts) this.host.cache.addLoaded(this, entries);
   }
 
@@ -186,7 +186,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     return durable;
   }
 
-  /** Also after the partition was removed: a late reader gets an error, not another partition's bytes. */
+  /** After removal, a late reader gets an error instead of another partition's bytes. */
   markRemoved(): void {
     this.isRemoved = true;
     this.cutFrom(asLsn(1));
@@ -209,7 +209,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
   }
 
   /**
-   * Safety rule "A replica keeps what it must replay": an entry is given up only at or below both the trim point, which
+   * Safety rule "A replica keeps what it must replay": an entry is dropped only at or below both the trim point, which
    * must be durable, and the persisted LSN.
    */
   private dropFromIndex(): void {

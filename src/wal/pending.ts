@@ -1,4 +1,4 @@
-/** What waits to be written: the operations on partitions, and the pieces of them that go into one group. */
+/** Queued WAL writes: operations on partitions, and the pieces into which commit groups split them. */
 import { assert } from '../base/assert.js';
 import { asLsn, type Lsn, type PartitionId } from '../base/ids.js';
 import type { ConfState, Entry, HardState, LogStart } from '../raft/types.js';
@@ -10,17 +10,17 @@ import type { Segment } from './segment.js';
 import { entryPositionBytes, sectionHeadBytes, sectionOf, termRunBytes } from './segment-index.js';
 
 export interface PieceCost {
-  /** Room that the piece takes in a segment: frames, and what they add to the footer. At most; never less. */
+  /** Upper bound on the piece's space in a segment: its frames, and their share of the footer. */
   readonly roomBytes: number;
   readonly arenaBytes: number;
 }
 
-/** What operations do to a partition's log. */
+/** The part of a partition's log that operations update. */
 export interface PartitionTarget {
   readonly partitionId: PartitionId;
-  /** The state after the last frame that was encoded: what the next segment begins with. */
+  /** The state after the last frame that was encoded. The next segment begins with this state. */
   readonly written: MutablePartitionState;
-  /** Whether the frames encoded so far know this partition. */
+  /** Whether this partition exists according to the frames encoded so far. */
   isWritten: boolean;
   /** The commit LSN as of the last operation that was encoded; `written.hardState.commit` follows it. */
   commitToWrite: Lsn;
@@ -46,16 +46,16 @@ export interface Piece extends PieceCost {
 
 export interface Operation {
   readonly partition: PartitionTarget;
-  /** Bytes that it counts for in the back-pressure. */
+  /** The operation's size for backpressure. */
   readonly bytes: number;
-  /** False when it may wait for a group that is written for others. */
+  /** False if the operation may wait for a group that another operation triggers. */
   readonly urgent: boolean;
   readonly onDurable: (() => void) | undefined;
   /** The next piece that fits, or undefined when none does. A piece ends at about `softBytes`. */
   nextPiece(roomBytes: number, softBytes: number): Piece | undefined;
 }
 
-/** What an operation adds besides its entries' data, in the back-pressure. */
+/** Fixed overhead per operation that counts toward backpressure, in addition to its entries. */
 export const operationBytes = 256;
 
 /** A group may end with a hard state for the commit LSN of a partition. */
@@ -71,7 +71,7 @@ export class PersistOperation implements Operation {
   readonly bytes: number;
   readonly urgent: boolean;
   readonly onDurable: () => void;
-  /** Entries above it were replaced by a later operation before they became durable. */
+  /** Entries above this LSN were replaced by a later operation before they became durable. */
   validThrough: Lsn;
   private readonly hardState: HardState | undefined;
   private readonly entries: readonly Entry[];

@@ -47,17 +47,20 @@ export interface RecoveredLog {
 }
 
 export interface Recovered {
-  /** In ascending order; the last one is written on. Empty on an empty directory, or when nothing was ever synced. */
+  /**
+   * In ascending order; writing continues in the last one. Empty on an empty directory, or when nothing was ever
+   * synced.
+   */
   readonly segments: Segment[];
-  /** Made ready by the run before, and not in use yet. */
+  /** Prepared by the previous process, and not in use yet. */
   readonly next: Segment | undefined;
   readonly spares: string[];
   readonly partitions: ReadonlyMap<PartitionId, RecoveredLog>;
   /** Sealed segments without an intact footer. */
   readonly footerless: readonly Segment[];
-  /** Bytes of the torn group that were cut; 0 after a clean stop. */
+  /** Bytes of the torn group that were truncated; 0 after a clean stop. */
   readonly cutBytes: number;
-  /** The last group holds nothing, as a clean stop leaves it. */
+  /** Whether the last group is empty, as after a clean shutdown. */
   readonly isTailEmpty: boolean;
 }
 
@@ -100,7 +103,7 @@ class Recovery {
     let tail = last === undefined ? undefined : await this.scanTail(last);
     let next: Segment | undefined;
     if (last !== undefined && last.lastGroup === 0) {
-      // Prepared by the run before and not in use yet: its first group was never synced.
+      // Prepared by the previous process and not in use yet: its first group was never synced.
       next = last;
       const attempted = tail?.start;
       last = found.pop();
@@ -116,14 +119,14 @@ class Recovery {
     }
     await this.loadSealed(found, last);
     const partitions = this.assemble(found, last, tail);
-    // Nothing was changed so far: a log that is refused stays as it was found.
+    // Truncate only after all checks have passed, so that the segments of a rejected log stay as they were found.
     for (const cut of this.cuts) await cut();
     const isTailEmpty = this.tailGroup.length === groupEndBytes;
     if (last !== undefined) await this.secure(last);
-    // Names, too, may be in memory only.
+    // Directory entries may also exist only in the page cache.
     await this.environment.disk.syncDirectory(this.directory);
     if (next !== undefined && next.sizeBytes !== segmentBytes) {
-      // Of another configuration: what is accepted under the present one might not fit.
+      // Prepared with another segment size: writes accepted under the current setting might not fit.
       await this.openSegments.close(next);
       await this.environment.disk.removeFile(next.path);
       await this.environment.disk.syncDirectory(this.directory);
@@ -140,7 +143,7 @@ class Recovery {
     };
   }
 
-  /** Removes what a crash left half made; answers the spares. */
+  /** Removes unfinished segment files and spares of the wrong size. Returns the remaining spares. */
   private async tidy(names: readonly string[], segmentBytes: number): Promise<string[]> {
     const { disk } = this.environment;
     const spares: string[] = [];
@@ -203,7 +206,7 @@ class Recovery {
     }
   }
 
-  /** Replays a segment as far as it goes, cuts a torn tail, refuses damage. */
+  /** Replays a segment's intact groups and plans the truncation of a torn tail. Throws on corruption. */
   private async scanTail(segment: Segment): Promise<Replay> {
     const { crc32 } = this.environment;
     const source = await this.openSegments.with(segment, (file) => readExactly(file, 0, segment.sizeBytes));
@@ -266,7 +269,10 @@ class Recovery {
     });
   }
 
-  /** Every segment before the last ends where its successor says it does; takes its index from its footer, or makes it again. */
+  /**
+   * Loads the sealed segments. Each one's end is recorded in its successor's first frame. Its index comes from its
+   * footer, or is rebuilt by a scan.
+   */
   private async loadSealed(sealed: readonly Segment[], last: Segment | undefined): Promise<void> {
     for (const [position, segment] of sealed.entries()) {
       const successor = sealed[position + 1] ?? last;
@@ -369,7 +375,7 @@ class Recovery {
   }
 }
 
-/** The last segment's own account of each log, as it began, against what the segments before it hold. */
+/** Checks each partition's last LSN, as recorded at the start of the last segment, against the earlier segments. */
 function checkAgainstSnapshot(last: Segment, tail: Replay, indexes: ReadonlyMap<PartitionId, EntryIndex>): void {
   for (const [partition, index] of indexes) {
     const lastLsn = tail.atStart.get(partition) ?? asLsn(0);

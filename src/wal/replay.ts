@@ -31,7 +31,10 @@ export class Replay {
     this.segment = segment;
   }
 
-  /** Frames of an intact group; what is wrong with them is not the disk's doing, but refused all the same. */
+  /**
+   * Replays the frames of an intact group. Their checksums are valid, so the disk is not the cause of an invalid frame,
+   * but it is still rejected as corruption.
+   */
   group(frames: readonly RawFrame[]): void {
     for (const frame of frames) {
       const problem = this.frame(frame);
@@ -51,7 +54,7 @@ export class Replay {
     this.segment.indexBytes = bytes;
   }
 
-  /** Answers what is wrong with the frame. */
+  /** Applies the frame. Returns a description of the problem if the frame is invalid. */
   private frame(frame: RawFrame): string | undefined {
     if (frame.type === FrameType.segmentStart) {
       const start = decodeSegmentStart(frame);
@@ -141,15 +144,15 @@ export class Replay {
   }
 }
 
-/** The state of a partition that was just created. */
 /**
- * Not by a spread: V8 has no quick way to one whose shape it met before with other kinds of numbers, and this is done for every group of
- * the log.
+ * Avoids object spread, which is slow in V8 once the same shape has been seen with other kinds of numbers. This runs
+ * for every commit group.
  */
 export function withCommit({ term, vote }: HardState, commit: Lsn): HardState {
   return { term, vote, commit };
 }
 
+/** The state of a partition that was just created. */
 export function initialState(
   replicaId: PartitionState['replicaId'],
   confState: PartitionState['confState'],

@@ -1,4 +1,7 @@
-/** The parts of a segment file that are not frames: header block and footer. docs/formats/wal.md draws the whole file. */
+/**
+ * The parts of a segment file that are not frames: header block and footer. docs/formats/wal.md describes the whole
+ * file.
+ */
 import { asPartitionId } from '../base/ids.js';
 import type { Crc32 } from '../base/ports/environment.js';
 import { readUint64, writeUint64, type SegmentId } from './frame.js';
@@ -53,7 +56,7 @@ export function encodeHeaderBlock(header: Omit<SegmentHeader, 'version'>, crc32:
   return block;
 }
 
-/** Undefined when the block is damaged. The version is the caller's to judge; other versions have the same first 48 bytes. */
+/** Undefined if the block is corrupt. The caller checks the version; all versions share the first 48 bytes. */
 export function decodeHeaderBlock(block: Buffer, crc32: Crc32): SegmentHeader | undefined {
   if (block.length !== headerBlockBytes || block.toString('latin1', 0, 8) !== headerMagic) return undefined;
   if (block.readUInt32LE(headerBlockBytes - 4) !== crc32(block.subarray(0, -4))) return undefined;
@@ -99,7 +102,7 @@ export function encodeFooter(
   return footer;
 }
 
-/** Undefined when the segment was not sealed, or its trailer is damaged or a former use's. */
+/** Undefined when the segment was not sealed, or its trailer is corrupt or left from the file's previous use. */
 export function decodeTrailer(trailer: Buffer, id: SegmentId, crc32: Crc32): FooterTrailer | undefined {
   if (trailer.length !== trailerBytes || trailer.toString('latin1', 0, 8) !== trailerMagic) return undefined;
   if (trailer.readUInt32LE(8) !== id.seed || trailer.readUInt32LE(12) !== id.tag) return undefined;
@@ -113,7 +116,7 @@ export function decodeTrailer(trailer: Buffer, id: SegmentId, crc32: Crc32): Foo
   };
 }
 
-/** Undefined when the sections are damaged. */
+/** Undefined when the sections are corrupt. */
 export function decodeSections(
   bytes: Buffer,
   trailer: FooterTrailer,

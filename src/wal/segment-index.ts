@@ -1,6 +1,6 @@
 /**
- * What the entries of one segment amount to, partition by partition: kept while the segment is written, stored as its
- * footer when it is sealed, and made again from its frames when the footer is damaged.
+ * The index of one segment's entries, by partition. It is built while the segment is written, stored as the footer when
+ * the segment is sealed, and rebuilt from the frames if the footer is corrupt.
  */
 import { assert } from '../base/assert.js';
 import { asLsn, asPartitionId, asTerm, type Lsn, type PartitionId, type Term } from '../base/ids.js';
@@ -19,15 +19,17 @@ export const entryPositionBytes = 8;
 
 /**
  * One partition's entries in a segment: those that no later frame of the same segment replaced. They are contiguous and
- * start at the lowest LSN ever written here, so whatever an earlier segment holds from `first` on is replaced.
+ * start at the lowest LSN ever written here, so they replace all entries of earlier segments from `first` on.
  */
 export class SegmentSection {
   first = asLsn(0);
   count = 0;
-  /** True when frames of this segment made everything before them void: partition removed or created, log reset. */
+  /**
+   * True if this segment voids the partition's earlier entries: the partition was removed or created, or its log reset.
+   */
   forgets = false;
   termRuns: TermRun[] = [];
-  /** Where the positions lie in the segment file, once its footer is durable: from then on they can leave memory. */
+  /** Where the positions lie in the segment file, once its footer is durable: from then on they can be evicted. */
   storedAt: number | undefined;
   private positions: Positions | undefined = newPositions(8);
   /** Where the last encoding put the positions, from the start of the footer. */
@@ -38,7 +40,7 @@ export class SegmentSection {
     return asLsn(this.first + this.count - 1);
   }
 
-  /** Whether `offsetOf` and `dataBytesOf` can be asked. */
+  /** Whether the positions are in memory, as `offsetOf` and `dataBytesOf` require. */
   get resident(): boolean {
     return this.positions !== undefined;
   }
@@ -70,7 +72,7 @@ export class SegmentSection {
     this.restart(asLsn(0));
   }
 
-  /** Gives up spare room; nothing is appended to a sealed segment. */
+  /** Frees spare capacity; nothing is appended to a sealed segment. */
   seal(): void {
     this.resize(this.count);
   }
@@ -85,7 +87,7 @@ export class SegmentSection {
     this.positions = undefined;
   }
 
-  /** Takes positions read back from `storedAt`; false when they are damaged. */
+  /** Restores the positions read back from `storedAt`. Returns false if they are corrupt. */
   restore(bytes: Buffer, crc32: Crc32): boolean {
     if (bytes.length !== this.positionBytes || crc32(bytes) !== this.storedCrc) return false;
     this.positions = decodePositions(bytes, 0, this.count);
@@ -114,7 +116,7 @@ export class SegmentSection {
     return at;
   }
 
-  /** Undefined when the bytes are no section. Their checksum is the caller's to verify. */
+  /** Undefined if the bytes are not a valid section. The caller verifies their checksum. */
   static decode(
     source: Buffer,
     start: number,
@@ -207,8 +209,8 @@ export function sectionOf(index: SegmentIndex, partition: PartitionId): SegmentS
 }
 
 /**
- * Bounds the memory that positions of sealed segments take, least recently used out first; they are read back from the
- * footer when they are needed. Those of the segment being written, and of the few whose footer is on its way, come on top.
+ * Bounds the memory used by the positions of sealed segments, with LRU eviction. Evicted positions are read back from
+ * the footer on demand. The limit excludes the current segment, and the few whose footer is still being written.
  */
 export class PositionMemory {
   private readonly maxBytes: number;
@@ -224,7 +226,7 @@ export class PositionMemory {
     return this.usedBytes;
   }
 
-  /** The section's positions are in memory, stored, and in use now. */
+  /** Marks the section's in-memory positions as just used, and evicts others if over the limit. */
   touch(section: SegmentSection): void {
     if (section.storedAt === undefined) return;
     if (!this.sections.delete(section)) this.usedBytes += section.positionBytes;
@@ -236,7 +238,7 @@ export class PositionMemory {
     }
   }
 
-  /** The section is gone with its segment. */
+  /** Stops counting the section, when its positions are evicted or its segment is dropped. */
   forget(section: SegmentSection): void {
     if (this.sections.delete(section)) this.usedBytes -= section.positionBytes;
   }

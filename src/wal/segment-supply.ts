@@ -1,5 +1,5 @@
 /**
- * Keeps the next segment ready, so that a roll waits for nothing, and takes dropped segments back.
+ * Keeps the next segment ready, so that a roll does not wait, and recycles dropped segments.
  *
  * Directory changes are made one at a time, each synced before the next. So after a crash the segments present are
  * always a gapless range of sequence numbers, and every file that bears a segment's name has an intact header.
@@ -19,25 +19,25 @@ export interface SupplyHost {
   readonly openSegments: OpenSegments;
   /** How much of the segment being written is used, from 0 to 1: paces the filling of the next. */
   usedFraction(): number;
-  /** Of the segment being written; 0 when there is none. */
+  /** Mean group size in the segment being written; 0 when there is no such segment. */
   meanGroupBytes(): number;
   /** The space state changed. */
   onSpace(space: 'ok' | 'low'): void;
-  /** Anything but a full disk; final. */
+  /** Any error other than a full disk. The failure is permanent. */
   onFailure(error: unknown): void;
 }
 
 const fillChunkBytes = 1024 * 1024;
-/** The next segment is ready when the one in use is filled to a fifth less than whole. */
+/** The fill stays this far ahead: the next segment is ready when the current one is 80% full. */
 const fillLead = 1.25;
-/** How often a fill that pauses looks at how much of the segment in use is left. */
+/** How often a paused fill checks how full the current segment is. */
 const fillLookMs = 20;
-/** Zeros that are synced at a time, and that the log's own syncs may have to wait behind; more when the segment is needed soon. */
+/** Bytes of zeros per sync; the WAL's own syncs may queue behind that much. Larger when the segment is needed soon. */
 const fillSyncBytes = { calm: fillChunkBytes, hurried: 4 * fillChunkBytes };
 
 export class SegmentSupply {
   private readonly host: SupplyHost;
-  /** Names of whole files that can be used without filling: dropped segments, and new ones that did not get their name. */
+  /** Names of full-size files that need no fill: dropped segments, and new files whose rename failed. */
   private readonly spares: string[];
   private ready: Segment | undefined;
   private waiter: ((segment: Segment | undefined) => void) | undefined;
@@ -45,9 +45,9 @@ export class SegmentSupply {
   private wakeRetry: (() => void) | undefined;
   private hasLoggedUnreserved = false;
   private currentSpace: 'ok' | 'low' = 'ok';
-  /** When the last step towards the segment that a commit group waits for was done, or the wait began. */
+  /** When the last step in preparing the awaited segment finished, or when the commit group began to wait. */
   private steppedMs = 0;
-  /** The preparation under way. */
+  /** The preparation in progress. */
   private preparing: Promise<void> = Promise.resolve();
   /** Directory changes, one after another. */
   private directoryChanges: Promise<void> = Promise.resolve();
@@ -66,12 +66,12 @@ export class SegmentSupply {
     return this.ready !== undefined;
   }
 
-  /** How long the disk has been at one step of making the segment that a commit group waits for; 0 when none does. */
+  /** Age of the current step in preparing a segment that a commit group is waiting for; 0 when none is waiting. */
   get stepAgeMs(): number {
     return this.waiter === undefined ? 0 : this.host.environment.clock.monotonicMs() - this.steppedMs;
   }
 
-  /** Starts to make the segment after the one in use, unless it is there. Call when the one in use has a synced group. */
+  /** Starts preparing the next segment, unless it is ready. Call once the current segment has a synced group. */
   prepare(sequence: number): void {
     if (this.ready !== undefined) return;
     this.preparing = this.preparing
@@ -103,7 +103,8 @@ export class SegmentSupply {
       const name = fileNames.spare(segment.sequence);
       const sparesMax = Math.max(options.spareSegments, this.currentSpace === 'low' ? 1 : 0);
       const isWanted = this.spares.length < sparesMax && segment.sizeBytes === options.segmentBytes;
-      // It gets its new header under the spare's name, durable by then: a crash must not find it under the old one.
+      // The rename must be durable before the file gets a new header. Otherwise a crash could leave the new header
+      // under the old segment's name.
       const isKept = isWanted && (await this.renameIfRoom(segment.path, `${directory}/${name}`));
       if (!isKept) await environment.disk.removeFile(segment.path);
       await environment.disk.syncDirectory(directory);
@@ -132,7 +133,7 @@ export class SegmentSupply {
     else this.ready = segment;
   }
 
-  /** Answers whether there was room: a directory may have to grow for a new name. */
+  /** Returns false on a full disk: a directory may have to grow for a new name. */
   private async renameIfRoom(from: string, to: string): Promise<boolean> {
     try {
       await this.host.environment.disk.rename(from, to);
@@ -177,7 +178,7 @@ export class SegmentSupply {
       try {
         await environment.disk.rename(`${directory}/${staging}`, path);
       } catch (error) {
-        // It is whole: the next attempt begins with it.
+        // The file is complete, so the next attempt uses it as a spare.
         this.spares.push(staging);
         throw error;
       }
@@ -188,7 +189,7 @@ export class SegmentSupply {
     return segment;
   }
 
-  /** Makes the content of a segment under its staging name: its space, unless it is a spare, and the header, synced. */
+  /** Prepares a segment under its staging name: allocates its space, unless it is a spare, and syncs its header. */
   private async fill(path: string, isSpare: boolean, segment: Segment): Promise<boolean> {
     const { environment, directory } = this.host;
     const { sizeBytes: segmentBytes, sequence, id } = segment;
@@ -199,7 +200,7 @@ export class SegmentSupply {
       const writtenBytes = isSpare ? segmentBytes : await this.allocate(file);
       if (writtenBytes === undefined) return false;
       segment.reservedFrom = writtenBytes;
-      // Its sync makes a reservation durable as well.
+      // The header's sync also makes a space reservation durable.
       await writeHeader(environment, file, { segmentBytes, sequence, id });
       isWhole = true;
       return true;
@@ -222,10 +223,10 @@ export class SegmentSupply {
   }
 
   /**
-   * Takes the space of a new segment; answers how much of it was filled with zeros, or undefined when stopped meanwhile.
+   * Allocates a new segment's space. Returns the number of zero-filled bytes, or undefined if stopped meanwhile.
    *
-   * Zeros make small groups faster (`zeroedGroupBytes`), but take as much of the disk's bandwidth as the log does. So as soon
-   * as groups are large, the rest is only reserved, where the disk can do that.
+   * Zeros make small groups faster (`zeroedGroupBytes`), but take as much of the disk's bandwidth as the WAL does. So
+   * once groups are large, the rest is only reserved, where the disk can do that.
    */
   private async allocate(file: DiskFile): Promise<number | undefined> {
     const { clock } = this.host.environment;
@@ -244,7 +245,8 @@ export class SegmentSupply {
         this.logUnreserved();
       }
       const chunk = zeros.subarray(0, Math.min(zeros.length, segmentBytes - at));
-      // Groups that come so fast are large, and go past the page cache as well; small ones find their pages in it.
+      // A hurried fill implies large groups, which bypass the page cache, so the fill does too. Small groups benefit
+      // from finding their pages cached.
       await file.write([chunk], at, { uncached: isHurried });
       this.stepped();
       at += chunk.length;
@@ -271,7 +273,8 @@ export class SegmentSupply {
   }
 
   /**
-   * Until `untilMs`, or until appends have used so much of their segment that the fill has to go on; answers whether they have.
+   * Pauses the fill until `untilMs`, or until appends have used so much of the current segment that the fill must
+   * hurry. Returns whether it must hurry.
    */
   private async pauseFill(untilMs: number, filledFraction: number): Promise<boolean> {
     const { clock } = this.host.environment;

@@ -1,4 +1,4 @@
-/** Segment files: names, open handles, and what is known of each one. */
+/** Segment files: names, open handles, and per-segment state. */
 import { LogboomError } from '../base/errors.js';
 import type { Disk, DiskFile } from '../base/ports/disk.js';
 import type { Environment } from '../base/ports/environment.js';
@@ -13,9 +13,9 @@ const fillingName = /^filling-\d{12}\.tmp$/;
 
 export const fileNames = {
   segment: (sequence: number): string => `${String(sequence).padStart(12, '0')}.wal`,
-  /** A dropped segment that waits for its next use; named after its last one. */
+  /** A dropped segment kept for reuse, named after its last sequence number. */
   spare: (sequence: number): string => `spare-${String(sequence).padStart(12, '0')}.wal`,
-  /** A new file that is not whole yet. */
+  /** A new file that is not complete yet. */
   filling: (sequence: number): string => `filling-${String(sequence).padStart(12, '0')}.tmp`,
   sequenceOfSegment: (name: string): number | undefined => numberIn(segmentName, name),
   isSpare: (name: string): boolean => spareName.test(name),
@@ -32,7 +32,10 @@ export function newSegmentId({ random }: Environment): SegmentId {
   return { seed: random.nextUint32(), tag: 1 + nextInteger(random, 0xffff_ffff) };
 }
 
-/** Writes and syncs the header block; the file must not bear a segment's name yet, nor come to bear it after a crash. */
+/**
+ * Writes and syncs the header block; the file must not have a segment's name, and a crash must not be able to restore
+ * such a name.
+ */
 export async function writeHeader(
   environment: Environment,
   file: DiskFile,
@@ -52,12 +55,15 @@ export class Segment {
   endOffset = headerBlockBytes;
   /** Number of the last synced group; 0 when there is none, and then the segment is not in use yet. */
   lastGroup = 0;
-  /** From here on the file's blocks may be reserved only; a start cannot tell, and takes all for that. Only speed depends on it. */
+  /**
+   * Blocks from this offset on may be reserved but never written. Recovery cannot tell, and assumes that of all blocks.
+   * Affects only speed.
+   */
   reservedFrom = 0;
   index: SegmentIndex = new Map();
   /** Bytes of the sections of `index`. */
   indexBytes = 0;
-  /** Reads under way; a segment is not recycled under them. */
+  /** Reads and writes in progress. The segment is not recycled while there are any. */
   users = 0;
   file: DiskFile | undefined;
 
@@ -78,7 +84,7 @@ export class Segment {
   }
 }
 
-/** Damage found at a start. What the operator can do about it is the same in all cases. */
+/** Corruption found at startup. The advice to the operator is the same in all cases. */
 export function walCorrupt(path: string, offset: number, what: string): LogboomError {
   return new LogboomError(
     'WAL_CORRUPT',
@@ -90,13 +96,13 @@ export function walCorrupt(path: string, offset: number, what: string): LogboomE
   );
 }
 
-/** Handles of segments, opened when needed; at most `max` stay open while nobody reads through them. */
+/** Handles of segments, opened when needed; at most `max` stay open while unused. */
 export class OpenSegments {
   private readonly disk: Disk;
   private readonly max: number;
   /** In the order of their last use. */
   private readonly open = new Set<Segment>();
-  /** The last of them; nearly every use is another write to the segment at hand. */
+  /** The most recently used segment. Nearly every use is another write to the current segment. */
   private lastUsed: Segment | undefined;
   private readonly opening = new Map<Segment, Promise<DiskFile>>();
   private ended = false;
@@ -117,8 +123,8 @@ export class OpenSegments {
   }
 
   /**
-   * The segment's file, which stays open and is not recycled until `letGo`, to be called once, also when opening it
-   * fails. A file only when it is open, for those who have no time for a promise.
+   * The segment's file, which stays open and is not recycled until `letGo`. Call `letGo` exactly once, even if opening
+   * fails. Returns an open file directly, to spare the hot path a promise.
    */
   hold(segment: Segment): DiskFile | Promise<DiskFile> {
     if (this.ended) throw new LogboomError('SHUTTING_DOWN', 'the write-ahead log has stopped');
@@ -145,7 +151,7 @@ export class OpenSegments {
     await file?.close();
   }
 
-  /** Closes all, those in use as soon as they are not. */
+  /** Closes all files. A file in use is closed when it is released. */
   async end(): Promise<void> {
     this.ended = true;
     await this.closeIdle(0);

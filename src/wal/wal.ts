@@ -1,4 +1,4 @@
-/** The write-ahead log of a node, put together. */
+/** Assembles a node's write-ahead log from its components. */
 import { assert } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';
 import type { PartitionId, ReplicaId } from '../base/ids.js';
@@ -46,22 +46,23 @@ export class Wal implements WriteAheadLog {
   /** In use, ascending; the last one is being written. */
   private readonly segments: Segment[];
   private readonly partitions = new Map<PartitionId, WalPartition>();
-  /** Created or removed, and not durably so. */
+  /** Partitions whose creation or removal is not durable yet. */
   private readonly changing = new Set<WalPartition>();
   private failure: Error | undefined;
   private reportFailure: (error: Error) => void = () => {};
   private stopping: Promise<void> | undefined;
   private isOpening = true;
-  /** Nothing touches the directory any more. */
+  /** Once set, no more segments are dropped, so the directory no longer changes. */
   private isClosing = false;
-  /** Resolves when nothing more becomes durable: failed or stopped. */
+  /** Resolves when the WAL has failed or stopped. Nothing becomes durable after that. */
   private readonly ended: Promise<void>;
   private reportEnd: () => void = () => {};
   /** Footers being written. */
   private sealing: Promise<void> = Promise.resolve();
 
   /**
-   * Opens the log in `directory`, which must exist and belong to nobody else; makes a new one in an empty directory.
+   * Opens the log in `directory`, which must exist and be used by nothing else. Creates a new log in an empty
+   * directory.
    *
    * @throws LogboomError WAL_CORRUPT naming file and offset, DATA_DIRECTORY_MISMATCH, CONFIGURATION_INVALID, DISK_FULL
    */
@@ -223,7 +224,7 @@ export class Wal implements WriteAheadLog {
   }
 
   private async runStop(): Promise<void> {
-    // Without space for another segment, waiting for one could take for ever; `onSpace` sees to it from here on.
+    // On a full disk, the wait for another segment might never end. `onSpace` handles a disk that fills up later.
     if (this.space === 'low') await this.supply.stop();
     await this.groupCommit.finish();
     await this.sealing;
@@ -268,7 +269,7 @@ export class Wal implements WriteAheadLog {
     this.groupCommit.enqueue(operation);
   }
 
-  /** Throws when the log has failed or stopped already; rejects when it does so first. */
+  /** Throws if the WAL has already failed or stopped. Rejects if it fails or stops before the operation is durable. */
   private durably(operation: (onDurable: () => void) => Operation): Promise<void> {
     let durable = false;
     let report = (): void => {};
@@ -286,7 +287,7 @@ export class Wal implements WriteAheadLog {
 
   private *writtenPartitions(): Iterable<WalPartition> {
     for (const partition of this.partitions.values()) if (partition.isWritten) yield partition;
-    // Removed, but not yet as far as the frames go.
+    // Removed partitions whose `removed` frame is not encoded yet.
     for (const partition of this.changing) {
       if (partition.isWritten && this.partitions.get(partition.partitionId) !== partition) yield partition;
     }
@@ -314,7 +315,7 @@ export class Wal implements WriteAheadLog {
     this.reportSegments();
   }
 
-  /** Writes the footer in the background: nothing waits for it, a start without it reads the whole segment instead. */
+  /** Writes the footer in the background. Nothing waits for it: without a footer, recovery scans the whole segment. */
   private seal(segment: Segment): void {
     segment.users++;
     this.sealing = this.sealing.then(async () => {
@@ -340,7 +341,7 @@ export class Wal implements WriteAheadLog {
     });
   }
 
-  /** Gives up segments that no partition needs, oldest first: gaps would look like lost segments. */
+  /** Drops segments that no partition needs, oldest first, because gaps would look like lost segments. */
   private dropSegments(): void {
     if (this.failure !== undefined || this.isClosing) return;
     let needed = this.segments.at(-1)?.sequence ?? 0;
