@@ -17,9 +17,9 @@ import {
 import type { RecordsEntry, StateHash } from './common/types.js';
 
 /**
- * Builds a state store from a snapshot, in a directory where nothing is yet, or where an import of the same snapshot was
- * left off. Until `finish` resolves it has no applied mark, and is refused when it is opened. Writes, flushes and scans
- * reject with StoreFailure; the caller then closes it.
+ * Builds a state store from a snapshot, in an empty directory or one with an interrupted import of the same snapshot.
+ * Until `finish` resolves the store has no applied mark, and opening rejects an index without one. Writes, flushes and
+ * scans reject with StoreFailure; the caller then closes it.
  */
 export class StateImport implements StateScan {
   readonly #directory: string;
@@ -41,7 +41,7 @@ export class StateImport implements StateScan {
     this.#lastRecordsLsn = lastRecordsLsn;
   }
 
-  /** @param options.lastRecordsLsn up to where records have been imported, and flushed, before */
+  /** @param options.lastRecordsLsn the last records LSN that an earlier attempt imported and flushed */
   static async begin(
     options: Pick<StateStoreOptions, 'directory' | 'provider' | 'crc32' | 'sizes'> & { lastRecordsLsn?: Lsn },
   ): Promise<StateImport> {
@@ -61,7 +61,7 @@ export class StateImport implements StateScan {
     return this.#lastRecordsLsn;
   }
 
-  /** Ascending LSNs, over all calls: tables that do not overlap are written once. */
+  /** LSNs must ascend across all calls, so that tables do not overlap and are written only once. */
   async putRecords(entries: readonly RecordsEntry[]): Promise<void> {
     const writes = entries.map(({ lsn, value }) => {
       assert(lsn > this.#lastRecordsLsn, () => `records of LSN ${lsn} are imported after ${this.#lastRecordsLsn}`);
@@ -82,7 +82,7 @@ export class StateImport implements StateScan {
     return sealed === undefined ? undefined : this.#open(physical, sealed);
   }
 
-  /** What was imported of the index. Rejects with LogboomError DATA_CORRUPT at the first damaged value. */
+  /** Scans the index imported so far. Rejects with LogboomError DATA_CORRUPT at the first corrupt value. */
   async scanIndex(range: { from: Uint8Array; to: Uint8Array; limit: number }): Promise<IndexEntry[]> {
     const physical = { from: indexKey(range.from), to: indexKey(range.to), limit: range.limit };
     const entries = await this.#index.scan(physical);
@@ -95,7 +95,7 @@ export class StateImport implements StateScan {
     await this.#index.flush();
   }
 
-  /** Makes it durable and closes it; it is then opened, or moved to its place, as any state store. */
+  /** Makes the store durable and closes it. It can then be opened or moved like any state store. */
   async finish({ appliedLsn, stateHash }: { appliedLsn: Lsn; stateHash: StateHash }): Promise<void> {
     const lastRecordsLsn = this.#lastRecordsLsn;
     assert(lastRecordsLsn <= appliedLsn, () => `records of LSN ${lastRecordsLsn} in a snapshot of ${appliedLsn}`);
@@ -105,7 +105,7 @@ export class StateImport implements StateScan {
     await this.close();
   }
 
-  /** Gives up, or closes what was finished. */
+  /** Closes the databases, whether the import is finished or abandoned. */
   async close(): Promise<void> {
     await Promise.all([this.#records.close(), this.#index.close()]);
   }

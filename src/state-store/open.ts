@@ -23,8 +23,8 @@ import type { StateStore } from './common/types.js';
 /**
  * Opens the state of a replica as of its last flush, or an empty one.
  *
- * @throws LogboomError STATE_STORE_CORRUPT when the databases do not fit each other or are damaged: the replica must be
- * replaced; STATE_STORE_FAILED when they cannot be opened (a full disk, a lock, too many files)
+ * @throws LogboomError STATE_STORE_CORRUPT when the databases are inconsistent with each other or corrupt: the replica
+ *   must be replaced; STATE_STORE_FAILED when they cannot be opened (a full disk, a lock, too many files)
  */
 export async function openStateStore(options: StateStoreOptions): Promise<StateStore> {
   const { directory, provider } = options;
@@ -66,8 +66,8 @@ function openingError(directory: string, error: unknown): unknown {
 }
 
 /**
- * The mark of the index, checked against the records. Records become durable in LSN order, so when the newest one that
- * the index counts on is there, a crash has lost none.
+ * Reads the index's applied mark and checks it against the records. Records become durable in LSN order. So if the
+ * newest records value that the index refers to exists, a crash has lost none of the earlier ones.
  */
 async function readMark(
   records: RecordsStore,
@@ -110,12 +110,12 @@ async function readMark(
   return mark;
 }
 
-/** Requests of physical deletions. Their checksums matter: a key that rotted would delete what is still needed. */
+/** Reads the physical deletion requests. Skips any with a bad checksum: a corrupt key could delete live records. */
 async function readDeletions(index: OrderedStore, { crc32 }: StateStoreOptions): Promise<Lsn[]> {
   const entries = await index.scan({ from: firstDeletionKey, to: endOfDeletionKeys, limit: deletionsLoadedMax });
   const sound = entries.filter(({ key, value }) => unsealed(crc32, key, value) !== undefined);
   return sound.map(({ key }) => lsnOfDeletionKey(key)).filter((lsn) => lsn !== undefined);
 }
 
-/** Those beyond are found at the next open, when these are gone. */
+/** Requests beyond this limit are loaded by a later open, after these have been executed. */
 const deletionsLoadedMax = 131_072;

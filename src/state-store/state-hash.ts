@@ -1,7 +1,7 @@
 /**
  * The rolling hash over effects (safety rule "Replicas are deterministic and compared"): replicas that applied the same
- * entries to the same state have the same hash, however the entries were grouped. It is made to find a state machine, a
- * memory or a disk that diverged, not to withstand an adversary.
+ * entries to the same state have the same hash, however the entries were grouped. It detects divergence caused by a
+ * state machine, memory or disk. It does not withstand an adversary.
  */
 import { assert } from '../base/assert.js';
 import type { Lsn } from '../base/ids.js';
@@ -12,7 +12,7 @@ import type { RecordsWrite, StateHash } from './common/types.js';
 
 export const initialStateHash: StateHash = { low: 0, high: 0 };
 
-/** Up to here a value goes into both lanes byte by byte; a longer one as its length and CRC-32. */
+/** Values up to this size are hashed byte by byte in both lanes; longer ones by their length and CRC-32. */
 const inlineValueBytes = 256;
 const absent = 0xffff_ffff;
 
@@ -22,7 +22,7 @@ const words = new Int32Array(scratch.buffer, scratch.byteOffset, scratch.length 
 const keyBytesMax = 8 * 1024;
 
 /**
- * The hash after the entry at `lsn`, whose effects these are, in the order in which the state machine made them.
+ * The hash after the entry at `lsn`, given its effects in the order in which the state machine made them.
  *
  * The effects are written one after another, 4-byte aligned and little-endian, each behind its lengths:
  *
@@ -31,9 +31,9 @@ const keyBytesMax = 8 * 1024;
  *     an index write:   key length u32 | value length u32 (all ones for a deletion) | key, zero-padded
  *                       | value, zero-padded, up to 256 bytes; its CRC-32 u32 beyond
  *
- * Two lanes run over these bytes, in blocks that are cut before the piece that would exceed 16 KiB: `low` is a CRC-32 continued from the
- * previous one, `high` is MurmurHash3 (32 bit, seeded with the previous one, finished with the length of the block).
- * A CRC is linear: changes that cancel out in one lane do not do so in the other.
+ * Two lanes run over these bytes, in blocks that are cut before the piece that would exceed 16 KiB: `low` is a CRC-32
+ * continued from the previous one, `high` is MurmurHash3 (32 bit, seeded with the previous one, finished with the
+ * length of the block). A CRC is linear: changes that cancel out in one lane do not do so in the other.
  */
 export function hashEffects(
   previous: StateHash,

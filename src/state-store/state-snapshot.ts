@@ -14,16 +14,16 @@ import type { RecordsEntry, StateHash, StateSnapshot } from './common/types.js';
 interface Parts {
   readonly records: RecordsSnapshot;
   readonly index: StoreSnapshot;
-  /** What the index snapshot shows; the records may be ahead of it. */
+  /** The applied mark of the index snapshot. The records snapshot may be ahead of it. */
   readonly mark: AppliedMark;
   /** Verifies a value; throws LogboomError DATA_CORRUPT. */
   readonly open: (database: DatabaseName, key: Uint8Array, sealed: Uint8Array) => Uint8Array;
-  /** Turns the failures of a database into those of a state store. */
+  /** Converts database errors to state store errors. */
   readonly reading: <Value>(read: Promise<Value>) => Promise<Value>;
   readonly readingNow: <Value>(read: () => Value) => Value;
 }
 
-/** One applied LSN of both databases. */
+/** A view of both databases at one applied LSN. */
 export class PairSnapshot implements StateSnapshot {
   readonly #parts: Parts;
 

@@ -42,8 +42,9 @@ import { verifySnapshot } from './verification.js';
 import { WriteBehind } from './flush/write-behind.js';
 
 /**
- * A {@link StateStore} of two ordered databases. {@link WriteBehind} brings the effects of applied entries to them and keeps what
- * is durable of them one prefix; this class adds checksums, the applied mark, and the life cycle.
+ * A {@link StateStore} of two ordered databases. {@link WriteBehind} writes the effects of applied entries to them, and
+ * ensures that their durable state matches one prefix of the log. This class adds checksums, the applied mark, and the
+ * life cycle.
  */
 export class PairedStateStore implements StateStore {
   readonly #records: RecordsStore;
@@ -61,7 +62,7 @@ export class PairedStateStore implements StateStore {
   #persistedLsn: Lsn;
   #dirtyBytes = 0;
   #dirtySinceMs: number | undefined;
-  /** Of a flush that was asked for and begins when the databases have them. */
+  /** Bytes of a requested flush that has not started. It starts once the databases have those bytes. */
   #toFlushBytes = 0;
   #flushing: { bytes: number; startedMs: number; newestMs: number | undefined } | undefined;
   #failure: Error | undefined;
@@ -71,9 +72,9 @@ export class PairedStateStore implements StateStore {
   constructor(parts: {
     records: RecordsStore;
     index: OrderedStore;
-    /** What the index holds; it was checked against the records. */
+    /** The applied mark in the index, already checked against the records. */
     mark: AppliedMark;
-    /** Requests of physical deletions that the index holds. */
+    /** The physical deletion requests stored in the index. */
     deletions: readonly Lsn[];
     sizes: StateStoreSizes;
     options: StateStoreOptions;
@@ -103,7 +104,7 @@ export class PairedStateStore implements StateStore {
       requested: parts.deletions,
       onDone: (doneWith) => this.#add({ records: [], index: [], requested: [], doneWith, mark: this.#mark }),
       onSwept: (count) => this.#metrics.physicalDeletions.add(count, this.#labels),
-      // What waits behind it is not written any more.
+      // Writes queued behind the failed sweep are never made.
       onFailure: (error) => this.#behind.stop(this.#fail(error)),
     });
     this.#behind = new WriteBehind({
@@ -140,7 +141,7 @@ export class PairedStateStore implements StateStore {
   get stats(): StateStoreStats {
     return {
       dirtyBytes: this.#dirtyBytes,
-      // A flush that failed is over, and whoever looks for one to start finds out that this instance is finished.
+      // After a failure, report no flush in progress, so that the scheduler tries one and learns of the failure.
       flushingBytes: this.#failure === undefined ? (this.#flushing?.bytes ?? this.#toFlushBytes) : 0,
       dirtySinceMs: this.#dirtySinceMs,
       heldBytes: this.#behind.held.bytes,
@@ -173,7 +174,7 @@ export class PairedStateStore implements StateStore {
     };
   }
 
-  /** Part of the state from here on. */
+  /** Adds the batch to the state. Readers see it immediately. */
   #add(batch: HeldBatch): void {
     const dirtyBytes = entryBytesOf(batch);
     this.#behind.add(batch, dirtyBytes);
@@ -205,7 +206,7 @@ export class PairedStateStore implements StateStore {
     limit: number;
   }): Promise<IndexEntry[]> {
     const { limit, reverse = false } = range;
-    // Both views are taken here, at one moment.
+    // The buffer and the database are both captured here, synchronously, so they are consistent.
     const held = this.#behind.held.range(range);
     const physical = { from: indexKey(range.from), to: indexKey(range.to), reverse, limit: limitBelow(held, limit) };
     const stored = await this.#readingAsync(this.#index.scan(physical));
@@ -222,7 +223,7 @@ export class PairedStateStore implements StateStore {
       if (held === undefined) stored.push({ at, lsn });
       else values[at] = joined(held.pieces);
     }
-    // The newest records are in memory, and whoever follows a stream waits for no database.
+    // The newest records are in memory, so a reader that tails a stream does not wait for the database.
     if (stored.length === 0) return values;
     const sealed = await this.#readingAsync(this.#records.getMany(stored.map(({ lsn }) => lsn)));
     for (const [item, { at, lsn }] of stored.entries()) {
@@ -272,7 +273,7 @@ export class PairedStateStore implements StateStore {
   async flush(): Promise<Lsn> {
     this.#throwFailure();
     if (this.#dirtyBytes === 0) return this.#persistedLsn;
-    // One that joins the flush under way has none to come, which would reset it.
+    // A call that joins the running flush must not set `#toFlushBytes`: no new flush would start and reset it.
     if (this.#flushing === undefined || !this.#behind.held.isEmpty) this.#toFlushBytes = this.#dirtyBytes;
     try {
       return await this.#behind.flush();
@@ -281,7 +282,7 @@ export class PairedStateStore implements StateStore {
     }
   }
 
-  /** What is held at the start is not covered. */
+  /** A flush does not cover the writes that are still buffered when it starts. */
   #flushStarted(): void {
     const startedMs = this.#clock.monotonicMs();
     const { held } = this.#behind;
@@ -315,7 +316,7 @@ export class PairedStateStore implements StateStore {
       this.#requestDeletion(step.recordLsns, step.index);
       await this.#behind.room();
     }
-    // More requests than memory should hold: a flush covers them, and a sweep carries some of them out.
+    // Too many requests in memory. Flush so that they are durable, then sweep to execute some of them.
     while (this.#deletions.count > deletionsMax) {
       await this.flush();
       await this.#deletions.sweep();
@@ -398,7 +399,7 @@ export class PairedStateStore implements StateStore {
     }
   }
 
-  /** A failed instance still shows its readers what was applied, until it is closed. */
+  /** A failed instance still serves reads of the applied state until it is closed. */
   #throwClosed(): void {
     if (this.#isClosed) throw this.#closed();
   }
@@ -411,7 +412,10 @@ export class PairedStateStore implements StateStore {
     if (this.#failure !== undefined) throw this.#failure;
   }
 
-  /** The first failure is the instance's end; what follows from it reports the same. A broken invariant is never hidden by it. */
+  /**
+   * The first failure ends the instance, and later failures report that same error. An invariant violation is the
+   * exception: it is never masked.
+   */
   #fail(error: unknown): Error {
     const before = this.#failure;
     const failure = this.#failureOf(error);
@@ -438,13 +442,13 @@ export class PairedStateStore implements StateStore {
   }
 }
 
-/** Requests that one write takes, so that writes of applied entries get their turn in between. */
+/** Deletion requests per write, so that writes of applied entries can run in between. */
 const deletionStep = 512;
 const sweepDeletionsMinDefault = 1024;
-/** Requests that may wait for a sweep before those who make them wait. */
+/** Above this many pending deletion requests, `deletePhysically` waits for a sweep. */
 const deletionsMax = 65_536;
 
-/** Of the entries that a batch makes in the databases, before later ones replace them. */
+/** Bytes of the database entries that a batch writes, even if later batches overwrite them. */
 function entryBytesOf({ records, index, requested, doneWith }: HeldBatch): number {
   let bytes = markEntryBytes + (requested.length + doneWith.length) * deletionEntryBytes;
   for (const { pieces } of records) bytes += recordsEntryBytes(bytesOfAll(pieces));

@@ -8,13 +8,13 @@ import { crc32OfAll } from './common/pieces.js';
 import { hashEffects } from './state-hash.js';
 import type { AppliedBatch, RecordsWrite, StateHash } from './common/types.js';
 
-/** What a transaction starts from: the state store, between two writes. */
+/** A transaction's base state: the state store, between two writes. */
 type AppliedState = Pick<StateReader, 'getIndex' | 'appliedLsn'> & { readonly stateHash: StateHash };
 
 /**
  * The effects of a group of consecutive entries, collected for one {@link AppliedBatch}. Entries of the group see the
- * writes of those before them. The hash moves entry by entry, so that replicas may group differently; of several writes
- * to one key only the last goes to the store.
+ * writes of those before them. The hash is updated per entry, so replicas may group entries differently. Only the last
+ * write to each key goes to the store.
  *
  *     begin(lsn) -> apply(lsn, command, transaction) -> end() -> begin(lsn + 1) ... -> finish()
  */
@@ -45,7 +45,7 @@ export class ApplyTransaction implements StateTransaction {
   get stateHash(): StateHash {
     return this.#stateHash;
   }
-  /** About what the index writes so far take in a memtable, for deciding when a group is large enough. */
+  /** Approximate memtable bytes of the index writes so far, for deciding when a group is large enough. */
   get indexBytes(): number {
     return this.#indexBytes;
   }
@@ -101,7 +101,7 @@ export class ApplyTransaction implements StateTransaction {
     this.#entryRecords.push({ lsn, pieces, crc32: crc32OfAll(this.#crc32, pieces) });
   }
 
-  /** What the store is to write. The transaction is finished then. At least one entry has ended. */
+  /** Ends the transaction and returns the batch for the store. At least one entry must have ended. */
   finish(): AppliedBatch {
     assert(this.#open === undefined, () => `entry ${this.#open} has not ended`);
     assert(this.#appliedLsn > this.#reader.appliedLsn, () => `no entry after ${this.#reader.appliedLsn} was applied`);

@@ -109,7 +109,7 @@ class Scan {
       this.#report('records', recordsAt, 'an index entry points to this value, and it is not there');
       return;
     }
-    // Its damage was reported by the scan of the records.
+    // If this value is corrupt, the scan of the records has already reported it.
     const records = unsealed(this.#crc32, recordsAt, sealed);
     if (records !== undefined) this.#recordsDigest = this.#digest(this.#recordsDigest, recordsAt, records);
   }
@@ -119,7 +119,7 @@ class Scan {
     return this.#crc32(value, this.#crc32(key, this.#crc32(new Uint8Array(lengths.buffer), digest)));
   }
 
-  /** The database itself cannot read on: what lies behind is unknown. */
+  /** The database's scan failed, so the state of its remaining values is unknown. */
   unreadable(database: DatabaseName, error: StoreCorruption): void {
     this.#damaged.push({ database, keyHex: '', problem: `the rest cannot be read: ${error.message}` });
   }

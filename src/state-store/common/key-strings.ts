@@ -1,7 +1,7 @@
-/** Where short keys of other kinds are turned into strings. */
+/** Scratch space for converting short keys that are not Buffers. */
 const scratch = Buffer.allocUnsafeSlow(256);
 
-/** Keys as strings for Map and comparison: one UTF-16 unit a byte, so that strings sort as the bytes do. */
+/** Keys as strings for Map and comparison: one UTF-16 unit per byte, so that strings sort as the bytes do. */
 export function keyString(key: Uint8Array): string {
   if (key instanceof Buffer) return key.toString('latin1');
   // A view would give the key a buffer outside of V8's heap, which costs more than all the rest.

@@ -1,4 +1,4 @@
-/** What state stores report; one set of definitions a node, labelled by partition. */
+/** State store metrics: defined once per node, labelled by partition. */
 import {
   type Counter,
   type Gauge,

@@ -5,29 +5,32 @@ import type { Logger } from '../../base/ports/logger.js';
 import type { MetricLabels, Metrics } from '../../base/ports/metrics.js';
 import type { OrderedStoreOptions, OrderedStoreProvider } from './ordered-store.js';
 
-/** Of the files that large records values are in; why these: docs/decisions/0024-large-records-in-blob-files.md. */
+/**
+ * Sizes for the blob files, which hold large records values. Rationale:
+ * docs/decisions/0024-large-records-in-blob-files.md.
+ */
 export interface BlobSizes {
   /** Smaller values stay in the database. */
   readonly valueBytesMin: number;
-  /** A file that has reached it gets no further write. */
+  /** A file that has reached this size gets no further writes. */
   readonly fileBytes: number;
-  /** Writes are padded to a multiple of it: at least what the disk may tear. */
+  /** Writes are padded to a multiple of this size. It must be at least the unit that a torn write can corrupt. */
   readonly blockBytes: number;
 }
 
-/** Sizes of the two databases; why these: docs/decisions/0001-two-databases-a-replica.md. */
+/** Sizes of the two databases. Rationale: docs/decisions/0001-two-databases-a-replica.md. */
 export interface StateStoreSizes {
   readonly records: OrderedStoreOptions;
   readonly index: OrderedStoreOptions;
   /** {@link defaultBlobSizes} when not set. */
   readonly blobs?: BlobSizes;
-  /** A flush starts by itself before the index memtable holds more; below `index.writeBufferBytes`. */
+  /** The store flushes before the index memtable exceeds this size. Must be below `index.writeBufferBytes`. */
   readonly indexMemtableBytesMax: number;
-  /** Bytes of applied entries that may wait in memory for the databases; above it writes wait. */
+  /** Bytes of applied entries that may be buffered for the databases. Above this limit, writers wait. */
   readonly heldBytesMax: number;
-  /** How long they wait there for more, to be written together; a second when not set. */
+  /** How long buffered writes wait to be grouped with later ones. Default: one second. */
   readonly heldMsMax?: number;
-  /** Physical deletions that are carried out without waiting for an idle moment; 1,024 when not set. */
+  /** This many pending physical deletions are executed without waiting for the store to be idle. Default: 1,024. */
   readonly sweepDeletionsMin?: number;
 }
 
@@ -51,8 +54,8 @@ export interface StateStoreOptions {
   /** Labels of the metrics, such as the partition. */
   readonly labels?: MetricLabels;
   readonly sizes?: StateStoreSizes;
-  /** Called with every new persisted LSN, also of flushes that the store starts by itself. */
+  /** Called with every new persisted LSN, including those of flushes that the store starts by itself. */
   readonly onPersisted?: (lsn: Lsn) => void;
-  /** Called once, when a write or a flush has failed and the instance is finished: also when nobody waits for it. */
+  /** Called once, when a failed write or flush has ended the instance, even if no caller awaits that operation. */
   readonly onFailed?: (error: Error) => void;
 }

@@ -20,15 +20,15 @@ import type { Disk } from '../../base/ports/disk.js';
 export interface OrderedStore {
   /**
    * Writes in the order of the calls, each call atomically visible; resolves when readers see it. Not durable before a
-   * flush. After a rejection every later call rejects too: a prefix with a hole is none.
+   * flush. After a rejection every later call rejects too: a later write would leave a gap in the prefix.
    */
   write(operations: readonly StoreOperation[]): Promise<void>;
   /** Synchronous point read; undefined when absent. */
   get(key: Uint8Array): Uint8Array | undefined;
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
-  /** Entries with `from <= key < to` of one consistent view, that of the moment of the call; see {@link StoreRange}. */
+  /** Entries with `from <= key < to` from a consistent view as of the call; see {@link StoreRange}. */
   scan(range: StoreRange): Promise<StoreEntry[]>;
-  /** A consistent view that later writes do not change; to be closed. */
+  /** A consistent view that later writes do not change. The caller must close it. */
   snapshot(): StoreSnapshot;
   /**
    * Makes every write that resolved before the call durable. Writes go on meanwhile. Rejects with StoreFailure when the
@@ -52,7 +52,9 @@ export interface StoreEntry {
   readonly value: Uint8Array;
 }
 
-/** A scan answers at most `limit` entries, ascending unless `reverse`, and ends with the entry that reaches `maxBytes`. */
+/**
+ * A scan returns at most `limit` entries, ascending unless `reverse`, and ends with the entry that reaches `maxBytes`.
+ */
 export interface StoreRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
@@ -69,13 +71,16 @@ export interface StoreSnapshot {
 
 /** Opens databases; the adapter that `server/` picks, or the simulator's. */
 export interface OrderedStoreProvider {
-  /** Which the directories of its databases are on; files may be kept beside them there. None where they have no directories. */
+  /**
+   * The file system that holds the databases' directories. Callers may keep their own files there. Undefined if the
+   * databases have no directories.
+   */
   readonly fileSystem?: Disk;
   /**
-   * Opens the database in `directory`, creating it when it is absent (in a way that survives power loss: staged, flushed,
+   * Opens the database in `directory`, creating it if absent (in a way that survives power loss: staged, flushed,
    * renamed, parent synced). Deletes the database's own log first, so that it opens in the state of its last flush.
    *
-   * @throws StoreFailure when it is damaged or cannot be opened, or is open already
+   * @throws StoreFailure when it is corrupt or cannot be opened, or is open already
    */
   open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore>;
 }
@@ -88,12 +93,12 @@ export interface OrderedStoreOptions {
   readonly blockCacheBytes: number;
 }
 
-/** The database failed; what it holds beyond its last flush is not to be trusted. */
+/** The database failed; its contents beyond the last flush cannot be trusted. */
 export class StoreFailure extends Error {
   override readonly name: string = 'StoreFailure';
 }
 
-/** Its files are damaged, where the database itself can see it; most damage only the checksums of the values show. */
+/** The database itself detected corrupt files. Most corruption is detected only by the values' checksums. */
 export class StoreCorruption extends StoreFailure {
   override readonly name = 'StoreCorruption';
 }
@@ -112,7 +117,7 @@ export function memtableCharge(operations: readonly StoreOperation[]): number {
   return charge;
 }
 
-/** Of one operation. @param bytes of its key and value */
+/** The {@link memtableCharge} of one operation whose key and value total `bytes`. */
 export function memtableEntryCharge(bytes: number): number {
   return Math.ceil(((bytes + memtableEntryOverheadBytes) * 4) / 3);
 }

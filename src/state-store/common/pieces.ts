@@ -1,4 +1,4 @@
-/** A value that is in several pieces of memory, one after another. */
+/** Helpers for a value that is split across several buffers. */
 import type { Crc32 } from '../../base/ports/environment.js';
 
 export function bytesOfAll(pieces: readonly Uint8Array[]): number {
@@ -13,7 +13,7 @@ export function crc32OfAll(crc32: Crc32, pieces: readonly Uint8Array[]): number 
   return sum;
 }
 
-/** The value as one; without a copy when there is one piece. */
+/** The value as one buffer. A single piece is not copied. */
 export function joined(pieces: readonly Uint8Array[]): Uint8Array {
   const [first] = pieces;
   return pieces.length === 1 && first !== undefined ? first : Buffer.concat(pieces);

@@ -1,6 +1,6 @@
 /**
- * Keys and values as the two databases hold them (docs/formats/state-store.md). Every value carries a CRC-32 over
- * value and key, so that a damaged value is never served, and neither is a sound one under a wrong key.
+ * Keys and values as the two databases hold them (docs/formats/state-store.md). Every value carries a CRC-32 over value
+ * and key, so that neither a corrupt value nor an intact value under the wrong key is ever served.
  */
 import { assert } from '../../base/assert.js';
 import { LogboomError } from '../../base/errors.js';
@@ -18,11 +18,11 @@ const metaPrefix = 0x01;
 const entryPrefix = 0x02;
 const deletionPrefix = 0x03;
 
-/** In front of every value. */
+/** Size of the checksum that precedes every value. */
 export const checksumBytes = 4;
 const lsnKeyBytes = 9;
 
-/** Bytes of key and value in the database, of a request of a deletion, a records value and an index write. */
+/** Stored size (key and value) of a deletion request, a records value and an index write. */
 export const deletionEntryBytes = lsnKeyBytes + checksumBytes;
 export const recordsEntryBytes = (valueBytes: number): number => lsnKeyBytes + checksumBytes + valueBytes;
 export const indexEntryBytes = (key: Uint8Array, value: Uint8Array | undefined): number =>
@@ -30,10 +30,10 @@ export const indexEntryBytes = (key: Uint8Array, value: Uint8Array | undefined):
 
 /** `01 | lsn u64`: ascending keys, so that tables do not overlap and are written once. */
 export const recordsKey = (lsn: Lsn): Uint8Array => lsnKey(recordsPrefix, lsn);
-/** @returns undefined when these bytes are no key of the records database */
+/** @returns undefined when these bytes are not a key of the records database */
 export const lsnOfRecordsKey = (key: Uint8Array): Lsn | undefined => lsnOfKey(recordsPrefix, key);
 
-/** `03 | lsn u64` in the index: the records value of this LSN is to be deleted physically. The value is empty. */
+/** `03 | lsn u64` in the index: a request to physically delete the records value of this LSN. The value is empty. */
 export const deletionKey = (lsn: Lsn): Uint8Array => lsnKey(deletionPrefix, lsn);
 export const lsnOfDeletionKey = (key: Uint8Array): Lsn | undefined => lsnOfKey(deletionPrefix, key);
 export const firstDeletionKey = Uint8Array.of(deletionPrefix);
@@ -52,7 +52,7 @@ function lsnOfKey(prefix: number, key: Uint8Array): Lsn | undefined {
   return lsnAt(new DataView(key.buffer, key.byteOffset, key.length), 1);
 }
 
-/** Undefined beyond 2^53, which nobody has written: such bytes would come out as another LSN than they say. */
+/** Undefined from 2^53 on. No such LSN is ever written, and it would be rounded to a different one. */
 function lsnAt(view: DataView, offset: number): Lsn | undefined {
   const lsn = joinWords(view.getUint32(offset), view.getUint32(offset + 4));
   return Number.isSafeInteger(lsn) ? asLsn(lsn) : undefined;
@@ -79,7 +79,7 @@ export function seal(crc32: Crc32, key: Uint8Array, value: Uint8Array): Uint8Arr
   return sealAll(crc32, key, [value], crc32(value));
 }
 
-/** The same of a value in pieces, whose checksum is known. */
+/** Like `seal`, for a value in pieces whose CRC is known. */
 export function sealAll(crc32: Crc32, key: Uint8Array, pieces: readonly Uint8Array[], valueCrc: number): Uint8Array {
   const sealed = Buffer.allocUnsafe(checksumBytes + bytesOfAll(pieces));
   sealed.writeUInt32BE(crc32(key, valueCrc), 0);
@@ -91,7 +91,7 @@ export function sealAll(crc32: Crc32, key: Uint8Array, pieces: readonly Uint8Arr
   return sealed;
 }
 
-/** @returns the value, in place, or undefined when it does not fit its checksum or its key */
+/** @returns the value, in place, or undefined if the checksum over value and key does not match */
 export function unsealed(crc32: Crc32, key: Uint8Array, sealed: Uint8Array): Uint8Array | undefined {
   if (sealed.length < checksumBytes) return undefined;
   const stored = ((sealed[0] ?? 0) << 24) | ((sealed[1] ?? 0) << 16) | ((sealed[2] ?? 0) << 8) | (sealed[3] ?? 0);
@@ -99,7 +99,7 @@ export function unsealed(crc32: Crc32, key: Uint8Array, sealed: Uint8Array): Uin
   return crc32(key, crc32(value)) === stored >>> 0 ? value : undefined;
 }
 
-/** What an operator does about a damaged state store. */
+/** Advice to the operator for a corrupt state store. */
 export const replaceAdvice = 'See "A damaged data directory" in docs/recovery.md for how to rebuild this replica.';
 
 export function corruptValue(database: DatabaseName, directory: string, key: Uint8Array): LogboomError {
@@ -111,7 +111,7 @@ export function corruptValue(database: DatabaseName, directory: string, key: Uin
   );
 }
 
-/** What the index database says about the prefix of the log that it holds. */
+/** The applied mark: stored in the index database, it identifies the prefix of the log that the store holds. */
 export interface AppliedMark {
   readonly appliedLsn: Lsn;
   readonly stateHash: StateHash;
@@ -125,7 +125,9 @@ export const emptyMark: AppliedMark = {
   lastRecordsLsn: asLsn(0),
 };
 
-/** 2: records may be in blob files, which a build that knows only 1 would take for damage. The mark itself is the same. */
+/**
+ * 2: records may be in blob files, which a version 1 build would mistake for corruption. The mark itself is the same.
+ */
 const markVersion = 2;
 const markBytes = 25;
 export const markKey = Uint8Array.from([metaPrefix, ...Buffer.from('applied')]);

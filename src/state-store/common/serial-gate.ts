@@ -1,10 +1,12 @@
-/** One at a time, in the order of the calls. */
+/** An async mutex, granted in the order of the calls. */
 export class SerialGate {
   #busy = false;
-  /** Those who wait for their turn, oldest first. */
+  /** Waiters, oldest first. */
   readonly #waiting: (() => void)[] = [];
 
-  /** A promise only when somebody is inside: it resolves when it is the caller's turn. `leave` ends the turn. */
+  /**
+   * Acquires the gate. Returns a promise only if it is held; that resolves on the caller's turn. `leave` releases it.
+   */
   enter(): Promise<void> | undefined {
     if (!this.#busy) {
       this.#busy = true;
@@ -13,14 +15,14 @@ export class SerialGate {
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
-  /** The next one is inside at once: nobody else gets in between. */
+  /** Passes the gate directly to the next waiter, so that no other caller can get in between. */
   leave(): void {
     const next = this.#waiting.shift();
     if (next === undefined) this.#busy = false;
     else next();
   }
 
-  /** Runs `task` in a turn of its own, at once when nobody is inside. A rejection does not stop those behind it. */
+  /** Runs `task` holding the gate, immediately if it is free. A rejection does not affect later tasks. */
   async run<Result>(task: () => Promise<Result>): Promise<Result> {
     const turn = this.enter();
     if (turn !== undefined) await turn;

@@ -1,11 +1,11 @@
 /**
- * A sorted set of strings of a hundred thousand at most: an array of sorted arrays that are split when they are full,
- * so that an insertion moves hundreds of elements and not all of them. New keys wait unsorted until somebody asks for a
- * range: most sets get hundreds of keys for each range that is asked for, and sorting those together costs far less.
+ * A sorted set of up to about 100,000 strings: an array of sorted arrays that are split when they are full, so that an
+ * insertion moves hundreds of elements and not all of them. New keys wait unsorted until a range query: most sets get
+ * hundreds of keys per query, and sorting those together costs far less.
  */
 export class SortedKeys {
   #chunks: string[][] = [];
-  /** Not in their places yet; some may be there already. */
+  /** Keys not merged into the chunks yet. Some may be duplicates of keys in the chunks. */
   #fresh: string[] = [];
 
   add(key: string): void {
@@ -60,7 +60,7 @@ export class SortedKeys {
     const fresh = this.#fresh.sort();
     this.#fresh = [];
     for (let from = 0; from < fresh.length;) {
-      // What is above all chunks goes into the last one.
+      // Keys above all chunks go into the last one.
       const at = Math.max(0, Math.min(this.#chunkOf(fresh[from] ?? ''), this.#chunks.length - 1));
       const chunk = this.#chunks[at] ?? [];
       const isLast = at >= this.#chunks.length - 1;
@@ -88,7 +88,7 @@ export class SortedKeys {
 const chunkKeysMax = 512;
 const freshKeysMax = 1024;
 
-/** Of `chunk` and `fresh` from `from` to `to`, both sorted, each key once. */
+/** Merges `chunk` with `fresh[from, to)`, both sorted, dropping duplicates. */
 function merged(chunk: readonly string[], fresh: readonly string[], from: number, to: number): string[] {
   const keys: string[] = [];
   let position = 0;
@@ -101,7 +101,7 @@ function merged(chunk: readonly string[], fresh: readonly string[], from: number
   return keys;
 }
 
-/** Into pieces that leave room for more. */
+/** Splits an overfull chunk into half-full ones. */
 function split(keys: string[]): string[][] {
   if (keys.length <= chunkKeysMax) return [keys];
   const pieces: string[][] = [];

@@ -1,10 +1,10 @@
-/** The state of one replica: two databases, records and index, kept as one prefix of the log. */
+/** The state of one replica: two databases, records and index, that together reflect one prefix of the log. */
 import type { Lsn } from '../../base/ids.js';
 import type { IndexEntry, IndexWrite, LogicalView, StateReader } from '../../base/state-machine.js';
 
-/** Effects of consecutive entries up to and with `appliedLsn`, written as one. */
+/** Effects of consecutive entries up to and including `appliedLsn`, written atomically. */
 export interface AppliedBatch {
-  /** In ascending order, above the applied LSN before and not above the new one. */
+  /** In ascending order, above the previous applied LSN and not above the new one. */
   readonly records: readonly RecordsWrite[];
   readonly index: readonly IndexWrite[];
   readonly appliedLsn: Lsn;
@@ -13,9 +13,9 @@ export interface AppliedBatch {
 
 export interface RecordsWrite {
   readonly lsn: Lsn;
-  /** The value, one after another. */
+  /** The value is the concatenation of these pieces. */
   readonly pieces: readonly Uint8Array[];
-  /** CRC-32 of the value where it is known already, so that large values are summed once for hash and store. */
+  /** CRC-32 of the value if already known, so that a large value is checksummed once for both hash and store. */
   readonly crc32?: number;
 }
 
@@ -26,9 +26,12 @@ export interface StateHash {
 }
 
 export interface StateStoreStats {
-  /** Bytes added since the start of the last completed flush, an upper bound of what memory and memtables hold of them. */
+  /**
+   * Bytes added since the start of the last completed flush. An upper bound on their size in the buffer and the
+   * memtables.
+   */
   readonly dirtyBytes: number;
-  /** Those of them that a flush is writing, or was asked to write. */
+  /** The part of `dirtyBytes` that a running or requested flush covers. */
   readonly flushingBytes: number;
   /** Monotonic time of the oldest unflushed write; undefined when clean. */
   readonly dirtySinceMs: number | undefined;
@@ -50,11 +53,11 @@ export interface StateStore extends StateReader {
   readonly persistedLsn: Lsn;
   readonly stats: StateStoreStats;
   /**
-   * LSNs ascend. Readers see the effects when it returns. Answers a promise only when too much waits for the databases: it
-   * resolves when there is room for more, or the instance has failed.
+   * LSNs ascend. Readers see the effects when it returns. Returns a promise only if the write buffer is over its limit;
+   * it resolves when there is room or the instance has failed.
    *
    * @throws LogboomError STATE_STORE_FAILED: the instance is finished (safety rule
-   *   "A failed write is not retried in place"), maybe because of what was written before
+   *   "A failed write is not retried in place"), possibly because an earlier write failed
    */
   write(batch: AppliedBatch): Promise<void> | undefined;
   /**
@@ -65,30 +68,36 @@ export interface StateStore extends StateReader {
    * in between.
    */
   deletePhysically(deletion: { recordLsns: readonly Lsn[]; index: readonly IndexWrite[] }): Promise<void>;
-  /** Flushes both databases and answers the new persisted LSN. Calls made while one runs share the next. */
+  /** Flushes both databases and returns the new persisted LSN. Calls made while one runs share the next. */
   flush(): Promise<Lsn>;
-  /** A view of the applied LSN of the call that later writes do not change, as soon as the databases have it; to be closed. */
+  /**
+   * A view as of the applied LSN at the time of the call, unaffected by later writes. Resolves once the databases have
+   * that state. The caller must close it.
+   */
   snapshot(): Promise<StateSnapshot>;
-  /** Reads every value of one snapshot and verifies its checksum; reports progress; answers what is damaged. */
+  /** Reads every value of one snapshot and verifies its checksum; reports progress; returns the corrupt values. */
   verify(
     onProgress?: (done: { values: number; bytes: number }) => void,
     signal?: AbortSignal,
     view?: LogicalView,
   ): Promise<StateStoreVerification>;
   sizeBytes(): Promise<number>;
-  /** With a flush first unless `flush` is false. */
+  /** Flushes first, unless `flush` is false. */
   close(options?: { flush?: boolean }): Promise<void>;
 }
 
-/** Reads of a snapshot reject with LogboomError DATA_CORRUPT at the first damaged value. */
+/** Reads of a snapshot reject with LogboomError DATA_CORRUPT at the first corrupt value. */
 export interface StateSnapshot {
   readonly appliedLsn: Lsn;
   readonly stateHash: StateHash;
-  /** Records values with `from <= lsn < to`, up to the applied LSN, ascending; at least one where there is one, cut at `maxBytes`. */
+  /**
+   * Records values with `from <= lsn < to`, up to the applied LSN, ascending; cut at `maxBytes`, but at least one if
+   * any exists.
+   */
   scanRecords(range: { from: Lsn; to: Lsn; limit: number; maxBytes: number }): Promise<RecordsEntry[]>;
   /** The value of an index key, from memory or the page cache. */
   getIndex(key: Uint8Array): Uint8Array | undefined;
-  /** Index entries as {@link StateReader.scanIndex} answers them. */
+  /** Index entries as {@link StateReader.scanIndex} returns them. */
   scanIndex(range: { from: Uint8Array; to: Uint8Array; reverse?: boolean; limit: number }): Promise<IndexEntry[]>;
   close(): Promise<void>;
 }

@@ -6,13 +6,16 @@ export interface FlushSchedulerOptions {
   /** Unflushed bytes of all stores together, above which the fullest one is flushed. */
   readonly budgetBytes: number;
   /**
-   * Unflushed bytes of one store at which it is flushed, at the latest. LevelDB syncs them at once, and commit groups of the log wait
-   * behind them: docs/performance.md.
+   * Unflushed bytes of one store at which it is flushed, at the latest. LevelDB syncs them all at once, which delays
+   * the WAL's commit groups; see docs/performance.md.
    */
   readonly storeBytes: number;
-  /** Age of the oldest unflushed write at which a store is flushed at the latest; see {@link SmallFlushes} for when it is little. */
+  /**
+   * Age of the oldest unflushed write at which a store is flushed at the latest; see {@link SmallFlushes} for the
+   * exception.
+   */
   readonly ageMs: number;
-  /** Flushes of the node at once: each holds a pool thread, and LevelDB runs all of them on one thread anyway. */
+  /** Concurrent flushes per node. Each holds a pool thread, and LevelDB runs all of them on one thread anyway. */
   readonly concurrentMax: number;
   /** Unflushed bytes of all stores together, above which applies wait. */
   readonly hardLimitBytes: number;
@@ -29,24 +32,24 @@ export const defaultFlushSchedulerOptions: FlushSchedulerOptions = {
 
 export interface FlushCandidate {
   readonly id: PartitionId;
-  /** Unflushed bytes, with those of a flush that is under way or asked for. */
+  /** Unflushed bytes, including those of a running or requested flush. */
   readonly dirtyBytes: number;
   readonly dirtySinceMs: number | undefined;
-  /** Undefined when no flush is under way or asked for; else the bytes that it will have made durable. */
+  /** Bytes that the running or requested flush will make durable; undefined when there is no such flush. */
   readonly flushingBytes: number | undefined;
-  /** Ascending in the order of the demands; undefined when nobody asked. */
+  /** Sequence number of the explicit flush request; undefined when there is none. */
   readonly demand: number | undefined;
   /** A flush failed not long ago; the store is being reopened. */
   readonly resting: boolean;
-  /** Of `storeBytes` and `ageMs`, at which it is flushed: see {@link drawShare}. */
+  /** The fraction of `storeBytes` and `ageMs` at which this store is flushed; see {@link drawShare}. */
   readonly share: number;
-  /** Until then, age is no reason to flush little. */
+  /** Before this time, age alone does not trigger a small flush. */
   readonly smallFromMs: number;
 }
 
-/** Of `storeBytes`: a store with less than that has little to flush. */
+/** A flush is small if it is below this fraction of `storeBytes`. */
 const smallShare = 1 / 32;
-/** In a row, after some hours without any. */
+/** Burst size: consecutive small flushes allowed after some hours without any. */
 const smallFlushesMax = 60;
 /** In multiples of `ageMs`: six minutes by default. */
 const smallFlushEveryAges = 36;
@@ -64,7 +67,7 @@ export const isSmall = (
 export class SmallFlushes {
   #paidUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** Counts one. Answers from when on the next may be. */
+  /** Counts a small flush. Returns the earliest time for the next one. */
   count({ ageMs }: FlushSchedulerOptions, nowMs: number): number {
     const everyMs = smallFlushEveryAges * ageMs;
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + everyMs;
@@ -73,8 +76,9 @@ export class SmallFlushes {
 }
 
 /**
- * Uniform in (3/4, 1]. All replicas of a partition apply the same and would reach the same limits at the same moment, and while
- * a majority of them syncs tables, nothing is committed. So each flush has limits of its own.
+ * Jitter for the flush limits, uniform in (3/4, 1] and drawn again after each flush. All replicas of a partition apply
+ * the same entries, so without it they would flush at the same moment. Nothing commits while a majority is syncing
+ * tables.
  */
 export function drawShare(random: Random): number {
   return 1 - random.nextUint32() / 2 ** 34;
@@ -89,15 +93,15 @@ export interface ChosenFlush {
 }
 
 /**
- * The flushes to start now, the most urgent first: those asked for, then stores above their own limit (the fullest
- * first), then the fullest ones until the rest keeps to the budget, then those of age (the oldest first).
+ * The flushes to start now, most urgent first: requested flushes, then stores above their own limit (fullest first),
+ * then the fullest stores until the rest is within the budget, then stores past the age limit (oldest first).
  */
 export function chooseFlushes(
   candidates: readonly FlushCandidate[],
   options: FlushSchedulerOptions,
   nowMs: number,
 ): ChosenFlush[] {
-  // The usual case, met at nearly every apply: it is told without sorting anything.
+  // Fast path, taken on nearly every apply: nothing is due, so nothing needs sorting.
   if (!isAnyDue(candidates, options, nowMs)) return [];
   const underWay = candidates.filter(({ flushingBytes }) => flushingBytes !== undefined).length;
   const eligible = candidates.filter(
@@ -123,7 +127,7 @@ export function chooseFlushes(
   return [...chosen].slice(0, Math.max(0, options.concurrentMax - underWay)).map(([id, reason]) => ({ id, reason }));
 }
 
-/** Whether some store meets one of the reasons, as far as that can be told without comparing stores. */
+/** Whether some store may be due for a flush, judged without comparing stores. */
 function isAnyDue(candidates: readonly FlushCandidate[], options: FlushSchedulerOptions, nowMs: number): boolean {
   let dirtyBytes = 0;
   for (const candidate of candidates) {

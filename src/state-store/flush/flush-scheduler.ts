@@ -16,19 +16,25 @@ import {
 import { type FlushSchedulerMetrics, flushSchedulerMetrics } from '../common/metrics.js';
 import type { StateStoreStats } from '../common/types.js';
 
-/** A state store as far as the scheduler needs it; the store behind it may be closed and reopened meanwhile. */
+/** The scheduler's view of a state store. The underlying store may be closed and reopened at any time. */
 export interface FlushTarget {
   stats(): StateStoreStats;
   flush(): Promise<unknown>;
 }
 
-/** Applies call `awaitRoom`; looking at all stores each time, and not only at their own, would cost them more than it tells. */
+/**
+ * `awaitRoom` polls all stores at most this often, and otherwise only the caller's. It runs on every apply, so a full
+ * poll each time would cost too much.
+ */
 const lookIntervalMs = 10;
-/** How often to look when nobody applies, while something is due or under way: also flushes that others start make room. */
+/**
+ * Poll interval while a flush is due or running. Polling is needed even without applies, because flushes that the
+ * scheduler did not start also free memory.
+ */
 const busyIntervalMs = 250;
-/** How often to look for age alone: a store is flushed 15 % of its age late at most. */
+/** Longest poll interval when only age can trigger a flush. Such a flush is late by at most 15% of the age limit. */
 const idleIntervalMsMax = 1000;
-/** After a failed flush, its store is left alone for so long. */
+/** How long the scheduler skips a store after a failed flush. */
 const restMs = 1000;
 
 interface Entry {
@@ -37,13 +43,13 @@ interface Entry {
   demand: number | undefined;
   restsUntilMs: number;
   readonly smallFlushes: SmallFlushes;
-  /** As of the last look; written anew in place, because looks are as frequent as applies. */
+  /** As of the last poll. Updated in place, because polls can be as frequent as applies. */
   readonly candidate: { -readonly [Field in keyof FlushCandidate]: FlushCandidate[Field] };
 }
 
 /**
  * One budget of unflushed bytes for all state stores of a node, so that memory does not grow with the number of
- * partitions. Decides by {@link chooseFlushes}; at most one flush a store, and `concurrentMax` a node.
+ * partitions. Decides by {@link chooseFlushes}; at most one flush runs per store, and `concurrentMax` per node.
  */
 export class FlushScheduler {
   readonly #clock: Clock;
@@ -52,16 +58,16 @@ export class FlushScheduler {
   readonly #metrics: FlushSchedulerMetrics;
   readonly #options: FlushSchedulerOptions;
   readonly #entries = new Map<PartitionId, Entry>();
-  /** Those of the entries. */
+  /** The `candidate` of each entry. */
   #candidates: FlushCandidate[] = [];
   #demands = 0;
   #timer: Timer | undefined;
   #lookedAtMs = Number.NEGATIVE_INFINITY;
-  /** Of the last look. */
+  /** Unflushed bytes of all stores, as of the last poll. */
   #dirtyBytes = 0;
   #waiters: (() => void)[] = [];
   #stopped = false;
-  /** Off while space is short: what was deleted, and the log, are given back only behind a flush. */
+  /** Turned off while disk space is low, because deleted data and WAL segments are freed only after a flush. */
   rationsSmallFlushes = true;
 
   constructor(
@@ -103,7 +109,7 @@ export class FlushScheduler {
     this.#look();
   }
 
-  /** Begins to look at the stores now and then, until `stop`. */
+  /** Polls the stores periodically until `stop`. */
   run(): void {
     if (this.#stopped) return;
     this.#look();
@@ -130,9 +136,9 @@ export class FlushScheduler {
   }
 
   /**
-   * Answers a promise only when the node has too many unflushed bytes: it resolves when flushes have made room.
+   * Returns a promise only if the node has too many unflushed bytes. It resolves when flushes have made room.
    *
-   * @param id the store that is to grow
+   * @param id the store that is about to be written
    */
   awaitRoom(id: PartitionId): Promise<void> | undefined {
     const startedMs = this.#clock.monotonicMs();
@@ -149,7 +155,7 @@ export class FlushScheduler {
     this.#metrics.roomWaitSeconds.observe((this.#clock.monotonicMs() - startedMs) / 1000);
   }
 
-  /** Starts no further flush, lets waiting applies go, and waits for the flushes under way. */
+  /** Starts no further flush, releases waiting applies, and waits for the running flushes. */
   async stop(): Promise<void> {
     this.#stopped = true;
     this.#timer?.cancel();
@@ -161,7 +167,7 @@ export class FlushScheduler {
     return this.#stopped || this.#dirtyBytes <= this.#options.hardLimitBytes;
   }
 
-  /** A replay writes far more within a moment than any client. */
+  /** Refreshes one store's bytes between polls, because a replay can write far more in one interval than any client. */
   #lookAt(id: PartitionId): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
@@ -213,11 +219,11 @@ export class FlushScheduler {
   }
 }
 
-/** Answers the unflushed bytes. */
+/** Returns the store's unflushed bytes. */
 function updateCandidate(entry: Entry, nowMs: number): number {
   const { candidate } = entry;
   const { dirtyBytes, dirtySinceMs, flushingBytes } = entry.target.stats();
-  // Asked for, and clean: what was to be flushed is.
+  // A clean store has satisfied any flush request.
   if (dirtyBytes === 0) entry.demand = undefined;
   candidate.dirtyBytes = dirtyBytes;
   candidate.dirtySinceMs = dirtySinceMs;

@@ -18,15 +18,15 @@ import type { RecordsWrite } from '../common/types.js';
 export interface HeldBatch {
   readonly records: readonly RecordsWrite[];
   readonly index: readonly IndexWrite[];
-  /** Requests of physical deletions that are made by it. */
+  /** New physical deletion requests. */
   readonly requested: readonly Lsn[];
-  /** Requests that are carried out, and go. */
+  /** Deletion requests that have been executed, and are removed by this batch. */
   readonly doneWith: readonly Lsn[];
-  /** As of these effects. */
+  /** The applied mark after these effects. */
   readonly mark: AppliedMark;
 }
 
-/** Of the index. */
+/** A range of index keys. */
 export interface HeldRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
@@ -34,26 +34,26 @@ export interface HeldRange {
   readonly reverse?: boolean;
 }
 
-/** Beside a records value in memory: its place in a map, and the objects around it. */
+/** Memory overhead per buffered records value: its map entry and wrapper objects. */
 const recordsOverheadBytes = 128;
 
 /**
- * Index writes of consecutive batches, which reach the database together: of several writes to one key only the newest.
- * The database holds a state of the replica only when all of one is written.
+ * The index writes of consecutive batches, written to the database together. Only the newest write to each key is kept.
+ * The database holds a consistent state only once a whole generation is written.
  */
 export class Generation {
   readonly number: number;
   readonly sinceMs: number;
   readonly index = new Map<string, IndexWrite>();
-  /** Requests of physical deletions: made, or done with. */
+  /** Physical deletion requests to add ('made') or remove ('done'). */
   readonly requests = new Map<Lsn, 'made' | 'done'>();
   mark: AppliedMark;
   /** Upper bound of the memtable bytes that it takes. */
   charge: number = markCharge;
   dirtyBytes = 0;
-  /** Takes no further batch. */
+  /** Whether the generation is closed to further batches. */
   isCut = false;
-  /** In the order of their keys; made when somebody asks for a range. */
+  /** The keys in sorted order; built at the first range query. */
   #keys: SortedKeys | undefined;
 
   constructor(number: number, sinceMs: number, mark: AppliedMark) {
@@ -100,7 +100,7 @@ export class Generation {
  */
 export class HeldWrites {
   readonly #generationChargeMax: number;
-  /** In the order of their LSNs, without those that the database has. */
+  /** The records not yet in the database, in LSN order. */
   readonly #records = new Map<Lsn, RecordsWrite>();
   /** Oldest first; only the newest may still take batches. */
   readonly #generations: Generation[] = [];
@@ -116,7 +116,7 @@ export class HeldWrites {
     return this.#generations.length === 0;
   }
 
-  /** Of records that wait for their database. */
+  /** Bytes of the buffered records. */
   get recordsBytes(): number {
     return this.#recordsBytes;
   }
@@ -132,7 +132,7 @@ export class HeldWrites {
     return this.#recordsBytes + this.indexCharge;
   }
 
-  /** What the generations count as unflushed. */
+  /** The buffered generations' share of the unflushed bytes. */
   get dirtyBytes(): number {
     return this.#generations.reduce((sum, generation) => sum + generation.dirtyBytes, 0);
   }
@@ -141,7 +141,7 @@ export class HeldWrites {
     return this.#generations[0]?.sinceMs;
   }
 
-  /** Requests of physical deletions that the index database does not hold. */
+  /** Number of new deletion requests that are not in the index database yet. */
   get requestsMade(): number {
     let made = 0;
     for (const { requests } of this.#generations) for (const what of requests.values()) if (what === 'made') made += 1;
@@ -165,7 +165,7 @@ export class HeldWrites {
     }
   }
 
-  /** Of all records that were ever held; 0 before there were any. */
+  /** The highest LSN of any records value ever buffered; 0 if there was none. */
   get newestRecordsLsn(): Lsn {
     return this.#newestRecordsLsn;
   }
@@ -178,14 +178,17 @@ export class HeldWrites {
     return generation;
   }
 
-  /** What comes from here on is of a later generation. Answers the number of the last one; undefined when nothing is held. */
+  /**
+   * Closes the newest generation, so that later batches start a new one. Returns its number, or undefined if the buffer
+   * is empty.
+   */
   cut(): number | undefined {
     const last = this.#generations.at(-1);
     if (last !== undefined) last.isCut = true;
     return last?.number;
   }
 
-  /** Which the index database is to take next: it does not change any more. */
+  /** Closes and returns the oldest generation, the next one to be written to the index database. */
   cutOldest(): Generation | undefined {
     const [oldest] = this.#generations;
     if (oldest !== undefined) oldest.isCut = true;
@@ -198,12 +201,12 @@ export class HeldWrites {
     return oldest !== undefined && oldest.number <= number;
   }
 
-  /** The index database has all of the oldest generation. */
+  /** Drops the oldest generation. Call once the index database has all of it. */
   release(): void {
     this.#generations.shift();
   }
 
-  /** The oldest records up to `lsn`: at least one when there is any, and no more than these bounds with more than one. */
+  /** The oldest buffered records up to `lsn`, within the limits. The first one may exceed `bytesMax`. */
   peekRecords(lsn: Lsn, bytesMax: number, countMax: number): RecordsWrite[] {
     const writes: RecordsWrite[] = [];
     let bytes = 0;
@@ -215,7 +218,7 @@ export class HeldWrites {
     return writes;
   }
 
-  /** The database has these. */
+  /** Drops these records from the buffer. Call once the database has them. */
   releaseRecords(writes: readonly RecordsWrite[]): void {
     for (const write of writes) {
       this.#records.delete(write.lsn);
@@ -239,8 +242,8 @@ export class HeldWrites {
   }
 
   /**
-   * The newest held writes with `from <= key < to`, in scan order, as far as the `limit`-th that is no deletion at least; a copy
-   * that later writes do not touch.
+   * The newest buffered write of each key with `from <= key < to`, in scan order. Includes at least `limit` writes that
+   * are not deletions, if there are that many. The result is a copy, unaffected by later writes.
    */
   range({ from, to, limit, reverse = false }: HeldRange): IndexWrite[] {
     if (this.#generations.length === 0) return [];
@@ -251,7 +254,10 @@ export class HeldWrites {
     }
   }
 
-  /** What the first `count` keys of each generation tell: nothing is missing before the last write, nor after it with `isWhole`. */
+  /**
+   * Merges the first `count` keys of each generation. The result has no gaps up to its last write. With `isWhole`, it
+   * covers the whole range.
+   */
   #firstWrites(
     from: string,
     to: string,
@@ -260,7 +266,7 @@ export class HeldWrites {
   ): { readonly writes: IndexWrite[]; readonly isWhole: boolean } {
     const isAfter = (one: string, other: string): boolean => (reverse ? one < other : one > other);
     const newest = new Map<string, IndexWrite>();
-    /** Where the first generation stops that has more. */
+    /** The earliest key at which a generation's list was cut off. Keys after it may be missing. */
     let end: string | undefined;
     for (const generation of this.#generations) {
       const keys = generation.firstKeys(from, to, count, reverse);
@@ -293,7 +299,7 @@ function chargeOf({ index, requested, doneWith }: HeldBatch): number {
   return charge;
 }
 
-/** How many entries a scan below `held` must ask for, to have `limit` left when the held deletions are taken out. */
+/** How many entries to read from the database, so that `limit` remain after the deletions in `held` are applied. */
 export const limitBelow = (held: readonly IndexWrite[], limit: number): number => limit + deletionsOf(held);
 
 function deletionsOf(writes: readonly IndexWrite[]): number {
@@ -303,8 +309,9 @@ function deletionsOf(writes: readonly IndexWrite[]): number {
 }
 
 /**
- * The entries of a scan as seen through held writes of the same range: the first `limit` of both, the held one where both
- * have a key. `stored` holds the first {@link limitBelow} entries in scan order, so it ends no sooner than the answer.
+ * Merges a database scan with the buffered writes of the same range, and returns the first `limit` entries. A buffered
+ * write overrides a stored entry with the same key. `stored` holds the first {@link limitBelow} entries in scan order,
+ * so it reaches at least as far as the result.
  *
  * @param open verifies a stored value, given its physical key
  */

@@ -19,22 +19,28 @@ import {
 import type { SerialGate } from '../common/serial-gate.js';
 
 interface WriteBehindOptions {
-  /** Bytes that may wait in memory for the databases; who writes waits above it. */
+  /** Bytes that may be buffered for the databases. Above this limit, writers wait. */
   readonly heldBytesMax: number;
-  /** How long they wait for more, to be written together; a second when not set. */
+  /** How long buffered writes wait to be grouped with later ones. Default: one second. */
   readonly heldMsMax?: number;
-  /** The index is flushed before its memtable holds more; below its write buffer, so that LevelDB never flushes it by itself. */
+  /**
+   * The index is flushed before its memtable exceeds this size. Must be below its write buffer size, so that LevelDB
+   * never flushes it on its own.
+   */
   readonly indexMemtableBytesMax: number;
 }
 
 /**
- * A write costs the JavaScript thread and a pool thread about as much as an append does: docs/decisions/0013-state-written-behind.md
- * has the reasons. It is {@link groupBytes} that bounds what waits, for each database, and during a flush `heldBytesMax`.
+ * The delay is long because one database write costs the JavaScript thread and a pool thread about as much as an append
+ * (docs/decisions/0013-state-written-behind.md). The buffer's size is bounded separately: by {@link groupBytes} per
+ * database, and by `heldBytesMax` during a flush.
  */
 const heldMsDefault = 1000;
-/** Held bytes that wait no longer. */
+/** Once this many bytes are buffered for a database, they are written without waiting for the timer. */
 const groupBytes = 1 << 20;
-/** What one write to a database takes, so that it holds a pool thread, and the JavaScript thread, for a few milliseconds. */
+/**
+ * Size of one database write, so that it blocks a pool thread and the JavaScript thread for only a few milliseconds.
+ */
 const portionBytes = 1 << 20;
 const portionOperations = 1024;
 
@@ -81,14 +87,14 @@ export class WriteBehind {
   #isWriting = false;
   #writing: Promise<void> | undefined;
   #flushing: Promise<Lsn> | undefined;
-  /** A flush that is to begin when the index has the generation of this number, or a later one. */
+  /** A requested flush. It starts once generation `after` is in the index database. */
   #next: { after: number; readonly promise: Promise<Lsn>; readonly follow: (flush: Promise<Lsn>) => void } | undefined;
-  /** Those who wait for the index to have exactly the state that ends with a generation. */
+  /** Pending views. Each is taken when generation `after` is the last one in the index database. */
   #viewers: { readonly after: number; readonly look: () => void; readonly reject: (error: Error) => void }[] = [];
   #roomWaiters: (() => void)[] = [];
-  /** Upper bound of what the index memtable holds. */
+  /** Upper bound on the bytes in the index memtable. */
   #memtableBytes = 0;
-  /** What the index database has. */
+  /** The applied LSN in the index database. */
   #indexLsn: Lsn;
   #failure: Error | undefined;
 
@@ -97,7 +103,7 @@ export class WriteBehind {
     index: OrderedStore;
     clock: Clock;
     crc32: Crc32;
-    /** Within it nobody else writes records. */
+    /** Gives exclusive write access to the records. */
     gate: SerialGate;
     options: WriteBehindOptions;
     appliedLsn: Lsn;
@@ -114,14 +120,14 @@ export class WriteBehind {
     this.held = new HeldWrites(parts.options.indexMemtableBytesMax);
   }
 
-  /** Readers see it from here on. `dirtyBytes`: what it counts as unflushed. */
+  /** Buffers the batch. Readers see it immediately. `dirtyBytes` is its size in the count of unflushed bytes. */
   add(batch: HeldBatch, dirtyBytes: number): void {
     this.#throwFailure();
     this.held.add(batch, dirtyBytes, this.#clock.monotonicMs());
     this.#schedule();
   }
 
-  /** A promise only when too much is held: it resolves when that is no longer so, or the store has failed. */
+  /** Returns a promise only if the buffer is over its limit. It resolves when there is room or the store has failed. */
   room(): Promise<void> | undefined {
     if (this.#hasRoom()) return undefined;
     return new Promise((resolve) => {
@@ -141,7 +147,8 @@ export class WriteBehind {
   flush(): Promise<Lsn> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const after = this.held.cut();
-    // While one is under way the index is not written to, so what it does not cover is still held.
+    // The index is not written during a flush, so any write that a running flush misses would still be buffered. The
+    // buffer is empty, so that flush covers everything.
     if (after === undefined) return this.#flushing ?? this.#flush();
     if (this.#next === undefined) {
       let follow: (flush: Promise<Lsn>) => void = () => {};
@@ -153,7 +160,10 @@ export class WriteBehind {
     return this.#next.promise;
   }
 
-  /** Calls `look` when the databases have exactly what was added before the call, of the index, and at least that of the records. */
+  /**
+   * Calls `look` when the index database holds exactly the writes added before this call, and the records database
+   * holds at least those.
+   */
   view<View>(look: () => View): Promise<View> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
@@ -216,14 +226,14 @@ export class WriteBehind {
     const generation = this.held.cutOldest();
     if (generation === undefined) return;
     await this.#writeRecords(generation.mark.appliedLsn);
-    // Its memtable has no room for it before a flush. Only what is written is covered by that.
+    // The generation does not fit into the index memtable, so flush first. That flush covers only earlier generations.
     if (this.#memtableBytes + generation.charge > this.#options.indexMemtableBytesMax) return void this.#flush();
     await this.#writeIndex(generation);
     this.#generationWritten(generation);
     this.#events.onGroupWritten((this.#clock.monotonicMs() - startedMs) / 1000);
   }
 
-  /** Those up to `lsn`; what is added meanwhile has its turn in the next group. */
+  /** Writes the buffered records up to `lsn`. Records added meanwhile go into the next group. */
   async #writeRecords(lsn: Lsn): Promise<void> {
     for (;;) {
       const writes = this.held.peekRecords(lsn, portionBytes, portionOperations);
@@ -267,7 +277,10 @@ export class WriteBehind {
     this.#events.onWritten('index', bytes);
   }
 
-  /** At one moment: the index database has a state of the replica, and nothing follows before those who wait for it had their turn. */
+  /**
+   * The index database now holds a consistent state. This method is synchronous, so waiting views are taken, and a
+   * waiting flush starts, before the next generation is written.
+   */
   #generationWritten({ number }: Generation): void {
     this.held.release();
     this.#wakeWaiters();
@@ -277,7 +290,7 @@ export class WriteBehind {
     if (this.#next !== undefined && this.#next.after <= number) void this.#flush();
   }
 
-  /** Begins a flush of what the index database has. */
+  /** Starts a flush of the index database's current state. */
   #flush(): Promise<Lsn> {
     const next = this.#next !== undefined && this.held.holds(this.#next.after) ? undefined : this.#next;
     if (next !== undefined) this.#next = undefined;
@@ -310,7 +323,7 @@ export class WriteBehind {
     }
   }
 
-  /** Writes nothing more; waits for the write under way, and with `settled` for the flush. */
+  /** Stops writing. Waits for the write in progress and, with `settled`, for the flush in progress. */
   async end(error: Error, { settled }: { readonly settled: boolean }): Promise<void> {
     this.stop(error);
     if (settled) await this.#flushing?.catch(() => {});
@@ -336,7 +349,7 @@ export class WriteBehind {
     return failure;
   }
 
-  /** Nothing more is written; what waits is told why. */
+  /** Stops writing. Wakes the waiting writers, and rejects the requested flush and pending views with the error. */
   stop(error: Error): void {
     this.#failure ??= error;
     this.#timer?.cancel();
@@ -349,11 +362,11 @@ export class WriteBehind {
 }
 
 interface WriteBehindEvents {
-  /** A group is about to be written; so many bytes are held. */
+  /** A group is about to be written. `heldBytes` is the size of the buffer. */
   onGroup(heldBytes: number): void;
   onGroupWritten(seconds: number): void;
   onWritten(database: DatabaseName, bytes: number): void;
-  /** A flush begins: it covers what is not held. */
+  /** A flush starts. It covers all writes that are no longer buffered. */
   onFlushStart(): void;
   /** The LSN is durable. */
   onPersisted(lsn: Lsn): void;
@@ -369,7 +382,7 @@ function indexOperation(crc32: Crc32, { key: logical, value }: IndexWrite): Stor
   return value === undefined ? { type: 'del', key } : { type: 'put', key, value: seal(crc32, key, value) };
 }
 
-/** The applied mark is the last one. */
+/** The generation's index operations, with the applied mark last. */
 function* operationsOf(crc32: Crc32, { index, requests, mark }: Generation): Generator<StoreOperation> {
   for (const write of index.values()) yield indexOperation(crc32, write);
   for (const [lsn, what] of requests) {

@@ -21,7 +21,7 @@ import { fileNumber, TableSync } from './table-sync.js';
 type Database = ClassicLevel<Uint8Array, Uint8Array>;
 type DatabaseSnapshot = ReturnType<Database['snapshot']>;
 
-/** The real ones: LevelDB itself goes past the ports. */
+/** Must be the real disk and clock, because LevelDB itself bypasses the ports. */
 interface Surroundings {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -29,13 +29,18 @@ interface Surroundings {
 
 /** Below every key (they begin with a byte above 0x00): an empty range for `compactRange`. */
 const belowEveryKey = Uint8Array.of(0);
-/** Bytes that one step of a scan copies out of LevelDB, so that a step holds a pool thread for a few milliseconds only. */
+/**
+ * Bytes that one step of a scan copies out of LevelDB, so that a step blocks a pool thread for only a few milliseconds.
+ */
 const scanStepBytes = 1 << 20;
 const scanStepEntries = 1024;
 /** A table is mapped, and its file descriptor closed at once: this bounds mappings, not descriptors. */
 const openTablesMax = 500;
 
-/** Directories that this process has open. LevelDB's own lock comes too late: its logs are deleted before it is taken. */
+/**
+ * Directories that this process has open. LevelDB's own lock is not enough: `open` deletes the logs before LevelDB
+ * takes that lock.
+ */
 const openDirectories = new Set<string>();
 
 export class LevelDbProvider implements OrderedStoreProvider {
@@ -68,7 +73,8 @@ export class LevelDbProvider implements OrderedStoreProvider {
       try {
         await check?.opened(database.getProperty('leveldb.sstables'));
       } catch (error) {
-        // Not through the store, which would take the marker away: the next start is to find the same.
+        // Close the database directly. Closing the store would remove the marker file, and the next start must repeat
+        // the check.
         await database.close();
         throw error;
       }
@@ -112,15 +118,16 @@ async function create(surroundings: Surroundings, path: string, options: Ordered
 }
 
 /**
- * Also of a database that was there: a process that made it, or its directory, may have ended before it synced the name.
- * A power loss would then take the name, and with it everything that has been flushed into the database since.
+ * Syncs the directory entries of the database and its parent, even for an existing database: the process that created
+ * them may have died before syncing. A power loss would then lose the entry, and with it everything flushed into the
+ * database since.
  */
 async function syncName(disk: Disk, path: string): Promise<void> {
   await disk.syncDirectory(parentOf(path));
   await disk.syncDirectory(parentOf(parentOf(path)));
 }
 
-/** Makes a directory and what is missing above it; the entry of each is synced in its parent. */
+/** Makes a directory and any missing ancestors, and syncs each new directory entry. */
 async function makeDirectoryDurably(disk: Disk, path: string): Promise<void> {
   if (await disk.exists(path)) return;
   await makeDirectoryDurably(disk, parentOf(path));
@@ -230,7 +237,10 @@ class LevelDbStore implements OrderedStore {
     };
   }
 
-  /** Closing waits for it: a scan's last step bypasses classic-level's checks, and on a closed iterator it aborts the process. */
+  /**
+   * `close` waits for scans: a scan's last step bypasses classic-level's checks, and on a closed iterator it aborts the
+   * process.
+   */
   #scan(range: StoreRange, snapshot: DatabaseSnapshot | undefined): Promise<StoreEntry[]> {
     if (this.#closing !== undefined) return Promise.reject(new StoreFailure(`cannot scan ${this.#path}: it is closed`));
     const scan = this.#scanNow(range, snapshot);
@@ -265,8 +275,9 @@ class LevelDbStore implements OrderedStore {
             if (bytes >= maxBytes) break;
           }
         }
-        // LevelDB passes over a table that it cannot read, and classic-level tells of it only when an iterator runs into its end:
-        // that of the range, or its limit, at which the public `nextv` does not ask LevelDB any more.
+        // LevelDB skips a table that it cannot read, and classic-level reports the error only when an iterator reaches
+        // the end of its range or its limit. At the limit, the public `nextv` no longer calls LevelDB. So move the
+        // iterator to its end and call the private `_nextv`.
         if (entries.length < range.limit) iterator.seek(range.to);
         await (iterator as unknown as { _nextv(size: number, options: object): Promise<unknown> })._nextv(1, {});
       } finally {
@@ -295,21 +306,21 @@ class LevelDbStore implements OrderedStore {
    * 3. So all those writes are durable once that log is gone. If it remains, or the check fails, the database has
    *    failed.
    *
-   * At each open, LevelDB switches to a new manifest by renaming CURRENT, without a sync. That rename is durable by now:
-   * opening the store syncs the directory, and so does LevelDB before it syncs a manifest.
+   * At each open, LevelDB switches to a new manifest by renaming CURRENT, without a sync. That rename is durable by
+   * now: opening the store syncs the directory, and so does LevelDB before it syncs a manifest.
    */
   async flush(): Promise<void> {
     if (this.#failed !== undefined) throw this.#failed;
     try {
       const names = await this.#disk.list(this.#path);
       const log = newestLog(this.#path, names);
-      // Whatever is numbered higher was begun by this flush, or later.
+      // A file with a higher number was created by this flush or later.
       await this.#writeTable(names.reduce((highest, name) => Math.max(highest, fileNumber(name)), 0));
       if (await this.#disk.exists(`${this.#path}/${log}`)) throw new StoreFailure(`${log} was not replaced by a table`);
     } catch (error) {
       throw this.#fail(`a flush failed${await lastLoggedError(this.#disk, this.#path)}`, error);
     }
-    // A write that failed meanwhile leaves a hole in what may have been flushed after it.
+    // A write that failed during the flush may have left a gap in the flushed data.
     if (this.#failed !== undefined) throw this.#failed as StoreFailure;
   }
 
@@ -372,7 +383,7 @@ function failure(what: string, cause: unknown): StoreFailure {
   return new (corrupt ? StoreCorruption : StoreFailure)([what, ...reasons].join(': '), { cause });
 }
 
-/** Such as 000012.log. LevelDB's human-readable `LOG` is none. */
+/** Such as 000012.log. LevelDB's human-readable `LOG` does not count. */
 const isLog = (name: string): boolean => name.endsWith('.log') && fileNumber(name) > 0;
 
 function newestLog(path: string, names: readonly string[]): string {
@@ -410,7 +421,7 @@ const hex = (bytes: Uint8Array): string => Buffer.from(bytes.buffer, bytes.byteO
 
 const smallBytes = 512;
 
-/** On average, as index entries are and records mostly are not. */
+/** Whether the values are small on average. Index entries are; records mostly are not. */
 function areSmall(operations: readonly StoreOperation[]): boolean {
   let bytes = 0;
   for (const operation of operations) bytes += operation.type === 'put' ? operation.value.length : 0;
@@ -418,9 +429,9 @@ function areSmall(operations: readonly StoreOperation[]): boolean {
 }
 
 /**
- * One write all the same, given to the binding operation by operation: 0.3 microseconds each on the JavaScript thread, and 1.3
- * as an array. But its copy is kept until the next minor collection, which is why it is not for large values: those leave
- * little garbage for the bytes that they take.
+ * Still one atomic write, but passed to the binding one operation at a time. That costs the JavaScript thread 0.3
+ * microseconds per operation, against 1.3 in an array. The binding's copy lives until the next minor GC, so this is not
+ * for large values: they produce too little garbage per byte to trigger one soon.
  */
 function chained(database: Database, operations: readonly StoreOperation[]): Promise<void> {
   const batch = database.batch();

@@ -1,9 +1,10 @@
 /**
  * Looks for tables that the disk cannot read, in databases that were not closed.
  *
- * LevelDB maps its tables and cannot be told not to. A mapped page that the disk fails to read, or that lies behind the end of a file that
- * was cut, ends the process with SIGBUS, which JavaScript cannot handle. A plain read of the same bytes gives an error and names the
- * file. So an open database has a marker file, and the tables of one that is found with it are read that way.
+ * LevelDB maps its tables and cannot be told not to. A mapped page that the disk fails to read, or that lies beyond the
+ * end of a truncated file, kills the process with SIGBUS, which JavaScript cannot handle. A plain read of the same
+ * bytes gives an error and names the file. So an open database has a marker file, and if the marker is found at
+ * startup, the database's tables are checked with plain reads.
  */
 import { type Clock, sleep } from '../../base/ports/clock.js';
 import { type Disk, isDiskError } from '../../base/ports/disk.js';
@@ -12,7 +13,7 @@ import { StoreCorruption } from '../common/ordered-store.js';
 import { fileNumber } from './table-sync.js';
 
 const markerName = 'UNCLOSED';
-/** What the check may add to a start, for all databases together: most unclean ends are no SIGBUS. */
+/** Time that the check may add to startup, over all databases. Short, because most unclean exits are not SIGBUS. */
 const defaultWaitMsMax = 1000;
 const readBytes = 1 << 20;
 const progressEveryMs = 10_000;
@@ -49,7 +50,7 @@ export class TableCheck {
   }
 
   /**
-   * Before LevelDB opens the database, because it may begin a compaction at once.
+   * Call before LevelDB opens the database, because LevelDB may begin a compaction at once.
    *
    * @throws StoreCorruption when a table cannot be read
    */
@@ -67,13 +68,16 @@ export class TableCheck {
       },
       closed: async () => {
         closed.abort();
-        // A marker that stays costs a check, no more.
+        // A leftover marker only costs an extra check.
         await disk.removeFile(marker).catch(() => {});
       },
     };
   }
 
-  /** Newest first, as compactions and most readers need those. Answers the tables for which there was no time. */
+  /**
+   * Reads the newest tables first, because compactions and most readers need those. Returns the tables left unread when
+   * time ran out.
+   */
   async #readAtStart(directory: string): Promise<string[]> {
     const { disk, clock, logger } = this.#surroundings;
     if (!this.#hasWarned) {
@@ -141,7 +145,10 @@ async function readProblem(disk: Disk, path: string): Promise<string | undefined
   }
 }
 
-/** Only LevelDB knows which tables count: a crash leaves unfinished ones too. Its list has a line ` number:bytes[keys]` for each. */
+/**
+ * Checks for truncated tables. Only LevelDB knows which tables are live, because a crash also leaves unfinished ones.
+ * Its list has a line ` number:bytes[keys]` for each live table.
+ */
 async function checkSizes(disk: Disk, directory: string, tables: string): Promise<void> {
   const checks = [...tables.matchAll(/^ (\d+):(\d+)\[/gm)].map(async ([, number = '', bytes]) => {
     const path = `${directory}/${number.padStart(6, '0')}.ldb`;

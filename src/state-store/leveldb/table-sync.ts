@@ -2,11 +2,11 @@ import { backoffMs } from '../../base/backoff.js';
 import { type Clock, sleep } from '../../base/ports/clock.js';
 import type { Disk, DiskFile } from '../../base/ports/disk.js';
 
-/** How often it is looked at how much of the table there is. */
+/** Interval for polling the table's size. */
 const lookMs = 4;
-/** LevelDB writes one table at a time for all databases; while it is at another one, looks become rarer. */
+/** LevelDB writes one table at a time for all databases; polling backs off while it writes another one. */
 const lookMsMax = 64;
-/** About a millisecond of a disk, which is what others wait behind it. */
+/** About a millisecond of disk time, which is how long other writes wait behind one sync. */
 const portionBytes = 1 << 20;
 
 /**
@@ -23,14 +23,15 @@ export class TableSync {
    * @param newestBefore number of the newest file of any kind before the table was begun
    */
   constructor(surroundings: { readonly disk: Disk; readonly clock: Clock }, directory: string, newestBefore: number) {
-    // Whatever fails besides a sync leaves all to LevelDB.
+    // If anything but a sync fails, LevelDB's own sync does all the work. `end` reports a failed sync.
     this.#run(surroundings, directory, newestBefore).catch(() => {});
   }
 
   /**
-   * LevelDB is done, well or not. Waits for a sync under way and for nothing else, as an open may wait for a descriptor.
+   * Call when LevelDB has finished, successfully or not. Waits only for a sync in progress, because an open could be
+   * stuck waiting for a file descriptor.
    *
-   * @throws DiskError of a sync: the system reports that the disk has lost something once, and this may have been that one time
+   * @throws DiskError if a sync failed. The kernel reports a lost write only once, so LevelDB's own sync may not see it
    */
   async end(): Promise<void> {
     this.#written.abort();
@@ -60,7 +61,7 @@ export class TableSync {
   }
 }
 
-/** Undefined as long as there is none. */
+/** Opens the table being written; undefined until it exists. */
 async function openNewest(disk: Disk, directory: string, newestBefore: number): Promise<DiskFile | undefined> {
   const tables = (await disk.list(directory)).filter((name) => name.endsWith('.ldb'));
   const newest = tables.reduce((highest, name) => Math.max(highest, fileNumber(name)), newestBefore);
@@ -68,5 +69,5 @@ async function openNewest(disk: Disk, directory: string, newestBefore: number): 
   return disk.open(`${directory}/${String(newest).padStart(6, '0')}.ldb`, 'read-write');
 }
 
-/** Logs and tables of a database are numbered together; 0 of what is neither. */
+/** Logs and tables of a database are numbered together; 0 for any other file. */
 export const fileNumber = (name: string): number => Number(/^(\d+)\.(ldb|log)$/.exec(name)?.[1] ?? 0);

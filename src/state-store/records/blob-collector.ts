@@ -2,22 +2,22 @@ import type { Logger } from '../../base/ports/logger.js';
 import type { BlobFile, BlobFiles } from './blob-files.js';
 import { compactedBytes, type Extent, joinExtents } from './blob-format.js';
 
-/** Of all blob files together: so much may be garbage before any is compacted. */
+/** The fraction of all blob bytes that may be garbage before any file is compacted. */
 const garbageShareMax = 0.25;
 
 interface Thinned {
-  /** Deletions that have begun; and how many of them are durable, and seen by every reader. */
+  /** Deletions begun in this file, and how many of them are settled: durable, and seen by every reader. */
   begun: number;
   settled: number;
-  /** Undefined: it has to be looked at. */
+  /** Undefined until the file is measured. */
   garbageBytes: number | undefined;
-  /** Of the file when it was: a replay that writes its last values anew cuts it short. */
+  /** The file's `endLsn` when it was measured. A replay that rewrites the file's last values lowers it. */
   endLsn: number;
 }
 
 interface Parts {
   readonly files: BlobFiles;
-  /** What the database points to in a file. */
+  /** The extents of a file that the database points to. */
   readonly liveExtents: (file: BlobFile) => Promise<Extent[]>;
   readonly logger: Logger;
 }
@@ -40,7 +40,7 @@ export class BlobCollector {
   constructor(parts: Parts) {
     this.#parts = parts;
     const settle = this.deleting(parts.files.all.filter(({ isThinned }) => isThinned));
-    // What a database shows when it was just opened is durable.
+    // Everything in a newly opened database is durable.
     settle();
   }
 
@@ -63,7 +63,7 @@ export class BlobCollector {
     };
   }
 
-  /** Begins nothing more, and waits for the file at hand. */
+  /** Starts no more work, and waits for the file in progress. */
   stop(): Promise<void> {
     this.#isStopped = true;
     return this.#running;
@@ -71,7 +71,8 @@ export class BlobCollector {
 
   async #run(): Promise<void> {
     this.#isRunning = true;
-    // Tried again with the next deletion: on a full disk it is the files that need no copy which make room.
+    // Failed files are retried after the next deletion. Continue with the others: on a full disk, space is freed by the
+    // files that need no copy.
     const failed = new Set<BlobFile>();
     for (let next = this.#next(failed); next !== undefined && !this.#isStopped; next = this.#next(failed)) {
       const [file, state] = next;
@@ -79,7 +80,7 @@ export class BlobCollector {
         await this.#collect(file, state);
       } catch (error) {
         failed.add(file);
-        // What fails for one file mostly does for all.
+        // Log only the first failure: the others usually have the same cause.
         if (failed.size > 1) continue;
         const fields = { firstLsn: file.firstLsn, error: String(error) };
         this.#parts.logger.warn('disk space of deleted records could not be reclaimed yet', fields);

@@ -20,10 +20,12 @@ import { BlobReader } from './blob-reader.js';
 
 export interface BlobFile {
   readonly firstLsn: Lsn;
-  /** It has nothing that is needed from this LSN on; of one that an earlier instance wrote, an upper bound. */
+  /**
+   * The file has no live value at or above this LSN. For a file of an earlier instance, this is only an upper bound.
+   */
   endLsn: Lsn;
   bytes: number;
-  /** Values of it have been deleted, at any time; the disk knows that, too. */
+  /** Whether any of the file's values were ever deleted. A `.thinned` marker file records this on disk. */
   isThinned: boolean;
 }
 
@@ -34,10 +36,13 @@ interface Parts {
   readonly sizes: BlobSizes;
 }
 
-/** As for the log: docs/performance.md. */
+/** The same threshold as in the WAL; see docs/performance.md. */
 const uncachedBytesMin = 256 * 1024;
 const copyStepBytes = 1 << 20;
-/** Free bytes for each that is copied: the last ones are for the flushes that let whole files go, and other partitions copy, too. */
+/**
+ * Free bytes required per byte copied. The last free space is needed by the flushes that allow whole files to be
+ * deleted, and other partitions may be copying too.
+ */
 const copyRoomFactor = 4;
 
 /**
@@ -56,7 +61,7 @@ export class BlobFiles {
   readonly #parts: Parts;
   /** Ascending. */
   readonly #files: BlobFile[];
-  /** Whatever changes the directory or the newest file. */
+  /** Serializes changes to the directory and to the newest file. */
   readonly #gate = new SerialGate();
   readonly #padding: Uint8Array;
   #newest: { readonly file: BlobFile; readonly handle: DiskFile; isSynced: boolean } | undefined;
@@ -89,13 +94,13 @@ export class BlobFiles {
     return this.#files;
   }
 
-  /** The only one that may have a value of this LSN. */
+  /** The only file that may hold the value of this LSN. */
   fileOf(lsn: Lsn): BlobFile | undefined {
     const file = this.#files[this.#firstEndingAbove(lsn)];
     return file !== undefined && file.firstLsn <= lsn ? file : undefined;
   }
 
-  /** Of `from <= lsn < to`, as if the LSNs of a file had equal shares of it. */
+  /** Estimated bytes of `from <= lsn < to`, assuming that each file's bytes are spread evenly over its LSNs. */
   approximateBytes(from: number, to: number): number {
     let sum = 0;
     for (let at = this.#firstEndingAbove(from); at < this.#files.length; at += 1) {
@@ -116,7 +121,7 @@ export class BlobFiles {
     return low;
   }
 
-  /** Answers where each is. Readable then, and durable after `sync`. */
+  /** Returns each value's extent. The values are readable immediately, and durable after `sync`. */
   append(values: readonly RecordsWrite[]): Promise<Extent[]> {
     return this.#change(async () => {
       const extents: Extent[] = [];
@@ -125,7 +130,7 @@ export class BlobFiles {
     });
   }
 
-  /** As many as one file takes, at least one. */
+  /** Appends as many of the values as one file can take, at least one. */
   async #appendSome(values: readonly RecordsWrite[]): Promise<Extent[]> {
     const { crc32, sizes } = this.#parts;
     const { lsn } = values[0] as RecordsWrite;
@@ -187,13 +192,16 @@ export class BlobFiles {
     await newest?.handle.close();
   }
 
-  /** Undefined for each that the file does not have, or no longer shows. */
+  /** Undefined for each extent that the file does not have, or that can no longer be read from it. */
   async read(file: BlobFile, extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
     const values = await BlobReader.with(this.#parts, this.#pathOf(file, 'blob'), (reader) => reader.read(extents));
     return values ?? extents.map(() => undefined);
   }
 
-  /** Before values of these are deleted: they get no further ones, and every later instance looks at what is left of them. */
+  /**
+   * Call before deleting values in these files. The files get no more appends, and a durable marker tells every later
+   * instance to check them for garbage.
+   */
   markThinned(files: readonly BlobFile[]): Promise<void> {
     const { disk, directory } = this.#parts;
     return this.#change(async () => {
@@ -207,7 +215,7 @@ export class BlobFiles {
     });
   }
 
-  /** Nothing of it is needed, whatever a crash brings back. */
+  /** Deletes the file. None of its values may be needed, even in a state that a crash could restore. */
   remove(file: BlobFile): Promise<void> {
     return this.#gate.run(async () => {
       if (this.#files.includes(file)) await this.#remove(file);
@@ -219,14 +227,14 @@ export class BlobFiles {
     await disk.removeFile(this.#pathOf(file, 'blob'));
     this.#files.splice(this.#files.indexOf(file), 1);
     if (!file.isThinned) return;
-    // A file that came back without its mark would never be looked at.
+    // Make the removal durable first. If a crash restored the file without its marker, it would never be collected.
     await disk.syncDirectory(directory);
     await disk.removeFile(this.#pathOf(file, 'thinned'));
   }
 
   /**
-   * Replaces a thinned file by one with these extents alone. Pointers stay as they are, and either file serves them, so it does not
-   * matter which a crash leaves. A failure leaves the old one.
+   * Replaces a thinned file with one that holds only the `live` extents. Pointers do not change and are valid for both
+   * files, so a crash may leave either. A failure leaves the old file.
    */
   async compact(file: BlobFile, live: readonly Extent[]): Promise<void> {
     const { disk, directory } = this.#parts;
@@ -261,7 +269,7 @@ export class BlobFiles {
         for (let done = 0; done < bytes; done += copyStepBytes) {
           const [step] = await source.read([{ offset: offset + done, bytes: Math.min(copyStepBytes, bytes - done) }]);
           if (step === undefined) throw new DiskError('EIO', path, 'the blob file was truncated during its compaction');
-          // Past the page cache, or the log would wait behind one large sync.
+          // Bypass the page cache, or the WAL would wait behind one large sync.
           await target.write([step], position, { uncached: true });
           position += step.length;
         }
@@ -272,13 +280,13 @@ export class BlobFiles {
     }
   }
 
-  /** Without a sync; waits for what is under way. */
+  /** Does not sync. Waits for the operation in progress. */
   close(): Promise<void> {
     this.#failure ??= new DiskError('EOTHER', this.#parts.directory, 'the blob files are closed');
     return this.#gate.run(() => this.#closeNewest());
   }
 
-  /** One at a time, and none after one that failed. */
+  /** Runs changes one at a time. After a failure, all later changes are rejected. */
   #change<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.#gate.run(async () => {
       if (this.#failure !== undefined) throw this.#failure;
@@ -298,7 +306,7 @@ export class BlobFiles {
 
 const spans = ({ firstLsn }: BlobFile, lsn: Lsn): boolean => lsn < firstLsn + blobLsnsMax;
 
-/** Behind all others, of which the last ends there. */
+/** Adds a file after all others, and caps the previous file's `endLsn` at `firstLsn`. */
 function addFile(files: BlobFile[], firstLsn: Lsn, bytes: number): BlobFile {
   const last = files.at(-1);
   if (last !== undefined && last.endLsn > firstLsn) last.endLsn = firstLsn;

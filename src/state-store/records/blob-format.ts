@@ -1,22 +1,28 @@
-/** Bytes and names of blob files, and of what points into them (docs/formats/state-store.md). No I/O. */
+/** Bytes and names of blob files, and of the pointers into them (docs/formats/state-store.md). No I/O. */
 import { asLsn, type Lsn } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 
-/** Bytes of a blob file, by where they were written. That stays their address when the file is compacted. */
+/** A byte range of a blob file, at its original offset. The offset remains its address after a compaction. */
 export interface Extent {
   readonly offset: number;
   readonly bytes: number;
 }
 
-/** A file has values of so many LSNs at most, from the one in its name on: it bounds the lookups that tell what is alive in it. */
+/**
+ * A file spans at most this many LSNs, starting at the one in its name. This bounds the lookups needed to find its live
+ * values.
+ */
 export const blobLsnsMax = 4096;
 
-/** `blob`: values. `thinned`: empty; says that some of them were deleted. `compacting`: is to take the place of the first. */
+/**
+ * `blob`: the values. `thinned`: an empty marker, meaning that some of the values were deleted. `compacting`: the
+ * compacted copy that will replace the `blob` file.
+ */
 export type BlobNameKind = 'blob' | 'thinned' | 'compacting';
 
 export const blobName = (firstLsn: Lsn, kind: BlobNameKind): string => `${String(firstLsn).padStart(16, '0')}.${kind}`;
 
-/** @returns undefined of the database's own files */
+/** @returns undefined for the database's own files */
 export function parseBlobName(name: string): { readonly firstLsn: Lsn; readonly kind: BlobNameKind } | undefined {
   const match = /^(\d{16})\.(blob|thinned|compacting)$/.exec(name);
   return match === null ? undefined : { firstLsn: asLsn(Number(match[1])), kind: match[2] as BlobNameKind };
@@ -24,11 +30,11 @@ export function parseBlobName(name: string): { readonly firstLsn: Lsn; readonly 
 
 const pointerBytes = 12;
 
-/** That of a value, inverted: no sound value is taken for a pointer, nor a pointer for a sound value. */
+/** A value's checksum, inverted, so that an intact value and a pointer are never mistaken for each other. */
 const pointerChecksum = (crc32: Crc32, key: Uint8Array, pointer: Uint8Array): number =>
   ~crc32(key, crc32(pointer.subarray(4))) >>> 0;
 
-/** `checksum u32 | offset u32 | bytes u32`: what the database has in the place of a value that is in a blob file. */
+/** `checksum u32 | offset u32 | bytes u32`: stored in the database in place of a value that is in a blob file. */
 export function encodePointer(crc32: Crc32, key: Uint8Array, { offset, bytes }: Extent): Uint8Array {
   const pointer = Buffer.allocUnsafe(pointerBytes);
   pointer.writeUInt32BE(offset, 4);
@@ -37,7 +43,7 @@ export function encodePointer(crc32: Crc32, key: Uint8Array, { offset, bytes }: 
   return pointer;
 }
 
-/** @returns undefined when it is no sound pointer: a value, or damaged */
+/** @returns undefined when the bytes are not a valid pointer: an inline value, or corrupt */
 export function decodePointer(crc32: Crc32, key: Uint8Array, stored: Uint8Array): Extent | undefined {
   if (stored.length !== pointerBytes) return undefined;
   const view = new DataView(stored.buffer, stored.byteOffset, stored.length);
@@ -46,11 +52,14 @@ export function decodePointer(crc32: Crc32, key: Uint8Array, stored: Uint8Array)
 }
 
 const version = 1;
-/** `checksum u32 | version u16 | count u16`; so many extents follow. */
+/** `checksum u32 | version u16 | count u16`; `count` extents follow. */
 export const fixedHeaderBytes = 8;
 const headerBytesOf = (extents: number): number => fixedHeaderBytes + 8 * extents;
 
-/** @param kept of a compacted file what follows its header, one behind the other; none: everything is where it was written */
+/**
+ * @param kept in a compacted file, the extents that follow the header back to back; empty if all values are at their
+ *   original offsets
+ */
 export function encodeHeader(crc32: Crc32, kept: readonly Extent[]): Uint8Array {
   const header = Buffer.allocUnsafe(headerBytesOf(kept.length));
   let at = header.writeUInt16BE(kept.length, header.writeUInt16BE(version, 4));
@@ -59,10 +68,10 @@ export function encodeHeader(crc32: Crc32, kept: readonly Extent[]): Uint8Array 
   return header;
 }
 
-/** Of the whole header, by its fixed part. */
+/** Size of the whole header, computed from its fixed part. */
 export const declaredHeaderBytes = (fixed: Buffer): number => headerBytesOf(fixed.readUInt16BE(6));
 
-/** @returns undefined when it is damaged */
+/** @returns undefined when the header is corrupt */
 export function decodeHeader(crc32: Crc32, header: Buffer): Extent[] | undefined {
   if (header.readUInt32BE(0) !== crc32(header.subarray(4)) || header.readUInt16BE(4) !== version) return undefined;
   const kept: Extent[] = [];

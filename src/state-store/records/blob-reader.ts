@@ -10,7 +10,10 @@ import {
   positionOf,
 } from './blob-format.js';
 
-/** One open blob file. Header and values come through one descriptor, so that a compacted file may take its name meanwhile. */
+/**
+ * One open blob file. The header and the values are read through one descriptor, so a compaction can safely replace the
+ * file meanwhile.
+ */
 export class BlobReader {
   readonly #file: DiskFile;
   readonly #kept: readonly Extent[];
@@ -21,7 +24,7 @@ export class BlobReader {
   }
 
   /**
-   * @returns undefined when the file is missing, or its header damaged
+   * @returns undefined when the file is missing, or its header is corrupt
    * @throws DiskError
    */
   static async with<Result>(
@@ -47,12 +50,12 @@ export class BlobReader {
     }
   }
 
-  /** Those of them that a file of this size has. */
+  /** The extents that are fully present in a file of this size. */
   present(extents: readonly Extent[], fileBytes: number): Extent[] {
     return extents.filter((extent) => (positionOf(this.#kept, extent) ?? fileBytes) + extent.bytes <= fileBytes);
   }
 
-  /** Neighbours are read in one go. Undefined for each that the file does not have. */
+  /** Adjacent extents are read in one call. Undefined for each extent that the file does not have. */
   async read(extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
     const runs: (Extent & { readonly content: Buffer })[] = [];
     for (const run of joinExtents(extents)) {

@@ -4,13 +4,13 @@ import { RangeReclaimer } from './range-reclaimer.js';
 import type { RecordsStore } from './records-store.js';
 import type { SerialGate } from '../common/serial-gate.js';
 
-/** Few and small deletions wait for more of them, or for an idle moment, but no longer than this. */
+/** A few small deletions wait for more, or for the store to be idle. After this long, the next flush sweeps them. */
 const sweepAgeMs = 60_000;
-/** Deleted blobs that wait no longer. */
+/** This many bytes of deleted blobs trigger a sweep without further waiting. */
 const sweepBlobBytesMin = 16 << 20;
-/** One sweep takes no more at once. */
+/** Maximum requests per sweep. */
 const sweepDeletionsMax = 16_384;
-/** Requests that one write to the index takes out. */
+/** Executed requests removed per index write. */
 const requestsPerWrite = 128;
 /** A flush of the records that is this quick found little to write, and so will the next one. */
 const quickFlushMs = 30;
@@ -40,12 +40,12 @@ export class PhysicalDeletions {
   readonly #sweepDeletionsMin: number;
   /** In the order of the requests. */
   readonly #requested = new Set<Lsn>();
-  /** How many of them, from the front, the flush under way covers; and how many a completed one has covered. */
+  /** How many requests, oldest first, the running flush covers, and how many completed flushes cover. */
   #flushing = 0;
   #covered = 0;
   #coveredSinceMs = 0;
   #sweeping: Promise<void> | undefined;
-  /** What became due during a sweep would otherwise wait for a flush that may never come. */
+  /** Set when a sweep becomes due during another. It would otherwise wait for a flush that may never come. */
   #isDueAgain = false;
   #measuring = false;
   #closed = false;
@@ -54,13 +54,13 @@ export class PhysicalDeletions {
     records: RecordsStore;
     gate: SerialGate;
     clock: Clock;
-    /** A sweep of so many is worth the moment for which it holds writes up. */
+    /** This many requests justify the short write stall of a sweep. */
     sweepDeletionsMin: number;
     /** Deleted bytes that are worth a compaction. */
     reclaimBytesMin: number;
     /** Requests that the index held when it was opened. */
     requested: Iterable<Lsn>;
-    /** Their tombstones are durable: the requests are to go. */
+    /** Called when the tombstones of these requests are durable, so that the requests can be removed. */
     onDone: (lsns: readonly Lsn[]) => void;
     onSwept: (count: number) => void;
     onFailure: (error: unknown) => void;
@@ -86,17 +86,17 @@ export class PhysicalDeletions {
     return this.#requested.size;
   }
 
-  /** These requests are held for the index database. */
+  /** Registers requests that were just buffered for the index database. */
   requested(lsns: readonly Lsn[]): void {
     for (const lsn of lsns) this.#requested.add(lsn);
   }
 
-  /** @param heldCount requests, the newest, that are held in memory, and which the flush does not cover */
+  /** @param heldCount how many of the newest requests are still buffered, and so not covered by the flush */
   flushStarted(heldCount: number): void {
     this.#flushing = Math.max(0, this.#requested.size - heldCount);
   }
 
-  /** @param idle nothing was written since that flush began: a sweep is in nobody's way */
+  /** @param idle nothing was written since that flush began, so a sweep delays no writes */
   flushCompleted(idle: boolean): void {
     if (this.#covered === 0) this.#coveredSinceMs = this.#clock.monotonicMs();
     this.#covered = Math.max(this.#covered, this.#flushing);
@@ -124,7 +124,7 @@ export class PhysicalDeletions {
     }
   }
 
-  /** Carries out what is covered, now, and waits for it. */
+  /** Sweeps the requests that a completed flush covers now, and waits for the sweep. */
   async sweep(): Promise<void> {
     if (this.#covered > 0) this.#startSweep();
     await this.#sweeping;
@@ -169,7 +169,7 @@ export class PhysicalDeletions {
     this.#onSwept(lsns.length);
   }
 
-  /** Starts no further sweep and waits for the one under way. */
+  /** Starts no further sweep and waits for the one in progress. */
   async close(): Promise<void> {
     this.#closed = true;
     this.#reclaimer.stop();

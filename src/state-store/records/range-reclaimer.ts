@@ -3,15 +3,15 @@ import type { RecordsStore } from './records-store.js';
 
 type Compactable = Pick<RecordsStore, 'compact' | 'databaseBytes'>;
 
-/** Part of the bytes of a span that must be deleted: the rest of the span is written anew. */
+/** The fraction of a span's bytes that must be deleted to justify rewriting the rest of the span. */
 const densityMin = 0.25;
-/** Part of the whole database that is worth writing all of the rest anew. */
+/** The fraction of the whole database that must be deleted to justify rewriting all the rest. */
 const storePartMin = 0.25;
 /** Less than this is not worth a compaction, however small the database. */
 const deletedBytesFloor = 1 << 20;
-/** Beyond, the nearest ones become one: it bounds what is kept in mind, and how often LevelDB is asked for sizes. */
+/** Above this many runs, the closest ones are merged. This bounds memory, and the size queries to LevelDB. */
 const runsMax = 1024;
-/** A compaction takes about so many times the bytes that make one worthwhile: a store that is to be closed waits for it. */
+/** One compaction step covers at most about this multiple of `bytesMin`, because closing the store waits for it. */
 const stepFactor = 4;
 
 /** LSNs from `from` to `to`, `count` of which are deleted. */
@@ -41,12 +41,12 @@ export class RangeReclaimer {
   readonly #records: Compactable;
   readonly #bytesMin: number;
   readonly #onFailure: (error: unknown) => void;
-  /** Ascending, apart from each other. */
+  /** Ascending and disjoint. */
   #runs: readonly DeletedRun[] = [];
   #running = false;
   #isStopped = false;
 
-  /** @param bytesMin deleted bytes of a span that make a compaction worth its while */
+  /** @param bytesMin deleted bytes of a span that make a compaction worthwhile */
   constructor(records: Compactable, bytesMin: number, onFailure: (error: unknown) => void) {
     this.#records = records;
     this.#bytesMin = bytesMin;
@@ -59,12 +59,12 @@ export class RangeReclaimer {
     if (!this.#running) void this.#reclaim();
   }
 
-  /** Begins nothing more; what is under way is soon over. */
+  /** Starts no more compactions. The step in progress ends soon. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  /** Whether the space of these alone would be given back at once if they were deleted. */
+  /** Whether deleting only these LSNs would trigger a compaction. */
   async isWorthwhile(lsns: readonly Lsn[]): Promise<boolean> {
     // A rough answer, asked for after every flush.
     return (await this.#worthwhile(joinRuns(runsOf(lsns), 64))) !== undefined;
@@ -96,7 +96,7 @@ export class RangeReclaimer {
     }
   }
 
-  /** A span from the beginning of a run to the end of one that is worth a compaction. */
+  /** A span that is worth compacting, from the start of one run to the end of the same or a later run. */
   async #worthwhile(runs: readonly DeletedRun[]): Promise<{ from: number; to: number } | undefined> {
     const [first] = runs;
     const last = runs.at(-1);
@@ -133,7 +133,7 @@ export class RangeReclaimer {
   }
 }
 
-/** Runs without a gap. @param lsns in any order, none twice */
+/** Groups LSNs into runs of consecutive ones. @param lsns in any order, none twice */
 export function runsOf(lsns: readonly number[]): DeletedRun[] {
   return joinRuns(
     lsns.map((lsn) => ({ from: lsn, to: lsn, count: 1 })),
@@ -142,8 +142,8 @@ export function runsOf(lsns: readonly number[]): DeletedRun[] {
 }
 
 /**
- * The same runs in ascending order: those that touch or overlap become one, and of the rest those with the smallest gaps
- * between them, until there are no more than `max`.
+ * Sorts the runs and merges those that touch or overlap. Then merges those with the smallest gaps, until at most `max`
+ * remain.
  */
 export function joinRuns(runs: readonly DeletedRun[], max: number): DeletedRun[] {
   const ascending = runs.toSorted((a, b) => a.from - b.from);

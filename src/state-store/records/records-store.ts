@@ -17,7 +17,7 @@ import { BlobCollector } from './blob-collector.js';
 import { type BlobFile, BlobFiles } from './blob-files.js';
 import { decodePointer, encodePointer, type Extent } from './blob-format.js';
 
-/** A view of the records that later writes and deletions do not change; to be closed. */
+/** A view of the records that later writes and deletions do not change. The caller must close it. */
 export interface RecordsSnapshot {
   get(lsn: Lsn): Promise<Uint8Array | undefined>;
   /** At most `limit` entries with `from <= lsn < to`; ends with the one that reaches `maxBytes`. */
@@ -25,7 +25,7 @@ export interface RecordsSnapshot {
   close(): Promise<void>;
 }
 
-/** What is read in the place of a blob that is not where its pointer says. It fails its checksum, as other damage does. */
+/** Returned instead of a blob that is not where its pointer says. It fails its checksum like any corrupt value. */
 export const lostValue = new Uint8Array(0);
 
 /** Values that are looked up at a time to find the pointers among them. */
@@ -48,7 +48,7 @@ export class RecordsStore {
   readonly #crc32: Crc32;
   readonly #blobs: { readonly files: BlobFiles; readonly collector: BlobCollector } | undefined;
   readonly #blobBytesMin: number;
-  /** Each resolves when its read, or its snapshot, is over. */
+  /** One promise per open read or snapshot, resolved when it ends. */
   readonly #readers = new Set<Promise<void>>();
   #isClosed = false;
 
@@ -85,7 +85,7 @@ export class RecordsStore {
     }
   }
 
-  /** Ascending LSNs, over all calls. What an earlier instance wrote at or above the first may be gone afterwards. */
+  /** LSNs must ascend across all calls. May discard values that an earlier instance wrote at or above the first LSN. */
   async put(writes: readonly RecordsWrite[]): Promise<void> {
     const crc32 = this.#crc32;
     const files = this.#blobs?.files;
@@ -95,7 +95,7 @@ export class RecordsStore {
       const key = recordsKey(lsn);
       if (files === undefined || bytesOfAll(pieces) < this.#blobBytesMin)
         operations.push({ type: 'put', key, value: sealAll(crc32, key, pieces, valueCrc) });
-      // The seal alone, and the pieces behind it as they are.
+      // Compute only the checksum prefix, so that the pieces are not copied.
       else blobs.push({ lsn, pieces: [sealAll(crc32, key, [], valueCrc), ...pieces] });
     }
     if (files !== undefined && blobs.length > 0) {
@@ -107,7 +107,10 @@ export class RecordsStore {
     await this.#database.write(operations);
   }
 
-  /** Durable when it resolves. The space of blobs is given back later, by itself; that of other values by {@link compact}. */
+  /**
+   * Durable when it resolves. Blob space is reclaimed later in the background; the space of other values by {@link
+   * compact}.
+   */
   async delete(lsns: readonly Lsn[]): Promise<void> {
     const blobs = this.#blobs;
     const files = [...new Set(lsns.flatMap((lsn) => blobs?.files.fileOf(lsn) ?? []))];
@@ -121,7 +124,7 @@ export class RecordsStore {
     void Promise.all(this.#readers).then(settle);
   }
 
-  /** Makes every `put` durable that resolved before the call. Later ones wait for the sync of the blobs only. */
+  /** Makes every `put` durable that resolved before the call. Later calls of `put` wait only for the blob sync. */
   async flush(): Promise<void> {
     if (this.#blobs !== undefined) await onDisk(this.#blobs.files.sync());
     await this.#database.flush();
@@ -158,7 +161,7 @@ export class RecordsStore {
     };
   }
 
-  /** Until the function that it answers is called, no blob goes that the database points to now. */
+  /** Until the returned function is called, no blob that the database now points to is reclaimed. */
   #beginRead(): () => void {
     let end = (): void => {};
     const reader = new Promise<void>((resolve) => (end = resolve));
@@ -169,7 +172,7 @@ export class RecordsStore {
     };
   }
 
-  /** The database has counted pointers, not what they stand for. */
+  /** Applies `maxBytes` again: the database's scan counted the size of the pointers, not of their blobs. */
   #upTo(maxBytes: number, entries: readonly StoreEntry[]): readonly StoreEntry[] {
     let bytes = 0;
     for (const [at, { key, value }] of entries.entries()) {
@@ -179,7 +182,7 @@ export class RecordsStore {
     return entries;
   }
 
-  /** Puts blobs in the places of the pointers among `values`. */
+  /** Replaces the pointers among `values` with their blobs. */
   async #followPointers(
     keys: readonly Uint8Array[],
     values: (Uint8Array | undefined)[],
@@ -199,7 +202,7 @@ export class RecordsStore {
     }
     for (const [file, extents] of wanted) {
       const blobs = await onDisk(files.read(file, extents));
-      // The directory may be another store's by now, or gone: that is no damage.
+      // After a close, the directory may be gone or belong to another store. Do not report that as corruption.
       if (this.#isClosed) throw new StoreFailure('the records database was closed during a read');
       for (const [index, { at }] of extents.entries()) values[at] = blobs[index] ?? lostValue;
     }
@@ -207,8 +210,8 @@ export class RecordsStore {
   }
 
   /**
-   * What is not found here is destroyed. So by point reads, which tell when they fail: a scan of LevelDB passes over a table that it
-   * cannot open. And a damaged value may have been a pointer.
+   * Finds a file's live blobs. Any blob that this misses is destroyed, so it uses point reads, which report failures; a
+   * LevelDB scan skips a table that it cannot open. It also throws on a corrupt value, which may have been a pointer.
    */
   async #liveExtents({ firstLsn, endLsn }: BlobFile): Promise<Extent[]> {
     const extents: Extent[] = [];
@@ -234,12 +237,12 @@ export class RecordsStore {
     return this.#database.compactRange(recordsKey(from), recordsKey(to));
   }
 
-  /** On disk, roughly, of `from <= lsn < to`; by default of all. */
+  /** Approximate database bytes on disk for `from <= lsn < to`; by default for all LSNs. */
   databaseBytes(from = asLsn(0), to = asLsn(Number.MAX_SAFE_INTEGER)): Promise<number> {
     return this.#database.approximateBytes(recordsKey(from), recordsKey(to));
   }
 
-  /** The same of the blob files. */
+  /** Like `databaseBytes`, for the blob files. */
   blobBytes(from = 0, to = Number.POSITIVE_INFINITY): number {
     return this.#blobs?.files.approximateBytes(from, to) ?? 0;
   }
@@ -252,13 +255,13 @@ export class RecordsStore {
       await this.#blobs.collector.stop();
       await onDisk(this.#blobs.files.close());
     } finally {
-      // Last: as long as it is open, nobody else opens the directory.
+      // Close the database last: while it is open, no other store can open the directory.
       await this.#database.close();
     }
   }
 }
 
-/** Of one write, so that building it does not hold the JavaScript thread for long. */
+/** Limits a write's size, so that building it does not block the JavaScript thread for long. */
 const tombstonesPerWrite = 2048;
 
 function lsnOf(key: Uint8Array): Lsn {
