@@ -1,4 +1,7 @@
-/** Links between nodes: Raft messages of all partitions, and calls, over HTTP/2. See docs/formats/links.md. */
+/**
+ * Peer connections ("links"): the Raft messages of all partitions, and RPCs ("calls"), over HTTP/2. See
+ * docs/formats/links.md.
+ */
 export { Links } from './http2/links.js';
 export { isCertifiedFor } from './http2/certified-names.js';
 export type { Delivery } from './common/frame.js';

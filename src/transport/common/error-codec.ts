@@ -5,7 +5,7 @@
  * {"reason": "QUEUE_FULL", "message": "...", "facts": {"limit": 12}, "retryAfterMs": 50, "retryable": true}
  * ```
  *
- * `retryAfterMs` may be absent. `retryable` is for receivers that do not know the reason: they are of an older build.
+ * `retryAfterMs` may be absent. `retryable` is for older builds that do not know the reason.
  */
 import { errorRegistry, LogboomError, type ErrorFacts, type Reason } from '../../base/errors.js';
 

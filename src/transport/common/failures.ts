@@ -1,4 +1,4 @@
-/** What goes wrong on a link, as errors of this project. */
+/** Converts failures of peer connections to LogboomErrors. */
 import { isLogboomError, LogboomError, type Reason } from '../../base/errors.js';
 import { LinkFormatError } from './frame.js';
 
@@ -12,7 +12,7 @@ export function unreachable(detail: string, outcome: CallOutcome, cause?: unknow
   });
 }
 
-/** An error of any kind, met while talking to another node. */
+/** Converts any error from communication with another node to a LogboomError. */
 export function linkFailure(error: unknown, outcome: CallOutcome): LogboomError {
   if (isLogboomError(error)) return error;
   if (error instanceof LinkFormatError) {
@@ -21,10 +21,10 @@ export function linkFailure(error: unknown, outcome: CallOutcome): LogboomError 
   return unreachable(error instanceof Error ? error.message : String(error), outcome, error);
 }
 
-/** What a connection that breaks, or a peer that is on its way down, ends with. */
+/** Transient failures, such as a broken connection or a peer that is shutting down. */
 const passing: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'SHUTTING_DOWN', 'QUEUE_FULL'];
 
-/** Whether one of the two nodes turned the other away. */
+/** Whether one of the two nodes rejected the other. */
 export function isRefusal({ reason }: LogboomError): boolean {
   return !passing.includes(reason);
 }

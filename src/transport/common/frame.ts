@@ -12,9 +12,9 @@
  *
  * messages  count x (varint partition | varint length | Raft message, see raft/message-codec.ts)
  * payload   one message of a call: any bytes
- * end       nothing; a call's answer is whole only with it
+ * end       nothing; marks a call's response as complete
  * error     see error-codec.ts
- * presence  varint epoch: the sender lives; only to nodes whose hello says that they take it
+ * presence  varint epoch: a node heartbeat; sent only to nodes whose hello announces support
  * ```
  */
 import { assert } from '../../base/assert.js';
@@ -39,7 +39,7 @@ export interface Frame {
   readonly body: Uint8Array;
 }
 
-/** A frame as chunks to be written one after another; those of large data are the data itself. */
+/** A frame as chunks to be written one after another; large data is referenced, not copied. */
 export interface EncodedFrame {
   readonly chunks: readonly Uint8Array[];
   readonly bytes: number;
@@ -53,7 +53,7 @@ export interface Delivery {
 
 export type LinkFormatFault = 'length' | 'checksum' | 'version' | 'kind' | 'header' | 'message' | 'truncated';
 
-/** Bytes that no encoder of this version makes. The only error that decoders of this folder throw. */
+/** Bytes that are invalid in this format version. The only error that decoders in this folder throw. */
 export class LinkFormatError extends Error {
   override readonly name = 'LinkFormatError';
   readonly fault: LinkFormatFault;
@@ -69,8 +69,8 @@ const blockBytes = 64 * 1024;
 const gatherBytesMin = 4096;
 
 /**
- * What the last frame has left of its block, for the next one. Most frames have a few dozen bytes, and memory of its own for each is
- * what V8 counts towards its next full collection.
+ * The unused rest of the previous frame's block, reused by the next frame. Most frames are a few dozen bytes, and V8
+ * would count a separate allocation for each toward its next full GC.
  */
 let restOfBlock: Buffer | undefined;
 
@@ -84,7 +84,7 @@ function takeBlock(): Buffer {
 class ChunkSink implements ByteSink {
   readonly chunks: Uint8Array[] = [];
   #block = takeBlock();
-  /** What of the block is in no chunk yet. */
+  /** Start of the block's bytes that are not in a chunk yet. */
   #start = 0;
   #at = frameHeaderBytes;
   #bytesBefore = 0;
@@ -206,7 +206,7 @@ function finish(crc32: Crc32, sink: ChunkSink, kind: FrameKind, count: number): 
 }
 
 /**
- * Cuts a stream of bytes into frames and checks them. A frame that arrives in one piece is answered as a view of it;
+ * Cuts a stream of bytes into frames and checks them. A frame that arrives in one piece is returned as a view of it;
  * one that arrives in several is copied once, into memory of its own.
  */
 export class FrameAssembler {
@@ -255,7 +255,7 @@ export class FrameAssembler {
     return length <= bytes.length ? bytes.subarray(0, length) : undefined;
   }
 
-  /** Takes what belongs to the frame under way; answers the rest. */
+  /** Consumes the bytes that belong to the incomplete frame, and returns the rest. */
   #collect(bytes: Buffer, frames: Frame[]): Buffer {
     if (this.#frame === undefined) {
       const taken = bytes.copy(this.#header, this.#headerFilled);

@@ -1,5 +1,5 @@
 /**
- * Who speaks on a link: headers of every stream, in both directions, and what a node checks of them.
+ * The peer handshake ("hello"): identity headers sent on every stream in both directions, and their validation.
  *
  * ```
  * logboom-link-version   1
@@ -8,18 +8,18 @@
  * logboom-feature-level  decimal
  * logboom-cluster-id     absent while the node belongs to no cluster
  * logboom-presence       1: takes frames of kind presence; absent in builds that do not know them
- * logboom-process        random, of one run of the sender; on streams of messages, absent in builds that do not know it
- * logboom-to-node-id     who the sender takes the receiver for; absent when it only knows an address
+ * logboom-process        random id of the sending process; on message streams only, absent in older builds
+ * logboom-to-node-id     the node id that the sender expects of the receiver; absent when it only knows an address
  * ```
  */
 import { LogboomError } from '../../base/errors.js';
 import { asNodeId, type NodeId } from '../../base/ids.js';
 
-/** What a node says of itself. */
+/** The identity that a node sends in its handshake. */
 export interface LinkIdentity {
   /** Undefined while the node has none. */
   readonly nodeId: NodeId | undefined;
-  /** Of the data directory; printable ASCII. */
+  /** Identifies the data directory; printable ASCII. */
   readonly incarnation: string;
   /** Undefined while the node belongs to no cluster. */
   readonly clusterId: string | undefined;
@@ -31,11 +31,11 @@ export interface Hello extends LinkIdentity {
   readonly linkVersion: number;
   readonly takesPresence: boolean;
   readonly toNodeId: NodeId | undefined;
-  /** Another one after each start, and of each copy of a data directory that runs. */
+  /** Differs after each restart, and between processes that run on copies of one data directory. */
   readonly processId: string | undefined;
 }
 
-/** A hello that passed as a member's. */
+/** A hello with both a node id and a cluster id. */
 export interface MemberHello extends Hello {
   readonly nodeId: NodeId;
   readonly clusterId: string;
@@ -64,7 +64,7 @@ export function helloHeaders(identity: LinkIdentity, toNodeId: NodeId | undefine
 /** @throws LogboomError LINK_VERSION_MISMATCH, LINK_CORRUPT */
 export function readHello(headers: Headers): Hello {
   const version = readNumber(headers, 'logboom-link-version') ?? missing('logboom-link-version');
-  // Of another version, nothing but the version itself can be understood.
+  // In another protocol version, only the version header can be interpreted.
   if (version !== linkVersion) {
     throw new LogboomError(
       'LINK_VERSION_MISMATCH',
@@ -87,8 +87,8 @@ export function readHello(headers: Headers): Hello {
 }
 
 /**
- * Why `self` does not talk to who says `hello`; undefined when nothing speaks against it. `open` is for what is usable
- * before membership: then neither side needs a cluster or a node id, but what they have must agree.
+ * The reason for `self` to reject the sender of `hello`; undefined if there is none. `open` is for methods that are
+ * callable before membership: neither side needs a cluster id or node id, but the ids that they have must agree.
  */
 export function hellosDisagree(self: LinkIdentity, hello: Hello, access: 'members' | 'open'): LogboomError | undefined {
   if (hello.toNodeId !== undefined && self.nodeId !== undefined && hello.toNodeId !== self.nodeId) {

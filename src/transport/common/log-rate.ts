@@ -1,4 +1,4 @@
-/** Lets one line through in `intervalMs`, and counts those held back in between. */
+/** Rate-limits a log line to one per `intervalMs`, and counts the suppressed ones. */
 export class LogRate {
   readonly #intervalMs: number;
   #lastMs = Number.NEGATIVE_INFINITY;
@@ -8,7 +8,7 @@ export class LogRate {
     this.#intervalMs = intervalMs;
   }
 
-  /** How many lines were held back since the last one, if one may be written now; else undefined. */
+  /** How many lines were suppressed since the last one, if one may be written now; else undefined. */
   take(nowMs: number): number | undefined {
     if (nowMs - this.#lastMs < this.#intervalMs) {
       this.#heldBack += 1;

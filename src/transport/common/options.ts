@@ -1,18 +1,18 @@
 import { LogboomError } from '../../base/errors.js';
 
-/** Sizes and times of links. Bytes and milliseconds. */
+/** Limits and timeouts of peer connections, in bytes and milliseconds. */
 export interface LinkOptions {
   /** Raft messages that wait for one peer; more are dropped. */
   readonly queueMessagesMax: number;
-  /** Their encoded bytes; a single message may go over it when nothing else waits. */
+  /** Their encoded bytes; a single message may exceed the limit if the queue is empty. */
   readonly queueBytesMax: number;
   /** A frame of messages ends at about this size; a larger message has a frame of its own. */
   readonly frameBytesTarget: number;
   /** Longer frames are refused; above the largest entry. */
   readonly frameBytesMax: number;
-  /** Bytes handed to the connection and not yet taken by the kernel; one frame may go over it. */
+  /** Bytes handed to the connection and not yet taken by the kernel; one frame may exceed the limit. */
   readonly writeAheadBytes: number;
-  /** How long a leader's word of a new commit LSN waits for something else that goes to the same node. */
+  /** How long a message with only a new commit LSN waits to share a frame with other messages to the same node. */
   readonly commitDelayMs: number;
   /** Flow-control window of one stream. */
   readonly streamWindowBytes: number;
@@ -23,23 +23,23 @@ export interface LinkOptions {
   readonly pingIntervalMs: number;
   /** Without an answer to a ping for this long, a session is torn down. */
   readonly pingTimeoutMs: number;
-  /** Bytes that the connection does not take for this long tear it down. */
+  /** A connection that accepts no pending bytes for this long is torn down. */
   readonly stallTimeoutMs: number;
   readonly backoffMinMs: number;
   readonly backoffMaxMs: number;
   /** A link that lived this long starts over with the shortest backoff. */
   readonly stableAfterMs: number;
-  /** An incoming session that shows no member's credentials for this long is closed. */
+  /** An incoming session that has not authenticated as a member after this long is closed. */
   readonly handshakeTimeoutMs: number;
   /** Incoming sessions. */
   readonly sessionsMax: number;
-  /** Calls under way to one peer, and served to one session. */
+  /** Calls in flight to one peer, and calls served per incoming session. */
   readonly callsMax: number;
-  /** Request bytes of calls under way to one peer; a single call may go over it. */
+  /** Request bytes of the calls in flight to one peer; a single call may exceed the limit. */
   readonly callBytesMax: number;
-  /** Of a call that names no deadline of its own. */
+  /** Default deadline of a unary call. */
   readonly callDeadlineMs: number;
-  /** Of a call that names no other limit: bytes of its answer, or of each message of it. */
+  /** Default size limit for a call's response, or for each message of a streamed response. */
   readonly callResponseBytesMax: number;
   /** A refusal by the same peer is logged at most this often. */
   readonly refusalLogIntervalMs: number;

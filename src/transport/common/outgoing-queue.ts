@@ -14,13 +14,13 @@ export interface Batch {
 }
 
 /**
- * Raft messages that wait for one peer, in order. A full queue takes no more: Raft repeats what it has to, and what
- * waits already is what the peer needs first.
+ * Raft messages that wait for one peer, in order. A full queue drops new messages rather than old ones: Raft resends as
+ * needed, and the peer needs the queued ones first.
  */
 export class OutgoingQueue {
   readonly #limits: QueueLimits;
   readonly #items: { readonly delivery: Delivery; readonly size: number; readonly bytes: number }[] = [];
-  /** Items before it have been taken. */
+  /** Items before this index have been taken. */
   #head = 0;
   #bytes = 0;
   #dropped = 0;
@@ -46,8 +46,8 @@ export class OutgoingQueue {
   }
 
   /**
-   * Answers `queued`, `dropped`, or `dropped-first` when this is the partition's first loss of an episode: from a first
-   * drop until the queue is less than half full.
+   * Returns `dropped-first` instead of `dropped` for the partition's first loss in an episode. An episode lasts from
+   * the first drop until the queue is less than half full.
    */
   offer(partitionId: PartitionId, message: WireMessage): 'queued' | 'dropped' | 'dropped-first' {
     const size = messageBytes(message);
@@ -96,7 +96,7 @@ export class OutgoingQueue {
     this.#losers.clear();
   }
 
-  /** Taken items are let go of when they are the larger part, so that taking costs the same whatever waits. */
+  /** Removes taken items only once they are at least half of the array, so that a take has constant amortized cost. */
   #forgetTaken(): void {
     if (this.#head * 2 < this.#items.length) return;
     this.#items.splice(0, this.#head);

@@ -1,4 +1,4 @@
-/** What links need of their node, and what they answer. */
+/** The interface between a node and its peer connections. */
 import type { LogboomError } from '../../base/errors.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -15,19 +15,19 @@ export interface NodeAddress {
 }
 
 /**
- * Mutual TLS: each side shows its certificate and verifies the other's. PEM. Read anew for every connection; the side that
- * takes connections is told of changes by `Links.renewTls`.
+ * Mutual TLS: each side presents its certificate and verifies the other's. All values are PEM. Outgoing connections
+ * read them each time they connect; the listener picks up changes at `Links.renewTls`.
  */
 export interface LinkTls {
   readonly certificate: Uint8Array;
   readonly key: Uint8Array;
-  /** What certificates of other nodes must be signed by. */
+  /** The CA that must have signed other nodes' certificates. */
   readonly certificateAuthority: Uint8Array;
   /** The name that certificates of other nodes must carry; by default the host that is connected to. */
   readonly serverName?: string | undefined;
   /**
-   * Names of which a certificate must carry one so that whoever connects with it is taken for that node; undefined: for a
-   * node that does not say which one it is.
+   * The names that identify a node. A client is accepted as that node only if its certificate has one of them. `nodeId`
+   * is undefined for a client that states no node id.
    */
   readonly namesOf: (nodeId: NodeId | undefined) => readonly string[];
 }
@@ -37,21 +37,24 @@ export type LossScope = readonly PartitionId[] | 'all';
 
 /** The node as its links see it. */
 export interface LinkHost {
-  /** Asked anew for every stream: what a node is changes when it joins. */
+  /** Called for every stream, because a node's identity changes when it joins a cluster. */
   identity(): LinkIdentity;
   /**
-   * Whether to talk to a member of this node's cluster; asked on both sides of every link, and for every call. `undefined`
-   * admits; an error is sent to the other side, which shows it to its operator.
+   * Whether to admit a member of this node's cluster. Called on both sides of every connection, and for every call to a
+   * `members` method. Undefined admits the peer. An error is sent to the peer, which shows it to its operator.
    */
   admit(hello: MemberHello): LogboomError | undefined;
   /**
-   * Takes messages, in order. Data of entries are views of what was received. No more is read from the peer before an
-   * answered promise is settled; it must not reject.
+   * Receives messages, in order. The entries' data are views of the received bytes. If this returns a promise, nothing
+   * more is read from the peer until it resolves. It must not reject.
    */
   deliver(from: NodeId, deliveries: readonly Delivery[]): void | Promise<void>;
-  /** A sign of life of a peer. */
+  /** A node heartbeat arrived from a peer. */
   onNodeHeartbeat(from: NodeId, epoch: number): void;
-  /** Messages of these partitions to `nodeId` were, or may have been, lost: their cores shall probe. Once an episode. */
+  /**
+   * Messages of these partitions to `nodeId` were, or may have been, lost: their Raft cores should probe. Called once
+   * per episode of losses.
+   */
   onUnreachable(nodeId: NodeId, partitions: LossScope): void;
 }
 
@@ -61,14 +64,14 @@ export interface CallContext {
   readonly signal: AbortSignal;
   /** The time left until the caller's deadline when the call arrived; undefined without a deadline. */
   readonly timeoutMs: number | undefined;
-  /** Whether the caller's certificate is one for a host; undefined without TLS. */
+  /** Whether the caller's certificate is valid for a host; undefined without TLS. */
   readonly isCertifiedFor: ((host: string) => boolean) | undefined;
 }
 
 interface CallMethodBase {
   /**
-   * `open`: usable by nodes that are no members yet; `admit` is not asked. `certified`: by whoever has a certificate of the
-   * authority, also one that is not of a node that is known here; what it is for, the method has to look at.
+   * `open`: also callable by nodes that are not members yet; `admit` is not called. `certified`: callable with any
+   * certificate that the CA signed, even one of no known node; the method itself must check the certificate's names.
    */
   readonly access: 'members' | 'open' | 'certified';
   readonly requestBytesMax: number;
@@ -81,16 +84,16 @@ export type CallMethod =
       handle(request: Uint8Array, context: CallContext): Promise<Uint8Array>;
     })
   | (CallMethodBase & {
-      /** The next message is asked for when the connection has taken the one before. */
+      /** The next message is pulled when the connection has accepted the previous one. */
       readonly kind: 'stream';
       handle(request: Uint8Array, context: CallContext): AsyncIterable<Uint8Array>;
     });
 
 export interface CallOptions {
-  /** From now to the end of the answer. Of a unary call by default `callDeadlineMs`; of a stream none. */
+  /** Time until the end of the response. Default: `callDeadlineMs` for a unary call, none for a stream. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Of the answer, or of each message of a stream. */
+  /** Size limit for the response, or for each message of a stream. */
   readonly responseBytesMax?: number;
 }
 
@@ -102,13 +105,13 @@ export interface LinkFailure {
 export interface PeerStatus {
   readonly nodeId: NodeId;
   readonly address: NodeAddress;
-  /** Of the link from this node to the peer. `waiting` for the next attempt to connect. */
+  /** State of the connection from this node to the peer. `waiting`: backing off before the next attempt. */
   readonly state: 'connecting' | 'connected' | 'waiting' | 'stopped';
-  /** What the peer says of itself; undefined unless connected. */
+  /** The peer's handshake; undefined unless connected. */
   readonly hello: MemberHello | undefined;
   /** Why the last connection, or the last attempt at one, ended. */
   readonly lastFailure: LinkFailure | undefined;
-  /** The last answer of the peer that it does not talk to this node, or the reverse. */
+  /** The last rejection of this node by the peer, or of the peer by this node. */
   readonly lastRefusal: LinkFailure | undefined;
   readonly queueMessages: number;
   readonly queueBytes: number;
@@ -118,13 +121,13 @@ export interface PeerStatus {
   readonly receivedMessages: number;
   readonly receivedBytes: number;
   readonly droppedMessages: number;
-  /** Of the last ping; undefined unless connected. */
+  /** Round-trip time of the last ping; undefined unless connected. */
   readonly roundTripMs: number | undefined;
 }
 
-/** What a node uses of its links: `Links` over HTTP/2, in the simulator others over a simulated network. */
+/** A node's peer connections: `Links` over HTTP/2, or the simulator's implementation over a simulated network. */
 export interface NodeLinks {
-  /** The methods of `Links`, which say what they do. */
+  /** These methods are documented on `Links`. */
   handle(method: string, implementation: CallMethod): void;
   run(): Promise<NodeAddress>;
   renewTls(): void;
@@ -138,7 +141,7 @@ export interface NodeLinks {
   stop(): Promise<void>;
 }
 
-/** Of one node; what it connects to and listens on is its own affair. */
+/** Creates one node's peer connections. The implementation decides how to connect and listen. */
 export type MakeLinks = (environment: LinkEnvironment, configuration: LinksConfiguration) => NodeLinks;
 
 export type LinkEnvironment = Pick<Environment, 'clock' | 'random' | 'crc32' | 'logger' | 'metrics'>;
@@ -152,13 +155,13 @@ export interface LinksConfiguration {
   readonly options?: Partial<LinkOptions>;
 }
 
-/** What the parts of this folder share. */
+/** Dependencies shared by the transport's components. */
 export interface LinkParts {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'crc32' | 'logger'>;
   readonly options: LinkOptions;
   readonly metrics: LinkMetrics;
   readonly host: LinkHost;
   readonly tls: LinkTls | undefined;
-  /** Of these links, and so of this process: see `Hello`. */
+  /** Identifies this `Links` instance, and so this process; see `Hello`. */
   readonly processId: string;
 }

@@ -1,7 +1,7 @@
 import { LogboomError } from '../../base/errors.js';
 import type { NodeId } from '../../base/ids.js';
 
-/** Limits the calls under way to one peer, in number and in request bytes. */
+/** Limits the calls in flight to one peer, in number and in request bytes. */
 export class CallBudget {
   readonly #limits: { readonly callsMax: number; readonly callBytesMax: number };
   #calls = 0;
@@ -16,7 +16,7 @@ export class CallBudget {
   }
 
   /**
-   * Answers what is to be called, once, when the call is over.
+   * Returns a release function. Call it exactly once, when the call has ended.
    *
    * @throws LogboomError QUEUE_FULL
    */

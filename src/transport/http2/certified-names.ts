@@ -3,7 +3,9 @@ import { LogboomError } from '../../base/errors.js';
 import type { Hello } from '../common/identity.js';
 import type { LinkTls } from '../common/types.js';
 
-/** Whether a certificate is one for a host name or IP address (RFC 6125: alternative names only, never the subject). */
+/**
+ * Whether a certificate is valid for a host name or IP address (RFC 6125: alternative names only, never the subject).
+ */
 export function isCertifiedFor(certificate: X509Certificate, host: string): boolean {
   const bare = host.replace(/^\[(.*)\]$/, '$1');
   try {
@@ -16,8 +18,8 @@ export function isCertifiedFor(certificate: X509Certificate, host: string): bool
 }
 
 /**
- * Why whoever shows the certificate is not taken for the node that it says it is; undefined when it is. That an authority
- * signed it was checked before, and is not enough: authorities sign certificates of clients and of other services too.
+ * Returns an error unless the certificate is valid for the node that the peer claims to be. The CA's signature was
+ * checked earlier, and is not enough: a CA also signs certificates of clients and other services.
  */
 export function certificateRefusal(
   { namesOf }: LinkTls,

@@ -27,10 +27,10 @@ export interface ConnectionEvents {
   onEnd(error: LogboomError): void;
 }
 
-/** What a peer sends back on the stream of messages: at most an error. */
+/** Size limit for the response on the message stream, which is at most an error. */
 const answerBytesMax = 65_536;
 
-/** One attempt at a session with a peer, and what becomes of it. Never used again once it ended. */
+/** One connection attempt to a peer, and the resulting session. Not reused after it ends. */
 export class Connection {
   readonly session: ClientHttp2Session;
   readonly #destroy: () => void;
@@ -80,7 +80,7 @@ export class Connection {
     return this.#isOpen && !this.#hasEnded;
   }
 
-  /** Sends what is in the queue, as far as the connection takes it. */
+  /** Sends as many queued messages as the connection accepts. */
   write(): void {
     if (this.isOpen) this.#writer.write();
   }
@@ -115,7 +115,8 @@ export class Connection {
     };
     this.session.on('error', broke);
     this.session.on('close', () => broke(undefined));
-    // A peer that goes away in good order still finishes what is under way, but takes nothing new.
+    // After a graceful GOAWAY the peer would finish open streams but accept no new ones, so treat the session as
+    // broken.
     this.session.on('goaway', (code) => broke(new Error(`the peer is going away (HTTP/2 error code ${code})`)));
     this.#stream.on('error', broke);
     this.#stream.on('close', () => broke(undefined));
@@ -125,13 +126,13 @@ export class Connection {
     this.#stream.on('end', () => broke(new Error('the peer ended the stream of messages')));
   }
 
-  /** A refusal follows as an error frame. */
+  /** On a status other than 200, the reason follows in an error frame. */
   #onResponse(headers: IncomingHttpHeaders & IncomingHttpStatusHeader): void {
     if (headers[':status'] !== 200) return;
     try {
       const hello = readHello(headers);
       const { host } = this.#parts;
-      // What the peer was told to be, it must say itself.
+      // The peer must itself state the node id that this node addressed; that is checked below.
       const refusal = hellosDisagree(host.identity(), { ...hello, toNodeId: undefined }, 'members');
       if (refusal !== undefined) throw refusal;
       if (!isMember(hello) || hello.nodeId !== this.#toNodeId) throw this.#otherNode(hello.nodeId);

@@ -2,8 +2,8 @@ import type { Http2Stream } from 'node:http2';
 import { LinkFormatError, type EncodedFrame, type Frame, type FrameAssembler } from '../common/frame.js';
 
 /**
- * Writes frames in one go; calls back when the connection has taken them. Answers false when the caller should wait for
- * that before it writes more.
+ * Writes frames as one batch, and calls `onTaken` when the connection has accepted them. Returns false if the caller
+ * should wait for that before writing more.
  */
 export function writeFrames(stream: Http2Stream, frames: readonly EncodedFrame[], onTaken?: () => void): boolean {
   const chunks = frames.flatMap((frame) => frame.chunks);
@@ -32,8 +32,8 @@ export function roomIn(stream: Http2Stream): Promise<void> {
 }
 
 /**
- * The first frame of a stream; rejects with what `assembler` refuses, or when the stream ends first. Whatever comes
- * after it is read and ignored, so that the end of the stream shows.
+ * The first frame of a stream; rejects with an error of `assembler`, or when the stream ends first. Later data is read
+ * and discarded, so that the end of the stream is noticed.
  */
 export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): Promise<Frame> {
   return new Promise((resolve, reject) => {
@@ -59,7 +59,7 @@ export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): 
   });
 }
 
-/** The frames of a stream one by one; nothing more is read from it than what is asked for, but for the last chunk. */
+/** Reads a stream's frames on demand. Reads ahead by at most the rest of the last chunk. */
 export class FrameReader {
   readonly #stream: Http2Stream;
   #frames: Frame[] = [];
@@ -80,7 +80,7 @@ export class FrameReader {
     }
   }
 
-  /** The next frame; undefined at the end. Rejects with what broke the stream, or was given to `fail`. */
+  /** The next frame; undefined at the end. Rejects with the stream's error, or the one passed to `fail`. */
   async next(): Promise<Frame | undefined> {
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure;
@@ -98,7 +98,7 @@ export class FrameReader {
     this.#wake?.();
   }
 
-  /** What still comes is thrown away, so that the stream can end. Nothing may be asked for afterwards. */
+  /** Discards all further data, so that the stream can end. Do not call `next` afterwards. */
   discard(): void {
     this.#isDiscarding = true;
     this.#frames = [];

@@ -35,7 +35,7 @@ export class IncomingCall {
     this.#method = method;
   }
 
-  /** Resolves, and never rejects, when the call is over; answers `OK` or the reason. */
+  /** Resolves with `OK` or the failure's reason when the call has ended. Never rejects. */
   async serve(
     hello: Hello,
     headers: IncomingHttpHeaders,
@@ -49,7 +49,7 @@ export class IncomingCall {
             this.cancel(new LogboomError('DEADLINE_EXCEEDED', `${this.#name} did not finish within ${timeoutMs} ms`)),
           );
     const onGone = (): void => {
-      // The caller of a call that is over ends its half as well.
+      // The caller also ends its half of the stream after a completed call. That is not a cancellation.
       if (!this.#isFinished) this.cancel(new LogboomError('CANCELLED', `the caller of ${this.#name} gave up`));
     };
     this.#stream.once('end', onGone);
@@ -64,7 +64,7 @@ export class IncomingCall {
     return this.#outcome;
   }
 
-  /** Answers the caller at once, and tells the handler. */
+  /** Sends the error to the caller immediately, and aborts the handler's signal. */
   cancel(reason: LogboomError): void {
     if (this.#isFinished) return;
     this.#fail(reason);

@@ -17,7 +17,7 @@ import { writeFrames } from './frame-stream.js';
 import { answersPing } from './session-watch.js';
 import { NGHTTP2_NO_ERROR } from './sessions.js';
 
-/** Takes the messages of one peer off its stream and hands them on, no faster than they are taken. */
+/** Reads one peer's message stream and delivers the messages to the host, with backpressure. */
 export class IncomingMessages {
   readonly #parts: LinkParts;
   readonly #stream: ServerHttp2Stream;
@@ -27,7 +27,7 @@ export class IncomingMessages {
   /** Frames of the last chunk, while the one before them is being delivered. */
   #pending: Frame[] = [];
   #isDelivering = false;
-  /** After a malformed frame, nothing that follows means anything. */
+  /** After a malformed frame, the rest of the stream cannot be parsed. */
   #isBroken = false;
 
   constructor(
@@ -57,8 +57,8 @@ export class IncomingMessages {
   }
 
   /**
-   * Whether they come from another process on a copy of the same data directory than the one that says `hello`; false where one of
-   * them does not say. Another directory is that of a node that was replaced.
+   * Whether this stream and `hello` come from different processes with the same data directory incarnation: a restart,
+   * or a running copy. False if either has no process id. A different incarnation means that the node was replaced.
    */
   isOfTwin({ incarnation, processId }: MemberHello): boolean {
     const own = this.#hello;
@@ -66,11 +66,11 @@ export class IncomingMessages {
     return own.incarnation === incarnation && own.processId !== processId;
   }
 
-  /** Whether the process that sends them is there now. */
+  /** Whether the process that sends this stream answers a ping now. */
   async isAlive(): Promise<boolean> {
     const { environment, options } = this.#parts;
     const { session } = this.#stream;
-    // Whoever waits for this must be answered before it gives up.
+    // Half the connect timeout, so that the new connection gets its response before it times out.
     return session !== undefined && answersPing(session, environment.clock, options.connectTimeoutMs / 2);
   }
 

@@ -34,10 +34,10 @@ import { writeFrames } from './frame-stream.js';
 type TLSSocket = Extract<ConnectionSocket, { getPeerX509Certificate: unknown }>;
 
 interface IncomingSession {
-  /** Whether a member has shown itself on it. */
+  /** Whether a cluster member has been admitted on this session. */
   isAdmitted: boolean;
   calls: number;
-  /** Of the other side, signed by the authority; undefined without TLS. */
+  /** The peer's certificate, signed by the CA; undefined without TLS. */
   readonly certificate: X509Certificate | undefined;
   readonly watch: SessionWatch;
   handshakeTimer: Timer | undefined;
@@ -48,7 +48,7 @@ export interface LinkServerEvents {
   onPeer(hello: MemberHello): void;
 }
 
-/** Where the links of other nodes arrive: checks who they are, takes their messages, serves their calls. */
+/** The listener for peer connections: authenticates peers, receives their messages and serves their calls. */
 export class LinkServer {
   readonly #parts: LinkParts;
   readonly #listenAddress: NodeAddress;
@@ -56,7 +56,7 @@ export class LinkServer {
   readonly #events: LinkServerEvents;
   readonly #server: Http2Server | Http2SecureServer;
   readonly #sessions = new Map<ServerHttp2Session, IncomingSession>();
-  /** Connections, also those that are no session yet. */
+  /** All connections, including those without an HTTP/2 session yet. */
   readonly #sockets = new Set<ConnectionSocket>();
   /** The newest stream of messages of each peer. */
   readonly #streams = new Map<NodeId, IncomingMessages>();
@@ -91,7 +91,7 @@ export class LinkServer {
   }
 
   /**
-   * Listens; answers where.
+   * Starts listening, and returns the bound address.
    *
    * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
    */
@@ -125,7 +125,7 @@ export class LinkServer {
     this.#received.delete(nodeId);
   }
 
-  /** Refuses new calls; resolves when those under way are over, at the latest when `stop` ends them. */
+  /** Rejects new calls. Resolves when the calls in flight have ended, at the latest when `stop` cancels them. */
   async drain(): Promise<void> {
     this.#isDraining = true;
     if (this.#calls.size === 0) return;
@@ -138,7 +138,7 @@ export class LinkServer {
     const closed = this.#server.listening
       ? new Promise<void>((resolve) => this.#server.close(() => resolve()))
       : Promise.resolve();
-    // As `destroySoon`: what has called this may be handling a frame.
+    // As `destroySoon`: the caller may be handling a frame.
     await new Promise<void>((resolve) => afterThisEvent(resolve));
     for (const session of this.#sessions.keys()) session.destroy();
     for (const socket of this.#sockets) socket.destroy();
@@ -149,7 +149,7 @@ export class LinkServer {
   #onSession(session: ServerHttp2Session): void {
     const { environment, options } = this.#parts;
     const events = { onRoundTrip: () => {}, onDead: () => session.destroy() };
-    // Taken away from a session that has ended.
+    // A destroyed session no longer has a socket.
     const receivedBytes = (): number => (session.destroyed ? 0 : session.socket.bytesRead);
     const state: IncomingSession = {
       isAdmitted: false,
@@ -169,7 +169,7 @@ export class LinkServer {
     this.#limitUnauthenticated(session, state);
   }
 
-  /** Who shows no credentials, and has no call under way, does not stay. */
+  /** Closes a session that has not been admitted after the handshake timeout, unless it has a call in flight. */
   #limitUnauthenticated(session: ServerHttp2Session, state: IncomingSession): void {
     const { environment, options } = this.#parts;
     state.handshakeTimer = environment.clock.setTimer(options.handshakeTimeoutMs, () => {
@@ -180,7 +180,7 @@ export class LinkServer {
   }
 
   #onStream(stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
-    // What breaks a stream closes it; that is handled.
+    // An error also closes the stream, and the close is handled.
     stream.on('error', () => {});
     const state = stream.session === undefined ? undefined : this.#sessions.get(stream.session as ServerHttp2Session);
     if (state === undefined) return stream.close();
@@ -197,7 +197,7 @@ export class LinkServer {
   #admit(headers: IncomingHttpHeaders, { certificate }: IncomingSession, access: CallMethod['access']): Hello {
     const { host, tls } = this.#parts;
     const hello = readHello(headers);
-    // Before anything that it says of itself is looked at.
+    // Check the certificate before trusting anything that the peer claims about itself.
     const rejection = access === 'certified' ? undefined : tls && certificateRefusal(tls, certificate, hello);
     if (rejection !== undefined) throw rejection;
     const disagreement = hellosDisagree(host.identity(), hello, access === 'members' ? 'members' : 'open');
@@ -208,8 +208,9 @@ export class LinkServer {
   }
 
   /**
-   * A process that starts again takes the place of the one before, whose link may still seem open. But the one before was gone
-   * when this one opened the data directory: if it answers a ping that is sent only now, there are two such directories.
+   * A restarted peer replaces its previous process, whose connection may still look open. That process must have exited
+   * before the new one could open the data directory. So if it answers a ping sent now, two copies of the directory are
+   * running, and the new stream is rejected.
    */
   #offerMessages(stream: ServerHttp2Stream, state: IncomingSession, headers: IncomingHttpHeaders): void {
     const hello = this.#admit(headers, state, 'members');
@@ -222,7 +223,7 @@ export class LinkServer {
       if (isAlive) throw runsTwice(hello);
       before.close();
       if (this.#streams.get(nodeId) === before) this.#streams.delete(nodeId);
-      // Yet another one may have come meanwhile, or the node may have been removed.
+      // Check again: another stream may have arrived meanwhile, or the node may have been removed.
       this.#offerMessages(stream, state, headers);
     };
     before
@@ -323,7 +324,7 @@ export class LinkServer {
 }
 
 function peerCertificate({ socket }: ServerHttp2Session): X509Certificate | undefined {
-  // Not `in`: the socket of a session is a proxy, which answers what it gets from the socket and knows of nothing.
+  // Not `in`: a session's socket is a proxy that forwards property reads, but not `in` checks.
   return (socket as Partial<Pick<TLSSocket, 'getPeerX509Certificate'>>).getPeerX509Certificate?.();
 }
 

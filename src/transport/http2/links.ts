@@ -24,8 +24,8 @@ import { openSession } from './sessions.js';
 const drainPollMs = 10;
 
 /**
- * All links of a node: one server for those who talk to it, and one session to each peer it talks to. Messages may be
- * lost, and after a break repeated by Raft, but those of one connection arrive in order and unchanged.
+ * All peer connections of a node: one server for incoming connections, and one outgoing session per peer. Messages may
+ * be lost, and Raft may resend them after a reconnect. Within one connection they arrive in order and unchanged.
  */
 export class Links implements NodeLinks {
   readonly #parts: LinkParts;
@@ -61,7 +61,7 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Listens and connects to all peers; answers the address that was taken.
+   * Listens and connects to all peers; returns the bound address.
    *
    * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
    */
@@ -72,12 +72,15 @@ export class Links implements NodeLinks {
     return address;
   }
 
-  /** The certificates of `tls` have changed: connections from here on show and trust the new ones. Others stay. */
+  /**
+   * Call when the certificates in `tls` have changed. New connections present and trust the new ones; existing
+   * connections stay open.
+   */
   renewTls(): void {
     this.#server.renewTls();
   }
 
-  /** Adds a peer, or tells where it is now. This node itself is no peer. */
+  /** Adds a peer, or updates its address. This node itself is not a peer. */
   setPeer(nodeId: NodeId, address: NodeAddress): void {
     const known = this.#peers.get(nodeId);
     if (known !== undefined) return known.changeAddress(address);
@@ -86,28 +89,31 @@ export class Links implements NodeLinks {
     if (this.#state === 'running') peer.run();
   }
 
-  /** Ends the link both ways. `admit` must refuse the node from here on, or it will be back. */
+  /** Closes the connection in both directions. `admit` must reject the node from now on, or it will reconnect. */
   removePeer(nodeId: NodeId): void {
     this.#peers.get(nodeId)?.stop();
     this.#peers.delete(nodeId);
     this.#server.forget(nodeId);
   }
 
-  /** Messages of one partition to a peer, in order. Never blocks; what cannot be sent is dropped and reported. */
+  /**
+   * Sends one partition's messages to a peer, in order. Never blocks: messages that cannot be sent are dropped and
+   * reported.
+   */
   send(nodeId: NodeId, partitionId: PartitionId, messages: readonly WireMessage[]): void {
     this.#peers.get(nodeId)?.send(partitionId, messages);
   }
 
-  /** A sign of life to all peers that are connected; `epoch` is an integer from 0 to 2^53 - 1. */
+  /** Sends a node heartbeat to all connected peers; `epoch` is an integer from 0 to 2^53 - 1. */
   sendNodeHeartbeat(epoch: number): void {
     for (const peer of this.#peers.values()) peer.sendNodeHeartbeat(epoch);
   }
 
   /**
-   * Asks a peer.
+   * Makes a unary call to a peer.
    *
-   * @throws LogboomError what the other node answered; NODE_UNREACHABLE (fact `outcome`), DEADLINE_EXCEEDED, CANCELLED,
-   * QUEUE_FULL, MESSAGE_TOO_LARGE, LINK_CORRUPT, UNIMPLEMENTED, or why it was refused
+   * @throws LogboomError the peer's error; NODE_UNREACHABLE (fact `outcome`), DEADLINE_EXCEEDED, CANCELLED, QUEUE_FULL,
+   *   MESSAGE_TOO_LARGE, LINK_CORRUPT, UNIMPLEMENTED, or the reason for a rejection
    */
   call(nodeId: NodeId, method: string, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
@@ -115,8 +121,7 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Asks a peer for a sequence of messages, which comes no faster than it is read. To be read by `for await`; leaving the
-   * loop cancels the call.
+   * Makes a streaming call to a peer, with backpressure. Read it with `for await`; leaving the loop cancels the call.
    *
    * @throws LogboomError as `call`, while it is read
    */
@@ -132,7 +137,8 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Asks whoever answers at an address, through a session of its own: for methods with access `open`, before membership.
+   * Calls the node at an address, whatever its id, over a separate session. For methods with access `open`, before
+   * membership.
    *
    * @throws LogboomError as `call`
    */
@@ -151,7 +157,7 @@ export class Links implements NodeLinks {
     }
   }
 
-  /** Of every peer, in order of node id. */
+  /** The status of every peer, in order of node id. */
   get status(): readonly PeerStatus[] {
     return [...this.#peers.values()]
       .map((peer) => peer.status(this.#server.receivedFrom(peer.nodeId)))
@@ -159,8 +165,8 @@ export class Links implements NodeLinks {
   }
 
   /**
-   * Refuses new calls of other nodes, lets those under way end and queued messages leave, at most for `timeoutMs`.
-   * Messages go both ways until `stop`.
+   * Rejects new incoming calls, and waits up to `timeoutMs` for calls in flight to end and queued messages to be sent.
+   * Messages keep flowing in both directions until `stop`.
    */
   async drain(timeoutMs: number): Promise<void> {
     const { clock } = this.#parts.environment;

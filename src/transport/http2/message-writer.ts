@@ -7,8 +7,8 @@ import { writeFrames } from './frame-stream.js';
 import type { Outflow } from './session-watch.js';
 
 /**
- * Moves messages from the queue to a stream. What is queued while a write is under way leaves together in the next
- * frame; only full frames are written ahead of it. What the connection does not take stays in the queue, so that
+ * Moves messages from the queue to a stream. Messages queued during a write are batched into the next frame; only full
+ * frames are written without waiting for that write. Messages that the connection cannot accept stay in the queue, so
  * memory is bounded by `writeAheadBytes`, one frame, and the queue's own limits.
  */
 export class MessageWriter implements Outflow {
@@ -42,12 +42,15 @@ export class MessageWriter implements Outflow {
     return this.#writesDone;
   }
 
-  /** Writes what may be written now. */
+  /** Writes as many frames as the write-ahead limit allows. */
   write(): void {
     while (this.#queue.length > 0 && this.#mayWrite()) this.#writeFrame();
   }
 
-  /** Ahead of the messages that wait: it says nothing of them. Not into a connection that takes nothing. */
+  /**
+   * A node heartbeat bypasses the queue, because it implies nothing about queued messages. Dropped if the connection is
+   * backed up.
+   */
   writePresence(epoch: number): void {
     if (this.#stream.closed || this.#stream.destroyed || this.#pendingBytes >= this.#options.writeAheadBytes) return;
     this.#writeOut(encodePresence(this.#crc32, epoch));

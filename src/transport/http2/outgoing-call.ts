@@ -12,12 +12,12 @@ import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } fr
 export interface OutgoingCall {
   readonly method: string;
   readonly request: Uint8Array;
-  /** Undefined: whoever answers at the address. */
+  /** Undefined: any node at the address. */
   readonly toNodeId: NodeId | undefined;
   readonly options: CallOptions;
 }
 
-/** The one message that a unary method answers. */
+/** Makes a unary call, and returns its single response message. */
 export async function callOnce(parts: LinkParts, session: ClientHttp2Session, call: OutgoingCall): Promise<Uint8Array> {
   const timeoutMs = call.options.timeoutMs ?? parts.options.callDeadlineMs;
   let answer: Uint8Array | undefined;
@@ -30,11 +30,11 @@ export async function callOnce(parts: LinkParts, session: ClientHttp2Session, ca
 }
 
 /**
- * The messages that a method answers, as they come; when the caller stops reading, so does the method. Leaving the loop
- * early cancels it.
+ * Yields a method's response messages as they arrive. If the caller stops reading, backpressure pauses the method.
+ * Leaving the loop early cancels it.
  *
- * This side's half of the stream stays open for as long as the answer is wanted, and its end says that it is not: HTTP/2's
- * own way, a reset, is limited to so few a second that a burst of deadlines would cost the whole session.
+ * The caller keeps its half of the stream open while it wants the response, and ends it to cancel. It does not use an
+ * HTTP/2 reset, because resets are rate-limited, and a burst of expired deadlines would kill the whole session.
  */
 export async function* callMany(
   parts: LinkParts,
@@ -68,7 +68,7 @@ export async function* callMany(
   }
 }
 
-/** Of a node that accepts or refuses a call; also while nothing was answered. */
+/** Whether the status fits a peer port: the call was accepted or rejected, or there is no response yet. */
 const isLinkStatus = (status: number | undefined): boolean => status === undefined || status === 200 || status === 403;
 
 const endedEarly = ({ method }: OutgoingCall): string =>
@@ -95,13 +95,13 @@ function openCall(parts: LinkParts, session: ClientHttp2Session, call: OutgoingC
   try {
     return session.request(headers, { endStream: false });
   } catch (error) {
-    // Of a session that can open no more streams ever, the rest of its life is of no use.
+    // A session that has run out of stream ids is useless, so destroy it.
     if (error instanceof Error && 'code' in error && error.code === 'ERR_HTTP2_OUT_OF_STREAMS') destroySoon(session);
     throw linkFailure(error, 'not-sent');
   }
 }
 
-/** Calls back when the deadline passes or the caller gives up, until the answered function is called. */
+/** Calls back when the deadline passes or the caller gives up, until the returned function is called. */
 function watchLimits(
   { environment }: LinkParts,
   { method, options: { timeoutMs, signal } }: OutgoingCall,

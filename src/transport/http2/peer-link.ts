@@ -13,16 +13,16 @@ import { Connection } from './connection.js';
 import { callMany, callOnce, type OutgoingCall } from './outgoing-call.js';
 import { formatAddress } from './sessions.js';
 
-/** What the other direction, of which another part knows, has brought in from the peer. */
+/** Traffic received from the peer. `LinkServer` handles that direction and counts it. */
 export interface Received {
   readonly messages: number;
   readonly bytes: number;
 }
 
 /**
- * The way from this node to one peer: connects, connects again when that breaks, and holds what is to be sent. While an
- * attempt to connect is under way, messages wait in the queue; between attempts they are dropped at once, for nobody
- * knows how long it will take, and old messages of Raft are of no use.
+ * The outgoing connection to one peer: connects, reconnects, and queues messages. During a connection attempt, messages
+ * wait in the queue. Between attempts they are dropped immediately, because the outage may be long and stale Raft
+ * messages are useless.
  */
 export class PeerLink {
   readonly nodeId: NodeId;
@@ -46,9 +46,9 @@ export class PeerLink {
   #sentBytes = 0;
   #droppedReported = 0;
   #isWriteDue = false;
-  /** Runs while nothing waits but commit LSNs. */
+  /** Runs while the only unsent messages are commit LSN updates. */
   #commitTimer: Timer | undefined;
-  /** Calls that wait for the attempt to connect that is under way. */
+  /** Calls that wait for the current connection attempt. */
   #waiting: ((failure: LogboomError | undefined) => void)[] = [];
 
   constructor(parts: LinkParts, nodeId: NodeId, address: NodeAddress) {
@@ -67,7 +67,7 @@ export class PeerLink {
     if (this.#state === 'waiting') this.#connect();
   }
 
-  /** The peer is there, for it has just connected to this node: no reason to wait any longer. */
+  /** Skips the backoff: the peer has just connected to this node, so it is up. */
   wake(): void {
     if (this.#state !== 'waiting' || this.#retryTimer === undefined) return;
     this.#retryTimer.cancel();
@@ -94,7 +94,7 @@ export class PeerLink {
     if (isFirstLoss) this.#parts.host.onUnreachable(this.nodeId, [partitionId]);
   }
 
-  /** Not to a peer that would not understand it. */
+  /** Skipped if the peer's build does not support node heartbeats. */
   sendNodeHeartbeat(epoch: number): void {
     if (this.#hello?.takesPresence === true) this.#connection?.writePresence(epoch);
   }
@@ -152,7 +152,7 @@ export class PeerLink {
     };
   }
 
-  /** What changes too often to be reported as it changes. */
+  /** Samples the values that change too often to be reported on every change. */
   sampleMetrics(): void {
     const { metrics } = this.#parts;
     metrics.connected.set(this.#state === 'connected' ? 1 : 0, this.#labels);
@@ -161,7 +161,7 @@ export class PeerLink {
     this.#droppedReported = this.#queue.dropped;
   }
 
-  /** Whether everything that was to be sent has been written. */
+  /** Whether no messages are waiting to be written to an open connection. */
   get isIdle(): boolean {
     return this.#state !== 'connected' || this.#queue.length === 0;
   }
@@ -178,7 +178,7 @@ export class PeerLink {
     this.sampleMetrics();
   }
 
-  /** All that is sent within one turn leaves in one frame. */
+  /** Defers the write to a microtask, so that messages sent in the same turn share a frame. */
   #writeThisTurn(): void {
     this.#commitTimer?.cancel();
     this.#commitTimer = undefined;
@@ -190,7 +190,7 @@ export class PeerLink {
     });
   }
 
-  /** With whatever is sent next, or alone after `commitDelayMs`. */
+  /** Writes the queue together with the next message, or on its own after `commitDelayMs`. */
   #writeSoon(): void {
     if (this.#isWriteDue || this.#commitTimer !== undefined || this.#connection?.isOpen !== true) return;
     const { environment, options } = this.#parts;
@@ -232,7 +232,7 @@ export class PeerLink {
     metrics.sentFrames.add(1, this.#labels);
   }
 
-  /** @param delayMs until the next attempt; by default as the backoff says */
+  /** @param delayMs until the next attempt; default: the backoff */
   #onEnd(error: LogboomError, delayMs?: number): void {
     const { environment, options, host, metrics } = this.#parts;
     const { clock, random } = environment;
@@ -255,7 +255,7 @@ export class PeerLink {
     this.#queue.clear();
     this.#tellWaiting(unreachable(error.message, 'not-sent', error));
     this.sampleMetrics();
-    // What was on its way is lost as well, and nobody knows what that was.
+    // Messages in flight are lost too, and their partitions are unknown.
     if (hadWork) host.onUnreachable(this.nodeId, 'all');
   }
 
@@ -285,7 +285,7 @@ export class PeerLink {
     }
   }
 
-  /** The call as it can be made now; waits while an attempt to connect is under way. */
+  /** Waits for a connection attempt in progress, and returns the call with its connection and remaining timeout. */
   async #ready(
     method: string,
     request: Uint8Array,
@@ -342,7 +342,7 @@ export class PeerLink {
 }
 
 /**
- * A new commit LSN, for which only reads wait that are bounded by an LSN and served by a follower. A probe looks the same, and may wait
- * as well.
+ * An append without entries carries only a commit LSN. It can be delayed, because only LSN-bounded reads on followers
+ * wait for it. An empty probe looks the same, and may be delayed too.
  */
 const saysCommitOnly = (message: WireMessage): boolean => message.type === 'append' && message.entries.length === 0;

@@ -4,11 +4,11 @@ import type { LinkOptions } from '../common/options.js';
 
 export interface SessionEvents {
   onRoundTrip(roundTripMs: number): void;
-  /** Once. */
+  /** Called at most once. */
   onDead(detail: string): void;
 }
 
-/** Bytes on their way out of this process. */
+/** Progress of the writes to a session. */
 export interface Outflow {
   readonly pendingBytes: number;
   /** Grows whenever the kernel takes some. */
@@ -17,13 +17,16 @@ export interface Outflow {
 
 export interface SessionWatchExtras {
   readonly outflow?: Outflow;
-  /** Bytes that have come over the session: while they grow it is alive, and nobody has to ask. Undefined: pings are to say how long they take. */
+  /**
+   * Bytes received on the session. While they grow, the session is alive and needs no ping. Omit this to ping at every
+   * tick, which measures the round-trip time.
+   */
   readonly receivedBytes?: () => number;
 }
 
 /**
- * Tells a session that is slow from one that is dead: pings it, and sees whether it takes what is written. It counts
- * its own ticks, not time: a process that was itself suspended must not take all its peers for dead.
+ * Distinguishes a dead session from a slow one, by pinging it and checking that writes make progress. Counts its own
+ * ticks rather than time, so that a process that was suspended does not declare all its peers dead.
  */
 export class SessionWatch {
   readonly #session: Http2Session;
@@ -32,7 +35,9 @@ export class SessionWatch {
   readonly #events: SessionEvents;
   readonly #extras: SessionWatchExtras;
   #timer: Timer | undefined;
-  /** The first tick comes when all others do, and may be half an interval away. */
+  /**
+   * Starts at -1 because ticks are aligned with the node's other timers, so the first may come after half an interval.
+   */
   #ticksUnanswered = -1;
   #ticksStalled = 0;
   #writesSeen = 0;
@@ -84,7 +89,7 @@ export class SessionWatch {
     }
   }
 
-  /** Since the last time that this was asked. */
+  /** Whether bytes have arrived since the previous call. */
   #hasHeard(): boolean {
     const received = this.#extras.receivedBytes?.() ?? 0;
     const hasHeard = received > this.#receivedSeen;

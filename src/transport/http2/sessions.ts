@@ -4,7 +4,7 @@ import type { ClientHttp2Session, Http2SecureServer, Http2Server, Http2Session, 
 import type { LinkOptions } from '../common/options.js';
 import type { LinkParts, LinkTls, NodeAddress } from '../common/types.js';
 
-/** MB, of one session: above its windows and what is written ahead. Node refuses streams beyond it. */
+/** Memory limit per session, in MB; above its windows plus the write-ahead bytes. Node.js rejects streams beyond it. */
 const sessionMemoryMax = 256;
 const headerListBytesMax = 16_384;
 
@@ -21,7 +21,7 @@ function settings({ streamWindowBytes, callsMax }: LinkOptions): Settings {
     initialWindowSize: streamWindowBytes,
     maxFrameSize: 1 << 20,
     maxHeaderListSize: headerListBytesMax,
-    // The stream of messages, and one that takes its place.
+    // Two extra streams: the message stream and its replacement.
     maxConcurrentStreams: callsMax + 2,
   };
 }
@@ -45,22 +45,23 @@ export function tlsOptions({ certificate, key, certificateAuthority }: LinkTls):
 export interface OpenedSession {
   readonly session: ClientHttp2Session;
   /**
-   * Ends session and connection. A session that is destroyed by itself waits for its socket, and so for the end of an
-   * attempt to connect, which takes minutes where a machine is gone and nothing answers: a stopped process would not end.
+   * Destroys the session and aborts a pending connect. Destroying only the session would wait for the connect, which
+   * takes minutes if the host is gone, and would keep a stopped process from exiting.
    */
   readonly destroy: () => void;
 }
 
-/** A session that connects; the caller takes its errors. */
+/** Starts connecting a session. The caller must handle its errors. */
 export function openSession({ options, tls }: LinkParts, address: NodeAddress): OpenedSession {
-  // No text, which would have to be a URL: names of hosts need not be fit for one, such as `node.1`, or an address with a zone.
+  // An object, because a string would have to be a valid URL. Some hosts are not valid in one, such as `node.1` or an
+  // address with a zone.
   const authority = {
     protocol: tls === undefined ? 'http:' : 'https:',
     hostname: address.host,
     port: String(address.port),
   };
   const attempt = new AbortController();
-  // An option of the socket, to which it is passed on; the types leave those out.
+  // `connect` passes this option on to the socket, but its types omit socket options.
   const socketOptions = { signal: attempt.signal };
   const session = connect(authority as URL, {
     settings: settings(options),
@@ -83,15 +84,15 @@ export function openSession({ options, tls }: LinkParts, address: NodeAddress): 
 }
 
 /**
- * Ends a session, after the event that is being handled. Destroyed from within one that a received frame has caused (a stream that
- * was reset, a peer that goes away), with other streams open, Node's session writes what is pending without end: the process
+ * Destroys a session after the current event. If a session with other open streams is destroyed inside an event caused
+ * by a received frame (a stream reset or GOAWAY), Node.js writes its pending data in an endless loop: the process
  * spins, and its memory grows until it is killed. Seen with Node 20.20 in `Http2Session::CopyDataIntoOutgoing`.
  */
 export function destroySoon(session: Http2Session): void {
   afterThisEvent(() => session.destroy());
 }
 
-/** As `destroySoon`; it keeps the process alive until then. */
+/** Runs `work` after the current event (see `destroySoon`), and keeps the process alive until then. */
 export function afterThisEvent(work: () => void): void {
   // eslint-disable-next-line no-restricted-globals -- the simulator has links of its own in the place of Node's HTTP/2
   setImmediate(work);
