@@ -1,25 +1,27 @@
 /**
- * Metadata: the state machine of partition 0, which holds the cluster's nodes, partitions and settings, and the pure
- * functions that decide from it.
+ * Metadata: the state machine of partition 0, which holds the cluster's nodes, partitions and settings (the "table"),
+ * and the pure functions that make placement decisions from it.
  *
- * A change, on the leader of partition 0 (apply decides):
+ * To make a change, on the leader of partition 0 (apply validates it):
  *
  *     const command = { type: 'drain-node', nodeId, drain: true, expectedVersion: node.version };
  *     const { result } = await replica.propose(encodeCommand(command, { timeMs: clock.wallMs() }));
  *     const { tableVersion } = expectApplied(result);
  *
- * `encodeCommand` is told the cluster's feature level, and refuses what not every node can read. A command whose outcome is
- * unknown is proposed again as it was.
+ * `encodeCommand` takes the cluster's feature level, and rejects a command that not every node can read. A command
+ * whose outcome is unknown is proposed again unchanged.
  *
- * In the background, on the leader of partition 0: what `nextMove` answers is proposed as `set-placement`; what
- * `leaderTransfers` answers is sent to the leaders of the partitions.
+ * In the background:
  *
- * In the background, on the leader of every partition: what `nextStep` answers is done; what `placementReports` answers is
- * proposed to partition 0. On every node: replicas that the table gives to it are made and run, `lost` ones and those that
- * the table does not have any more are deleted.
+ * - The leader of partition 0 proposes the result of `nextMove` as `set-placement`, and sends the results of
+ *   `leaderTransfers` to the partitions' leaders.
+ * - The leader of every partition executes the result of `nextStep`, and proposes the results of `placementReports` to
+ *   partition 0.
+ * - Every node creates and runs the replicas that the table assigns to it. It deletes those that are `lost` or no
+ *   longer in the table.
  *
- * Readers watch the topic `tableTopic`, and take `machine.state`; nodes without a replica of partition 0 get it as
- * `encodePartitionTable(state)`.
+ * Readers watch the topic `tableTopic` and read `machine.state`. Nodes without a replica of partition 0 receive the
+ * state as `encodePartitionTable(state)`.
  */
 export type * from './common/types.js';
 export { metadataLimits, metadataPartitionId } from './common/limits.js';

@@ -1,4 +1,4 @@
-/** Builds what is kept in memory from the stored state. */
+/** Loads the in-memory table from the state store. */
 import { LogboomError } from '../base/errors.js';
 import type { IndexEntry, StateReader } from '../base/state-machine.js';
 import { emptyContents } from './common/cluster-table.js';
@@ -37,7 +37,7 @@ export async function loadContents(reader: StateReader): Promise<TableContents> 
   return contents;
 }
 
-/** A sound value under another's key would make two of one. */
+/** An intact value under the wrong key could make one entry exist twice. */
 function requireKey(what: string, found: Uint8Array, expected: Uint8Array): void {
   if (found.length === expected.length && found.every((byte, at) => byte === expected[at])) return;
   throw new LogboomError('DATA_CORRUPT', `A ${what} is stored under the wrong key.`);

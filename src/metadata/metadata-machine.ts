@@ -19,11 +19,11 @@ export interface MetadataMachineOptions {
 }
 
 /**
- * Keeps everything in memory: a few hundred bytes a node and a partition.
+ * Keeps everything in memory: a few hundred bytes per node and per partition.
  *
- * Invariant: apply depends on nothing but the table as of the entries before and the entry itself; it walks over nodes and
- * partitions in the order of their ids. So equal entries give equal writes and results, however they are grouped and
- * wherever a restart falls.
+ * Invariant: apply depends only on the entry and on the table that earlier entries produced, and it iterates over nodes
+ * and partitions in id order. So the same entries give the same writes and results, regardless of how they are grouped
+ * and of restarts.
  */
 export class MetadataMachine implements StateMachine<MetadataResult> {
   readonly #table = new ClusterTable();
@@ -34,7 +34,7 @@ export class MetadataMachine implements StateMachine<MetadataResult> {
     this.#supportedFeatureLevel = options.supportedFeatureLevel ?? supportedFeatureLevel;
   }
 
-  /** @throws LogboomError DATA_CORRUPT; FEATURE_LEVEL_UNSUPPORTED when the state is of a newer build */
+  /** @throws LogboomError DATA_CORRUPT; FEATURE_LEVEL_UNSUPPORTED if the state needs a newer build */
   async load(reader: StateReader): Promise<void> {
     const contents = await loadContents(reader);
     const level = contents.cluster?.featureLevel ?? 0;
@@ -78,12 +78,12 @@ export class MetadataMachine implements StateMachine<MetadataResult> {
     return Promise.resolve(indexOnlyView);
   }
 
-  /** As of the last `publish`; undefined before the cluster was initialized. Immutable: another object after a change. */
+  /** As of the last `publish`; undefined before the cluster is initialized. Immutable: a change gives a new object. */
   get state(): ClusterState | undefined {
     return this.#table.published;
   }
 
-  /** Going on above its level, this build would misread entries: its node said that it supports what it does not. */
+  /** This build would misread entries above its level. The check fails only if its node registered too high a level. */
   #requireSupported(level: number): void {
     if (level <= this.#supportedFeatureLevel) return;
     throw new InvariantViolation(

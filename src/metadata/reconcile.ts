@@ -1,6 +1,6 @@
 /**
- * How the leader of a group brings the group's own configuration to what metadata desires: one step at a time, decided anew
- * from what is applied, so that it can be taken up by any leader at any point. Pure.
+ * Reconciles a group's Raft configuration with the placement in the metadata. Pure. The leader takes one step at a time
+ * and derives each from applied state, so any new leader can continue at any point.
  */
 import type { NodeId, ReplicaId } from '../base/ids.js';
 import type { PartitionView, ReplicaView } from './common/types.js';
@@ -18,20 +18,20 @@ export interface ActualConfiguration {
   readonly highestReplicaId: number;
 }
 
-/** What only the leader knows. */
+/** State that only the leader has. */
 export interface GroupStatus {
-  /** Itself. */
+  /** The leader's own id. */
   readonly leader: ReplicaId;
   /**
-   * The configuration may be about to change: a change is in the log and not applied yet, or the leader has not applied the
-   * first entry of its term, before which it cannot know.
+   * The configuration may be about to change. Either a change is in the log and not yet applied, or the leader has not
+   * applied the first entry of its term and so cannot rule that out.
    */
   readonly changePending: boolean;
-  /** Members that answered within the election timeout, the leader among them; of the voters those that store what is committed. */
+  /** Recently responsive members, including the leader. A voter counts only if it also stores committed entries. */
   readonly healthy: ReadonlySet<ReplicaId>;
-  /** Members so close to the end of the log that their vote would not hold it up. */
+  /** Members close enough to the end of the log that they would not delay commits as voters. */
   readonly caughtUp: ReadonlySet<ReplicaId>;
-  /** Members that were asked to lead lately, and did not take over. */
+  /** Members that were recently asked to lead and did not take over. */
   readonly declined: ReadonlySet<ReplicaId>;
 }
 
@@ -42,42 +42,43 @@ export interface ConfigurationOperation {
 }
 
 export type WaitReason =
-  /** A change is under way, or a joint configuration is about to be left. */
+  /** A change is in progress, or the group is about to leave a joint configuration. */
   | 'change-pending'
   /** The group has a member that this table does not know of yet: the table is older than the configuration. */
   | 'table-outdated'
-  /** The new replica has not got the log yet. */
+  /** The new replica has not caught up with the log yet. */
   | 'catching-up'
   /** The new replica does not answer. */
   | 'unreachable'
-  /** What is left to be done would leave no majority of healthy voters: one that does not store is no help to the others. */
+  /** The next removal would leave no majority of healthy voters. A voter that stores nothing is not healthy. */
   | 'quorum-at-risk'
-  /** The leader is to go, and no voter that stays is ready to lead. */
+  /** The leader must be removed, and no remaining voter is ready to lead. */
   | 'no-successor'
-  /** A desired replica was removed from the group before; it has to be made anew under another id. */
+  /** A desired replica was already removed from the group, so it must be rebuilt under a new id. */
   | 'replica-spent';
 
 export type ReconcileStep =
   | { readonly type: 'done' }
   | { readonly type: 'wait'; readonly reason: WaitReason; readonly replicaId: ReplicaId | undefined }
-  /** One change of the configuration: with several operations a joint one, that the group leaves by itself. */
+  /** One configuration change. With several operations it is a joint change, which the group leaves automatically. */
   | { readonly type: 'change'; readonly operations: readonly ConfigurationOperation[] }
   | { readonly type: 'leave-joint' }
   | { readonly type: 'transfer-leadership'; readonly to: ReplicaId };
 
 /**
- * The next step of the leader.
+ * The leader's next step.
  *
  * Why it is safe:
- * - A replica id that has left the configuration never comes back: only ids above `highestReplicaId` are added. A leader
- *   with an old table may still want a replica that its successor's table has given up; the configuration, which is in the
- *   log, knows better.
- * - A leader with an old table removes nothing that its table does not know: ids from `nextReplicaId` on are another's work.
- * - A voter is taken away only when a majority of the voters left is healthy, and only after what is to take its place votes
- *   or in the same joint change. So a configuration with a healthy majority is followed by one that has one too.
- * - A voter is added only when it has caught up: it never makes a majority that is not yet there for the log.
- * - A single voter that is to be one of three or more stays alone until two others have caught up: of two voters, each stops
- *   the group when it is lost, and the copy to the third may take hours.
+ * - A replica id that has left the configuration never returns, because only ids above `highestReplicaId` are added. A
+ *   leader with an outdated table may still want a replica that a newer table has dropped. The configuration is in the
+ *   log, and overrules the table.
+ * - A leader with an outdated table removes no replica that its table does not know. An id at or above `nextReplicaId`
+ *   was allocated by a newer table, so the leader waits.
+ * - A voter is removed only if a majority of the remaining voters is healthy, and only after its replacement has become
+ *   a voter or in the same joint change. So a configuration with a healthy majority is followed by another such one.
+ * - A replica becomes a voter only after it has caught up, so commits never have to wait for it to copy the log.
+ * - A single voter that is growing to three or more stays alone until two others have caught up. A group of two voters
+ *   stops when either fails, and the copy to the third may take hours.
  */
 export function nextStep(desired: PartitionView, actual: ActualConfiguration, facts: GroupStatus): ReconcileStep {
   if (facts.changePending) return wait('change-pending');
@@ -94,8 +95,8 @@ export interface PlacementReport {
 }
 
 /**
- * What the leader is to tell metadata. None while the configuration may change: once metadata has dropped a replica, its
- * node deletes the data, which must not be that of a voter.
+ * The reports that the leader must send to the metadata. There are none while the configuration may change: once the
+ * metadata drops a replica, its node deletes the data, so the replica must certainly not be a voter.
  */
 export function placementReports(
   desired: PartitionView,
@@ -106,7 +107,7 @@ export function placementReports(
   const reports: PlacementReport[] = [];
   for (const { replicaId, role, state } of desired.replicas) {
     if ((state === 'joining' || state === 'settled') && isOut(replicaId, actual)) {
-      // Taken back when the group had removed it already.
+      // The metadata wants to keep this replica, but the group had already removed it.
       reports.push({ type: 'replace-replica', replicaId });
     } else if (state === 'joining') {
       const members = role === 'voter' ? actual.voters : actual.learners;
@@ -119,8 +120,8 @@ export function placementReports(
 }
 
 /**
- * Whether a replica was in the group and is no member any more: for ever, whatever a leader says that was replaced without noticing.
- * One that was never in may be added yet, by a leader with an older table.
+ * Whether a replica has left the group. This is permanent, so it is true even if a deposed leader reports it. A replica
+ * that was never a member is not out, because a leader with an older table may still add it.
  */
 function isOut(replicaId: ReplicaId, { voters, learners, highestReplicaId }: ActualConfiguration): boolean {
   return replicaId <= highestReplicaId && !voters.includes(replicaId) && !learners.includes(replicaId);
@@ -143,13 +144,13 @@ class Plan {
     this.#facts = facts;
   }
 
-  /** A learner that nobody wants has no vote to be missed. */
+  /** An unwanted learner can be removed at once, because it does not count toward the quorum. */
   dropLearner(): ReconcileStep | undefined {
     const surplus = this.#actual.learners.find((id) => !this.#isWanted(id));
     return surplus === undefined ? undefined : this.#change(this.#operation('remove', surplus));
   }
 
-  /** Adds what is missing, as a learner, one at a time; makes it a voter when it has caught up. */
+  /** Adds missing replicas as learners, one at a time, and promotes a desired voter once it has caught up. */
   bringIn(): ReconcileStep | undefined {
     const toPromote = ascending(this.#actual.learners.filter((id) => this.#isWantedVoter(id)));
     const ready = toPromote.filter((id) => this.#facts.healthy.has(id) && this.#facts.caughtUp.has(id));
@@ -158,7 +159,8 @@ class Plan {
     if (ready[0] !== undefined && (!isTogether || ready.length > 1)) return this.#promote(ready[0]);
     const coming = late.find((id) => this.#facts.healthy.has(id));
     if (coming !== undefined && !isTogether) return wait('catching-up', coming);
-    // One that does not answer must not keep others from coming; an id must not be overtaken by a higher one, though.
+    // An unreachable learner must not block other additions. Ids are added in ascending order, because adding a higher
+    // id would make the lower ones unusable.
     const missing = this.#missing().find((id) => id > this.#actual.highestReplicaId);
     if (missing !== undefined) return this.#change(this.#operation('add-learner', missing));
     if (coming !== undefined) return wait('catching-up', coming);
@@ -171,8 +173,9 @@ class Plan {
   }
 
   /**
-   * One that was given up before it came in: a change that names it changes nothing else, and nobody can add it any more. Not before
-   * what is wanted is in, for lower ids would be spent with it.
+   * Retires the id of a replica that was abandoned before it joined. Removing it only raises `highestReplicaId`, so
+   * that no leader can add it later. Desired replicas with lower ids must be added first, or their ids would be retired
+   * too.
    */
   spend(): ReconcileStep | undefined {
     const [never] = ascending(
@@ -183,7 +186,7 @@ class Plan {
     return never === undefined ? undefined : this.#change(this.#operation('remove', never));
   }
 
-  /** Everything wanted is there: what is not wanted goes. */
+  /** Removes unwanted voters, once all desired replicas are members. */
   takeOut(): ReconcileStep | undefined {
     const surplus = this.#surplusVoters();
     const [first] = surplus;
@@ -196,22 +199,23 @@ class Plan {
     return wait('quorum-at-risk', first);
   }
 
-  /** What was removed before and is wanted still cannot be had. */
+  /** A desired replica that is still missing at this point was removed earlier, and cannot be added again. */
   rest(): ReconcileStep {
     const spent = this.#missing()[0];
     return spent === undefined ? { type: 'done' } : wait('replica-spent', spent);
   }
 
   /**
-   * In the place of a voter that is to go where there is one: the number of voters stays, through a joint configuration. The
-   * new voter is healthy, so a healthy majority of the old voters is one of the new ones too.
+   * Promotes a learner. If a voter must leave, the two are swapped in a joint change, which keeps the number of voters.
+   * The new voter is healthy, so if the old voters have a healthy majority, the new ones have one too.
    */
   #promote(replicaId: ReplicaId): ReconcileStep {
     const surplus = this.#surplusVoters();
     const replaced = surplus.find((id) => id !== this.#facts.leader);
     const add = this.#operation('add-voter', replicaId);
     if (replaced !== undefined) return this.#change(add, this.#leaveOperation(replaced));
-    // The leader is the one to go: it hands over first, to a voter that stays, or else to the new one once that votes.
+    // If the leader itself must leave, it first transfers leadership to a voter that stays. If none is ready, it
+    // promotes the new replica and transfers later.
     const successor = surplus.length > 0 ? this.#successor() : undefined;
     return successor === undefined ? this.#change(add) : { type: 'transfer-leadership', to: successor };
   }
@@ -238,7 +242,7 @@ class Plan {
       );
   }
 
-  /** Voters that are not wanted as such: those that do not answer first, the leader last. */
+  /** Voters that are not desired as voters: unhealthy ones first, the leader last. */
   #surplusVoters(): readonly ReplicaId[] {
     const rank = (id: ReplicaId): number => (id === this.#facts.leader ? 2 : this.#facts.healthy.has(id) ? 1 : 0);
     return ascending(this.#actual.voters.filter((id) => !this.#isWantedVoter(id))).toSorted(

@@ -1,4 +1,4 @@
-/** From a stream's name to the replicas that have it, and the table by which nodes and clients do so themselves. */
+/** Routes a stream name to its replicas, and encodes the table with which nodes and clients do the same. */
 import { LayoutReader, LayoutWriter } from '../base/fixed-layout.js';
 import { slotOf } from '../base/hash-slot.js';
 import type { PartitionId } from '../base/ids.js';
@@ -18,15 +18,15 @@ import {
 } from './common/values.js';
 
 /**
- * What every node keeps of the cluster, whether it holds a replica of partition 0 or not. It replaces one with a lower
- * `tableVersion`, never one with a higher.
+ * Every node's copy of the cluster state, whether or not it has a replica of partition 0. A copy is only ever replaced
+ * by one with a higher `tableVersion`.
  */
 export type PartitionTable = ClusterState;
 
 export interface Route {
   readonly slot: number;
   readonly partitionId: PartitionId;
-  /** Those that may lead, the preferred one first; the ones that come or go last. */
+  /** The voters that may lead: settled ones in order of preference, then leaving and joining ones. */
   readonly replicas: readonly ReplicaView[];
 }
 
@@ -52,10 +52,10 @@ const tableVersion = 1;
  *  +-----------+------------+----------------+------------+----------------+---- ...
  *  | version 1 | length u32 | cluster record | length u32 | hash slots     |
  *  +-----------+------------+----------------+------------+----------------+---- ...
- *  then, of nodes, of partitions and of settings: count u32, and as often length u32 and value
+ *  then three lists (nodes, partitions, settings), each: count u32, and per item length u32 and value
  * ```
  *
- * The parts are the stored values. In ascending order, so that equal tables have equal bytes.
+ * Each part is encoded as in the store. Lists are in ascending order, so that equal tables have equal bytes.
  */
 export function encodePartitionTable(table: PartitionTable): Uint8Array {
   const lists = [

@@ -1,4 +1,4 @@
-/** What a command is applied to, and the answers that it can get. */
+/** The context in which a command is applied, and its possible results. */
 import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { Lsn, NodeId, PartitionId } from '../../base/ids.js';
@@ -7,7 +7,7 @@ import type { NodeView, PartitionView, RefusedResult } from '../common/types.js'
 
 export interface ApplyContext {
   readonly lsn: Lsn;
-  /** Entry time: the leader's stamp, but never before that of an entry that changed something. */
+  /** Entry time: the leader's timestamp, but never earlier than the time of the last change. */
   readonly timeMs: number;
   readonly draft: Draft;
 }
@@ -38,7 +38,7 @@ export function partitionNotFound(partitionId: number): RefusedResult {
   return refused('PARTITION_NOT_FOUND', `The cluster has no partition ${partitionId}.`, { partition: partitionId });
 }
 
-/** The refusal when what was read has changed since; undefined when it has not, or the command does not ask. */
+/** Compare-and-set check: a rejection if the version differs, undefined if it matches or none is expected. */
 export function versionRefusal(
   what: string,
   version: number,
@@ -52,14 +52,14 @@ export function versionRefusal(
   );
 }
 
-/** One command: how it is written, read and applied. Everything about it is in one file. */
+/** How one command is encoded, decoded and applied. Each command has its own file. */
 export interface CommandDefinition<Command> {
-  /** In the envelope; never given to another command. */
+  /** The type number in the entry envelope. Never reused for another command. */
   readonly type: number;
   readonly version: number;
-  /** Not to be proposed while the cluster is below this level: nodes of an older build could not read it. */
+  /** Must not be proposed below this cluster feature level, because older builds could not decode it. */
   readonly sinceFeatureLevel: number;
-  /** The fields of the header behind version and time. */
+  /** The header fields that follow the version and the time. */
   encode(command: Command): readonly HeaderField[];
   /** @throws InvariantViolation */
   decode(header: HeaderReader): Command;

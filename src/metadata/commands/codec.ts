@@ -1,4 +1,4 @@
-/** Commands as entries of the log: the envelope of base/command-entry.ts and a msgpack header. No command has a payload. */
+/** Encodes commands as log entries: the envelope of base/command-entry.ts and a msgpack header, with no payload. */
 import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../base/assert.js';
 import { encodeEntry, splitEntry } from '../../base/command-entry.js';
@@ -43,16 +43,16 @@ const definitions: { readonly [Type in MetadataCommand['type']]: CommandDefiniti
 
 const nothing = new Uint8Array(0);
 
-/** A command and the time that its leader gave to it. */
+/** A command with its leader's timestamp. */
 export interface StampedCommand {
   readonly timeMs: number;
   readonly command: MetadataCommand;
 }
 
 /**
- * What is proposed.
+ * Encodes a command as a log entry to propose.
  *
- * @param stamp `timeMs`: the leader's wall time; fractions are dropped. `featureLevel`: the cluster's, the first by default
+ * @param stamp `timeMs`: the leader's wall time, rounded down. `featureLevel`: the cluster's; defaults to the first
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED for a command that not every node can read yet
  */
 export function encodeCommand(
@@ -66,7 +66,7 @@ export function encodeCommand(
   return encodeEntry({ type: definition.type, header, payload: nothing });
 }
 
-/** @throws InvariantViolation: what a quorum has accepted cannot be skipped, so a replica that cannot read it must stop */
+/** @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop */
 export function decodeCommand(entry: Uint8Array): StampedCommand {
   const { type, header: headerBytes, payload } = splitEntry(entry);
   const definition = definitionsByType.get(type);
@@ -102,7 +102,7 @@ const definitionsByType = new Map<number, CommandDefinition<MetadataCommand>>(
   Object.values(definitions).map((definition) => [definition.type, definition]),
 );
 
-/** The definition of the command's own type; which one that is, the compiler cannot see. */
+/** Looks up the command's definition. The compiler cannot match its type to the command, so the type is widened. */
 function definitionOf(command: MetadataCommand): CommandDefinition<MetadataCommand> {
   return definitions[command.type];
 }

@@ -1,17 +1,17 @@
-/** What partition 0 replicates. Every number is a safe non-negative integer. */
+/** The commands that partition 0 replicates. Every number is a safe non-negative integer. */
 import type { NodeDescription, ReplicaRole } from '../common/types.js';
 
-/** The cluster comes into being. Repeating it with the same cluster id changes nothing. */
+/** Creates the cluster's metadata. Repeating it with the same cluster id changes nothing. */
 export interface InitializeClusterCommand {
   readonly type: 'initialize-cluster';
-  /** Drawn by the proposer; 14 hexadecimal digits. */
+  /** Random, chosen by the proposer; 14 hexadecimal digits. */
   readonly clusterId: string;
   readonly featureLevel: number;
   readonly replicationFactor: number;
   /** Slot s belongs to the partition `slotPattern[s % slotPattern.length]`. */
   readonly slotPattern: readonly number[];
   readonly nodes: readonly NodeDescription[];
-  /** Partition 0 among them. */
+  /** Includes partition 0. */
   readonly partitions: readonly InitialPartition[];
 }
 export interface InitialPartition {
@@ -20,14 +20,14 @@ export interface InitialPartition {
   readonly replicas: readonly { readonly replicaId: number; readonly nodeId: number }[];
 }
 
-/** A node joins, or has started again: then its addresses, software version and repository are brought up to date. */
+/** Registers a new node, or updates the description of a restarted one (addresses, version, repository). */
 export interface RegisterNodeCommand {
   readonly type: 'register-node';
   readonly clusterId: string;
   readonly node: NodeDescription;
 }
 
-/** An operator's change, or which repository a node sees; fields that are undefined stay as they are. */
+/** An operator's edit, or a node's report of its verified repository. Undefined fields are left unchanged. */
 export interface UpdateNodeCommand {
   readonly type: 'update-node';
   readonly nodeId: number;
@@ -43,7 +43,7 @@ export interface UpdateNodeCommand {
 export interface DrainNodeCommand {
   readonly type: 'drain-node';
   readonly nodeId: number;
-  /** False: it is to be used again. */
+  /** False cancels the drain. */
   readonly drain: boolean;
   readonly expectedVersion: number | undefined;
 }
@@ -54,18 +54,18 @@ export interface RemoveNodeCommand {
   readonly expectedVersion: number | undefined;
 }
 
-/** A node comes back under its id with an empty data directory: its replicas are lost, and made anew under other ids. */
+/** A node returns with its old id and an empty data directory. Its replicas are lost, and rebuilt under new ids. */
 export interface ReplaceNodeCommand {
   readonly type: 'replace-node';
   readonly oldIncarnation: string;
   readonly node: NodeDescription;
 }
 
-/** The replicas that a partition is to have. */
+/** Sets the desired replicas of a partition. */
 export interface SetPlacementCommand {
   readonly type: 'set-placement';
   readonly partitionId: number;
-  /** Drawn by the proposer, not 0; sent again with a retry. */
+  /** Random and not 0, chosen by the proposer. A retry sends the same id. */
   readonly requestId: number;
   /** Table version of the partition when it was read. */
   readonly expectedVersion: number;
@@ -73,21 +73,21 @@ export interface SetPlacementCommand {
   readonly desired: readonly { readonly nodeId: number; readonly role: ReplicaRole }[];
 }
 
-/** A replica whose data is lost or has diverged is made anew, on its node, under another id. */
+/** Rebuilds a lost or diverged replica on the same node, under a new id. */
 export interface ReplaceReplicaCommand {
   readonly type: 'replace-replica';
   readonly partitionId: number;
   readonly replicaId: number;
 }
 
-/** The partition's leader: its configuration has the replica in its role now. */
+/** Reported by the partition's leader: the Raft configuration now has the replica in its desired role. */
 export interface ReplicaJoinedCommand {
   readonly type: 'replica-joined';
   readonly partitionId: number;
   readonly replicaId: number;
 }
 
-/** The partition's leader: its configuration, not a joint one, does not have the replica any more. */
+/** Reported by the partition's leader: the Raft configuration is not joint and no longer has the replica. */
 export interface ReplicaRemovedCommand {
   readonly type: 'replica-removed';
   readonly partitionId: number;
@@ -99,7 +99,7 @@ export interface SetSettingCommand {
   readonly name: string;
   /** Undefined: back to the default. */
   readonly value: string | undefined;
-  /** Table version of the setting when it was read, 0 of one that was not set; undefined: unconditional. */
+  /** Table version of the setting when it was read, or 0 if it was not set; undefined: unconditional. */
   readonly expectedVersion: number | undefined;
 }
 
@@ -112,7 +112,7 @@ export interface SetRepositoryCommand {
   readonly type: 'set-repository';
   /** Empty: none. */
   readonly repositoryId: string;
-  /** What it is to replace. */
+  /** The repository id that this command expects to replace. */
   readonly expectedRepositoryId: string;
 }
 

@@ -34,7 +34,7 @@ export const drainNode: CommandDefinition<DrainNodeCommand> = {
   },
 };
 
-/** Without this node its replicas would have nowhere to go, and the drain would never end. */
+/** Rejects if, without this node, its replicas would have nowhere to go and a drain would never finish. */
 export function tooFewNodesRefusal(nodeId: number, context: ApplyContext): RefusedResult | undefined {
   const { replicationFactor } = clusterSettings(context.draft.settings);
   const left = activeNodes(context, nodeId).length;

@@ -44,7 +44,7 @@ export const initializeCluster: CommandDefinition<InitializeClusterCommand> = {
     partitions: header.list(decodeInitialPartition),
   }),
 
-  /** The cluster id is the natural key: whoever has lost the answer proposes the same again. */
+  /** Idempotent by cluster id: a proposer that lost the response proposes the same command again. */
   apply(command, context) {
     const { draft } = context;
     if (draft.cluster?.clusterId === command.clusterId) return accepted;
@@ -106,7 +106,7 @@ function clusterRefusal(command: InitializeClusterCommand): RefusedResult | unde
   if (command.featureLevel < 1) return invalid('feature_level', 'the first is 1');
   const factorProblem = settingProblem('replication-factor', String(command.replicationFactor), command.featureLevel);
   if (factorProblem !== undefined) return refused('CONFIGURATION_INVALID', factorProblem);
-  // A node alone is to be joined by others.
+  // A single node may have a higher replication factor, which takes effect when other nodes join.
   if (command.nodes.length > 1 && command.replicationFactor > command.nodes.length) {
     return refused(
       'REPLICATION_FACTOR_TOO_HIGH',
@@ -152,7 +152,7 @@ function partitionsRefusal(command: InitializeClusterCommand): RefusedResult | u
   const nodeIds = new Set<number>(command.nodes.map((node) => node.id));
   for (const { id, replicas } of partitions) {
     if (id > metadataLimits.partitionIdMax) return invalid('partitions', `there can be no partition ${id}`);
-    // Every node needs the metadata; of its founders all vote.
+    // Every node needs the metadata, and all initial members are voters of its group.
     const replicasMax = id === metadataPartitionId ? command.nodes.length : command.replicationFactor;
     if (replicas.length < 1 || replicas.length > replicasMax) {
       return invalid('partitions', `partition ${id} has ${replicas.length} replicas`);

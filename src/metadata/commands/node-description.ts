@@ -35,7 +35,7 @@ export function decodeDescription(header: HeaderReader): NodeDescription {
   };
 }
 
-/** The refusal of a description that the table cannot hold; undefined of one that it can. */
+/** Returns a rejection if the description cannot be stored in the table, otherwise undefined. */
 export function descriptionRefusal(node: NodeDescription): RefusedResult | undefined {
   const { nodeIdMax, addressesMax } = metadataLimits;
   if (node.id < 1 || node.id > nodeIdMax) return invalid('id', `a node id is 1 to ${nodeIdMax}, not ${node.id}`);
@@ -61,7 +61,7 @@ export function descriptionRefusal(node: NodeDescription): RefusedResult | undef
   return undefined;
 }
 
-/** A text goes into the store as UTF-8 and must come back the same, so that a restart changes nothing. */
+/** Text is stored as UTF-8 and must survive the round trip, or a restart would change the state. */
 export function textRefusal(field: string, text: string): RefusedResult | undefined {
   const utf8 = encodeUtf8(text);
   if (utf8.length > metadataLimits.textBytesMax) {
@@ -84,7 +84,7 @@ export function featureLevelRefusal(node: NodeDescription, cluster: ClusterRecor
   );
 }
 
-/** A node that was not there before, or not under this incarnation. */
+/** The table entry for a new node, or for a new incarnation of a known node. */
 export function newNode(
   node: NodeDescription,
   retiredIncarnations: readonly string[],

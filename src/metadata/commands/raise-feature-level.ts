@@ -11,7 +11,7 @@ export const raiseFeatureLevel: CommandDefinition<RaiseFeatureLevelCommand> = {
 
   decode: (header) => ({ type: 'raise-feature-level', level: header.integer() }),
 
-  /** Never goes down: what was written at a level stays in the log and in the stores. */
+  /** The level never decreases, because data written at a level stays in the log and in the stores. */
   apply({ level }, { draft }) {
     const { cluster } = draft;
     if (cluster === undefined || level <= cluster.featureLevel) return accepted;

@@ -24,8 +24,9 @@ export const registerNode: CommandDefinition<RegisterNodeCommand> = {
   },
 
   /**
-   * Identity is node id and incarnation. Another incarnation under a known id is a second node of this id, or a wiped
-   * disk; either way it has not what the id's votes and acknowledgements stand for, so it must not take its place.
+   * A node's identity is its id plus its incarnation. A known id with a different incarnation is either a duplicate id
+   * or a wiped disk. In both cases the node lacks the votes and entries that were acknowledged under this id, so it
+   * must not take the registered node's place.
    */
   apply(command, context) {
     const { draft } = context;
@@ -46,7 +47,7 @@ export const registerNode: CommandDefinition<RegisterNodeCommand> = {
     if (known === undefined) return join(command, [], context);
     if (known.retiredIncarnations.includes(node.incarnation)) return retired(known, node.incarnation);
     if (known.incarnation !== node.incarnation) {
-      // Nothing is left of the removed one: this is a new node, which happens to have its number.
+      // Nothing is left of the removed node, so this is a new node that reuses its id.
       if (known.state === 'removed') return join(command, [...known.retiredIncarnations, known.incarnation], context);
       return incarnationMismatch(known, node.incarnation);
     }

@@ -36,7 +36,7 @@ export const removeNode: CommandDefinition<RemoveNodeCommand> = {
   },
 };
 
-/** Every node has the metadata for as long as it is one: its replica of that leaves with it. */
+/** A node keeps its metadata replica as long as it is a member, so that replica leaves only with the node. */
 function withoutNode(partition: PartitionView, nodeId: number): PartitionView {
   const replicas = partition.replicas.map((replica) => {
     return replica.nodeId === nodeId && isDesired(replica) ? { ...replica, state: 'leaving' as const } : replica;
@@ -44,7 +44,7 @@ function withoutNode(partition: PartitionView, nodeId: number): PartitionView {
   return { ...partition, replicas: [...replicas.filter(isDesired), ...replicas.filter((one) => !isDesired(one))] };
 }
 
-/** One that its group still counts is held too, lost or not: only the group's own removal ends that. */
+/** A leaving or lost replica still counts as held by the node, until its Raft group has removed it. */
 function replicasRefusal(node: NodeView, { draft }: ApplyContext): RefusedResult | undefined {
   const isOnNode = (replica: ReplicaView): boolean => replica.nodeId === node.id;
   const metadata = draft.partition(metadataPartitionId);

@@ -25,8 +25,9 @@ export const replaceNode: CommandDefinition<ReplaceNodeCommand> = {
   },
 
   /**
-   * The operator says that the old data is gone for good. What the old replicas had acknowledged is not on the new disk, so
-   * none of them may vote again: they are lost, and others, under new ids, begin as learners.
+   * The operator declares the old data permanently lost. The new disk lacks the entries that the old replicas
+   * acknowledged, so none of them may vote again. They are marked as lost, and their replacements start as learners
+   * under new ids.
    */
   apply(command, context) {
     const { draft } = context;

@@ -1,29 +1,29 @@
-/** What commands do to the replicas of a partition. */
+/** Helpers for the commands that change a partition's replicas. */
 import { asReplicaId } from '../../base/ids.js';
 import { metadataLimits } from '../common/limits.js';
 import type { PartitionView, RefusedResult, ReplicaState, ReplicaView } from '../common/types.js';
 import { refused } from './apply-context.js';
 
-/** It is to be there in the end. */
+/** Whether the replica is part of the target placement. */
 export const isDesired = (replica: ReplicaView): boolean => replica.state === 'joining' || replica.state === 'settled';
 
 /** As far as the table knows, the group counts its vote. */
 const isCounted = (replica: ReplicaView): boolean => replica.role === 'voter' && replica.state !== 'joining';
 
-/** Whether the group's voters without those of which `isGone` are no majority any more. */
+/** Whether the group would lose its quorum without the replicas that match `isGone`. */
 export function losesQuorum(partition: PartitionView, isGone: (replica: ReplicaView) => boolean): boolean {
   const voters = partition.replicas.filter(isCounted);
   const left = voters.filter((replica) => replica.state !== 'lost' && !isGone(replica));
   return left.length < Math.floor(voters.length / 2) + 1;
 }
 
-/** Whether a node has a vote in the group without which the others are no majority. */
+/** Whether the node has a voter in the group, and the other voters would not form a quorum without it. */
 export function isMissedWithout(partition: PartitionView, nodeId: number): boolean {
   const isGone = (replica: ReplicaView): boolean => replica.nodeId === nodeId;
   return partition.replicas.some((one) => isGone(one) && isCounted(one)) && losesQuorum(partition, isGone);
 }
 
-/** The refusal when no majority is left of a partition without those of its replicas. */
+/** Returns a rejection if losing the replicas that match `isGone` would cost the partition its quorum. */
 export function quorumRefusal(
   partition: PartitionView,
   isGone: (replica: ReplicaView) => boolean,
@@ -37,7 +37,7 @@ export function quorumRefusal(
   );
 }
 
-/** The refusal when a partition has as many replicas, those that are to go included, as it may have. */
+/** Returns a rejection if `added` more replicas would exceed the limit. Leaving and lost replicas count too. */
 export function countRefusal(partition: PartitionView, added: number): RefusedResult | undefined {
   const count = partition.replicas.length + added;
   if (count <= metadataLimits.replicasPerPartitionMax) return undefined;
@@ -48,7 +48,7 @@ export function countRefusal(partition: PartitionView, added: number): RefusedRe
   );
 }
 
-/** The data of one replica is gone: it is to go, and one under a new id takes its place where it was still wanted. */
+/** Marks a replica as lost. If it was still desired, adds a replacement with a new id on the same node. */
 export function makeAnew(partition: PartitionView, replica: ReplicaView): PartitionView {
   if (!isDesired(replica)) return withState(partition, replica, 'lost');
   const fresh: ReplicaView = { ...replica, replicaId: asReplicaId(partition.nextReplicaId), state: 'joining' };
@@ -66,7 +66,7 @@ export function withState(partition: PartitionView, replica: ReplicaView, state:
   };
 }
 
-/** A replica that a command names, or why it cannot be meant: `gone` was there once, `never` was not. */
+/** Finds a replica by id. `gone`: the id was allocated, but the replica was removed. `never`: it was not allocated. */
 export function findReplica(partition: PartitionView, replicaId: number): ReplicaView | 'gone' | 'never' {
   const found = partition.replicas.find((replica) => replica.replicaId === replicaId);
   if (found !== undefined) return found;

@@ -12,7 +12,7 @@ export const replicaJoined: CommandDefinition<ReplicaJoinedCommand> = {
 
   decode: (header) => ({ type: 'replica-joined', partitionId: header.integer(), replicaId: header.integer() }),
 
-  /** A report that comes late, when the replica is to go again or has gone, changes nothing. */
+  /** A late report changes nothing if the replica is already leaving, lost or gone. */
   apply(command, { draft }) {
     const partition = draft.partition(command.partitionId);
     if (partition === undefined) return partitionNotFound(command.partitionId);

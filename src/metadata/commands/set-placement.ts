@@ -28,8 +28,8 @@ export const setPlacement: CommandDefinition<SetPlacementCommand> = {
   }),
 
   /**
-   * A retry after an unknown outcome finds its own request id, and answers the placement there is. Any other request that
-   * read the partition before it finds another version. So no request allocates a replica id twice.
+   * No request allocates replica ids twice. A retry after an unknown outcome finds its own request id, and returns the
+   * current placement. Any other request that read the partition before this change fails the version check.
    */
   apply(command, context) {
     const { draft } = context;
@@ -49,17 +49,17 @@ export const setPlacement: CommandDefinition<SetPlacementCommand> = {
   },
 };
 
-/** What a command changes of the desired replicas. */
+/** How a command changes the desired replicas. */
 interface Edit {
-  /** Nodes that are to get a replica. */
+  /** Nodes that get a replica. */
   readonly added: readonly { readonly nodeId: number; readonly role: ReplicaRole }[];
-  /** Of these: replicas that are still there, when the one that was to take their place is given up. */
+  /** Leaving replicas on the `added` nodes that stay after all, because their replacement is abandoned. */
   readonly takenBack: readonly ReplicaView[];
-  /** Replicas that are to go. */
+  /** Replicas that are no longer desired. */
   readonly removed: readonly ReplicaView[];
-  /** Learners that are to vote. */
+  /** Learners that become voters. */
   readonly promoted: readonly ReplicaView[];
-  /** Voters that are to be learners. */
+  /** Voters that would become learners. */
   readonly demoted: readonly ReplicaView[];
   readonly isSame: boolean;
 }
@@ -92,15 +92,15 @@ function placed(partition: PartitionView, { desired, requestId }: SetPlacementCo
   const current = partition.replicas.filter(isDesired);
   const wanted = desired.map(({ nodeId, role }): ReplicaView => {
     const kept = current.find((replica) => replica.nodeId === nodeId);
-    // In its new role it is yet to be had.
+    // A replica whose role changes is `joining` until the group reports it in the new role.
     if (kept !== undefined) return kept.role === role ? kept : { ...kept, role, state: 'joining' };
-    // Whether the group still has it is for the group to report.
+    // The group may already have removed this replica, so it is `joining` until the group reports.
     const back = edit.takenBack.find((replica) => replica.nodeId === nodeId);
     if (back !== undefined) return { ...back, state: 'joining' };
     return { replicaId: asReplicaId(nextReplicaId++), nodeId: asNodeId(nodeId), role, state: 'joining' };
   });
   const going = partition.replicas.filter((replica) => !isDesired(replica) && !edit.takenBack.includes(replica));
-  // One that was joining may have been added to the group by now: it leaves like any other.
+  // A joining replica may already have been added to the group, so it leaves like any other.
   const leaving = edit.removed.map((replica): ReplicaView => ({ ...replica, state: 'leaving' }));
   return {
     ...partition,
@@ -156,8 +156,9 @@ function nodesRefusal(
 }
 
 /**
- * At most one voter of a group moves at a time; one that does not arrive may be sent elsewhere. Learners have no vote that
- * could be missed: they come and go beside it. A single voter is joined by two at once, for two voters stop with either of them.
+ * At most one voter of a group moves at a time, but a move that has not completed may be redirected. Learners do not
+ * count toward the quorum, so they may be added and removed meanwhile. A single voter may get two more at once, because
+ * a group of two voters stops when either fails.
  */
 function progressRefusal(partition: PartitionView, { added, removed, promoted }: Edit): RefusedResult | undefined {
   const coming = added.length + promoted.length;

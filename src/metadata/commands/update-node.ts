@@ -29,7 +29,7 @@ export const updateNode: CommandDefinition<UpdateNodeCommand> = {
     repositoryId: header.optionalText(),
   }),
 
-  /** Lasts until the node starts again and describes itself. */
+  /** The edit lasts until the node restarts and registers its own description again. */
   apply(command, { draft }) {
     const node = draft.node(command.nodeId);
     if (node === undefined || node.state === 'removed') return nodeNotFound(command.nodeId);

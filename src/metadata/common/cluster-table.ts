@@ -1,6 +1,6 @@
 /**
- * The cluster's state in memory, twice: as apply has left it, and as readers may see it. Readers see a change only after
- * the next `publish`, because before it the effects are not in the store.
+ * The cluster state in memory, in two versions: as applied, and as published to readers. Readers see a change only
+ * after the next `publish`, because until then its effects are not in the store.
  */
 import { assert } from '../../base/assert.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
@@ -38,14 +38,14 @@ export class ClusterTable {
     return this.#published;
   }
 
-  /** After a load: readers see it at once, and the next `publish` says that something changed. */
+  /** Installs loaded contents. Readers see them at once, and the next `publish` reports a change. */
   replace(contents: TableContents): void {
     this.#contents = contents;
     this.#show();
     this.#isDirty = true;
   }
 
-  /** Whether there is something new. */
+  /** Makes applied changes visible to readers. Returns whether there were any. */
   publish(): boolean {
     const isNew = this.#isDirty;
     if (isNew) this.#show();
@@ -99,8 +99,8 @@ export class ClusterTable {
 }
 
 /**
- * What one command reads and changes. Nothing is written before the command has succeeded, so a refused one has changed
- * nothing, wherever it stopped. Putting what is there already is no change.
+ * One command's view of the table, with its pending changes. Nothing is written until the command has succeeded, so a
+ * rejected command changes nothing, however far it got. Putting an identical value does not count as a change.
  */
 export class Draft {
   /** Table version of everything that this command changes. */
@@ -142,7 +142,7 @@ export class Draft {
     return this.#changes.partitions.get(id as PartitionId) ?? this.#contents.partitions.get(id as PartitionId);
   }
 
-  /** Ascending by id: what apply walks over must have the same order after a restart. */
+  /** Ascending by id, because apply must iterate in the same order after a restart. */
   nodes(): readonly NodeView[] {
     return [...sortedMap(new Map([...this.#contents.nodes, ...this.#changes.nodes])).values()];
   }

@@ -3,19 +3,19 @@ import { metadataLimits } from './limits.js';
 import type { SettingView } from './types.js';
 
 export interface ClusterSettings {
-  /** Voters that each partition is to have. */
+  /** The desired number of voters per partition. */
   readonly replicationFactor: number;
-  /** A node that was not heard of for so long counts as dead: its replicas are moved. */
+  /** A node that is silent for this long counts as dead, and its replicas are moved. */
   readonly deadNodeDelayMs: number;
-  /** A node that was not heard of for so long gets nothing new and is not counted on. */
+  /** A node that is silent for this long is suspect: it gets no new replicas or leaderships, and counts as down. */
   readonly nodeSuspectAfterMs: number;
-  /** Partitions of which a replica is moving, at the same time. */
+  /** The maximum number of partitions that move a replica at the same time. */
   readonly movesMax: number;
-  /** Nodes may differ by so many replicas before replicas are moved to even them out. */
+  /** Replicas are rebalanced when the replica counts of two nodes differ by more than this. */
   readonly balanceTolerance: number;
-  /** A node gets leaderships back when it was heard of for so long without a gap. */
+  /** A node gets its leaderships back after it has been up for this long without interruption. */
   readonly leaderReturnDelayMs: number;
-  /** The cluster's feature level rises by itself up to here; below it, older builds can still take over again. */
+  /** Caps the automatic raising of the cluster's feature level, which keeps a rollback to older builds possible. */
   readonly featureLevelMax: number;
 }
 
@@ -25,11 +25,11 @@ interface SettingRule {
   readonly default: number;
   readonly min: number;
   readonly max: number;
-  /** Below this feature level the name is unknown, so that nodes of an older build judge alike. */
+  /** Below this feature level the name is rejected as unknown, just as older builds would reject it. */
   readonly sinceFeatureLevel: number;
 }
 
-/** Rules are part of the format: replicas of different builds must judge alike. A change needs a new feature level. */
+/** Part of the format, because replicas of different builds must validate alike. A change needs a new feature level. */
 export const settingRules: readonly SettingRule[] = [
   rule('replication-factor', 'replicationFactor', 3, 1, metadataLimits.replicationFactorMax),
   rule('dead-node-delay-ms', 'deadNodeDelayMs', 300_000, 1_000, 30 * 86_400_000),
@@ -56,7 +56,7 @@ export function settingProblem(name: string, value: string, featureLevel: number
   return `${name} is ${JSON.stringify(value)}; it must be an integer from ${found.min} to ${found.max}.`;
 }
 
-/** What is in force: the defaults where nothing was set. */
+/** The effective settings, with defaults for those that were not set. */
 export function clusterSettings(settings: ReadonlyMap<string, SettingView>): ClusterSettings {
   const values = settingRules.map(({ name, field, default: standard }) => {
     const set = settings.get(name);

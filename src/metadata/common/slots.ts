@@ -1,4 +1,4 @@
-/** Which partition has which hash slot. */
+/** The mapping of hash slots to partitions. */
 import { asPartitionId } from '../../base/ids.js';
 import type { PartitionId } from '../../base/ids.js';
 import { slotCount } from './limits.js';
@@ -12,8 +12,8 @@ export function slotsOfPattern(pattern: readonly number[]): Uint16Array {
 }
 
 /**
- * The shortest pattern that gives these slots: what is stored and sent of them. A few numbers as long as the slots are
- * dealt out in turn; all of them after a partition was split in some other way.
+ * The shortest pattern that repeats to give these slots, which is the form that is stored and sent. It is short while
+ * slots are assigned round-robin, and can list every slot after a partition was split in some other way.
  */
 export function patternOfSlots(slots: Uint16Array): readonly number[] {
   // The failure function of Knuth, Morris and Pratt: its last value is how far the sequence overlaps itself.
@@ -26,14 +26,14 @@ export function patternOfSlots(slots: Uint16Array): readonly number[] {
   return [...slots.subarray(0, slots.length - (overlap[slots.length - 1] ?? 0))];
 }
 
-/** The partition of each slot. By index: an iterator makes an object for each. */
+/** The partition of each slot. Loops by index, because an iterator would allocate an object per slot. */
 export function partitionsOfSlots(slots: Uint16Array): readonly PartitionId[] {
   const partitions = new Array<PartitionId>(slots.length);
   for (let slot = 0; slot < slots.length; slot++) partitions[slot] = slots[slot] as PartitionId;
   return partitions;
 }
 
-/** Slots dealt out in turn to stream partitions 1 to `partitionCount`. */
+/** Assigns slots round-robin to stream partitions 1 to `partitionCount`. */
 export function initialSlotPattern(partitionCount: number): readonly PartitionId[] {
   return Array.from({ length: partitionCount }, (_, index) => asPartitionId(1 + index));
 }

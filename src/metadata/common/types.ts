@@ -1,26 +1,29 @@
-/** The nouns of metadata: what the cluster's state consists of, and what apply answers. All values are immutable. */
+/** The types of the cluster state and of apply's results. All values are immutable. */
 import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 
-/** `draining`: gets no new replicas, and those it has move away. `removed`: kept so that its data directory cannot come back. */
+/**
+ * `draining`: the node gets no new replicas, and its replicas move away. `removed`: the entry is kept so that the
+ * node's data directory cannot rejoin.
+ */
 export type NodeState = 'active' | 'draining' | 'removed';
 
-/** What a node says of itself when it joins, and again at every start. */
+/** A node's description of itself, which it registers when it joins and again at every start. */
 export interface NodeDescription {
   readonly id: NodeId;
   readonly name: string;
   /** Failure domain; nodes without a label share the empty one. */
   readonly zone: string;
-  /** New on every fresh data directory; the text of node.json. */
+  /** Identifies the data directory: new for every fresh one, and stored in node.json. */
   readonly incarnation: string;
-  /** What clients are told to connect to, as `host:port`. */
+  /** The addresses that clients connect to, as `host:port`. */
   readonly advertisedAddresses: readonly string[];
-  /** Where other nodes connect to, as `host:port`. */
+  /** The address that other nodes connect to, as `host:port`. */
   readonly linkAddress: string;
   readonly softwareVersion: string;
   /** The highest feature level that its build supports. */
   readonly featureLevel: number;
-  /** The snapshot repository that it has proved to see; empty: none. */
+  /** The snapshot repository to which the node has verified its access; empty: none. */
   readonly repositoryId: string;
 }
 
@@ -29,13 +32,13 @@ export interface NodeView extends NodeDescription {
   /** LSN, in partition 0, and entry time of the command that brought the node into its state. */
   readonly stateLsn: number;
   readonly stateSinceMs: number;
-  /** Incarnations that had this id before; they never join again. The newest last. */
+  /** Earlier incarnations of this node id, oldest first. They can never join again. */
   readonly retiredIncarnations: readonly string[];
   /** Table version of the last change. */
   readonly version: number;
 }
 
-/** What a replica is to be in the end: a `learner` gets every entry and has no vote. */
+/** A replica's desired role. A `learner` receives every entry and has no vote. */
 export type ReplicaRole = 'voter' | 'learner';
 
 /**
@@ -46,10 +49,12 @@ export type ReplicaRole = 'voter' | 'learner';
  *              └────────────────▶ lost ──▶ gone
  * ```
  *
- * `joining`: its node makes it, empty; the group is to add it. `settled`: the group's own configuration has it in its role.
- * `leaving`: the group is to remove it; until then it takes part, and is `joining` again when the one that was to take its
- * place is given up. `lost`: the group is to remove it, and its data is gone or not to be trusted: its node deletes what is
- * there of it, and never starts it again.
+ * - `joining`: its node creates it empty, and the group has yet to add it.
+ * - `settled`: the group's Raft configuration has it in its desired role.
+ * - `leaving`: the group must remove it, and it takes part until then. It returns to `joining` if its replacement is
+ *   abandoned.
+ * - `lost`: the group must remove it, and its data is gone or untrustworthy. Its node deletes any remaining data, and
+ *   never starts it again.
  */
 export type ReplicaState = 'joining' | 'settled' | 'leaving' | 'lost';
 
@@ -63,11 +68,11 @@ export interface ReplicaView {
 
 export interface PartitionView {
   readonly id: PartitionId;
-  /** Desired first, in order of preference as leader; then those that are to go. */
+  /** Desired replicas first, in order of preference as leader; then leaving and lost ones. */
   readonly replicas: readonly ReplicaView[];
   /**
-   * Voters of the group's configuration before its first entry. A replica that begins with the first entry of the log
-   * starts from these, whoever is a member by then: the entries tell the rest.
+   * The voters of the group's configuration before its first entry. A replica that replays the log from the first entry
+   * starts with these, regardless of the current members. The log contains all later changes.
    */
   readonly initialVoters: readonly ReplicaId[];
   /** All replica ids below it have been allocated. */
@@ -92,9 +97,9 @@ export interface ClusterRecord {
   readonly featureLevel: number;
   /** The snapshot repository; empty: none. */
   readonly repositoryId: string;
-  /** Entry time of the last change; never goes back. */
+  /** Entry time of the last change; never decreases. */
   readonly entryTimeMs: number;
-  /** Counts the changes of anything here. Clients and nodes cache by it. */
+  /** Increases with every change to the metadata. Clients and nodes use it to validate their caches. */
   readonly tableVersion: number;
 }
 
@@ -108,15 +113,15 @@ export interface ClusterState extends ClusterRecord {
   readonly slots: Uint16Array;
 }
 
-/** What apply answers. A refused command has changed nothing. */
+/** The result of applying a command. A rejected command has changed nothing. */
 export type MetadataResult = AppliedResult | RefusedResult;
 
 export interface AppliedResult {
   readonly type: 'applied';
-  /** False when everything was as the command wants it already, as on a retry. */
+  /** False if the state already matched the command, as on a retry. */
   readonly changed: boolean;
   readonly tableVersion: number;
-  /** Of a command that names a node or a partition: the one as it is now. */
+  /** The current state of the node or partition that the command names, if any. */
   readonly node: NodeView | undefined;
   readonly partition: PartitionView | undefined;
 }

@@ -1,4 +1,7 @@
-/** Values of the index database, which also make up the table that nodes and clients cache; drawings in docs/formats/metadata.md. */
+/**
+ * Values of the index database, which also make up the table that nodes and clients cache. docs/formats/metadata.md has
+ * the drawings.
+ */
 import { encodeUtf8 } from '../../base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../base/fixed-layout.js';
 import { asNodeId, asPartitionId, asReplicaId } from '../../base/ids.js';

@@ -1,4 +1,4 @@
-/** Where the replicas of new partitions go. Pure and deterministic: equal nodes in any order give the same answer. */
+/** Places the replicas of new partitions. Pure and deterministic: the order of the nodes does not matter. */
 import { assert } from '../../base/assert.js';
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import { leaderFirst } from './leader-balance.js';
@@ -13,10 +13,10 @@ export interface PlacementNode {
 export type NodePlacement = ReadonlyMap<PartitionId, readonly NodeId[]>;
 
 /**
- * Takes for each replica a zone that the partition uses least, of those the one with the fewest replicas a node, and in it
- * the node with the fewest. So partitions use as many zones as there are, evenly; the nodes of a zone differ by at most one
- * replica, and those of all zones do where zones have equally many nodes. Preferred leaders are then as even as the
- * replicas allow.
+ * For each replica, picks a zone that the partition uses least. Among those it picks the zone with the fewest replicas
+ * per node, and in it the node with the fewest replicas. So each partition spreads evenly over the zones. Replica
+ * counts differ by at most one between the nodes of a zone, and between all nodes if the zones are of equal size.
+ * Preferred leaders are then balanced as far as the placement allows.
  *
  * @param replicationFactor at most the number of nodes
  */
@@ -38,7 +38,7 @@ export function initialPlacement(
   return leaderFirst(placement);
 }
 
-/** Replicas that nodes and zones have got so far. */
+/** The number of replicas assigned to each node and zone so far. */
 class Loads {
   /** Ascending by id. */
   readonly #nodes: readonly PlacementNode[];
@@ -51,7 +51,7 @@ class Loads {
     this.#zoneSizes = zoneCounts(nodes);
   }
 
-  /** One more replica of the partition that has those on `chosen`. */
+  /** Picks the node for the next replica of a partition that already has replicas on `chosen`. */
   take(chosen: readonly PlacementNode[]): PlacementNode {
     const used = zoneCounts(chosen);
     const rank = (node: PlacementNode): readonly number[] => [
@@ -70,7 +70,7 @@ class Loads {
   }
 }
 
-/** The first numbers that differ decide. */
+/** Lexicographic order. */
 function compare(one: readonly number[], other: readonly number[]): number {
   const at = one.findIndex((value, index) => value !== other[index]);
   return at < 0 ? 0 : (one[at] ?? 0) - (other[at] ?? 0);

@@ -1,7 +1,7 @@
-/** Which replica of each partition is to lead it, so that every node leads about as many as the others. */
+/** Chooses each partition's preferred leader, so that all nodes lead about the same number of partitions. */
 import type { NodeId, PartitionId } from '../../base/ids.js';
 
-/** The first node of each is the preferred leader. */
+/** The nodes of each partition, the preferred leader first. */
 type Preferences = ReadonlyMap<PartitionId, readonly NodeId[]>;
 
 export interface LeaderSwap {
@@ -11,13 +11,13 @@ export interface LeaderSwap {
 }
 
 /**
- * One change of a preferred leader that brings the numbers closer, or a step of a chain of changes that does; undefined when
- * no chain helps, that is, when they are as even as the placement of replicas allows.
+ * Returns one change of a preferred leader that improves the balance, or one step of a chain of changes that does.
+ * Returns undefined if no chain helps, which means that leaders are as balanced as the replica placement allows.
  *
- * Nodes are a graph: from the preferred leader of each partition to the nodes of its other replicas. A path from a node with
- * n preferred leaders to one with n - 2 or fewer, every partition on it handed on by one, takes one from the first and gives
- * one to the last. The last step of a shortest path is taken: the sum of squares does not grow, and either shrinks or the
- * path becomes shorter, so repeating it ends.
+ * The nodes form a graph, with edges from each partition's preferred leader to the nodes of its other replicas. Take a
+ * path from a node with n preferred leaderships to a node with at most n - 2. Moving each leadership along its edge
+ * takes one from the first node and gives one to the last. This function returns the last edge of a shortest such path.
+ * Repeating it terminates: the sum of the squared counts never grows, and either that sum or the path shrinks.
  */
 export function nextLeaderSwap(preferences: Preferences, candidates: ReadonlySet<NodeId>): LeaderSwap | undefined {
   const counts = new Map<NodeId, number>();

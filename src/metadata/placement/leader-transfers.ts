@@ -1,4 +1,4 @@
-/** Which leaderships should move. Pure. */
+/** Decides which leaderships should move. Pure. */
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
@@ -7,7 +7,10 @@ import { isEligible, isSteady } from './liveness.js';
 import type { Liveness } from './liveness.js';
 
 export interface LeaderTransfer {
-  /** `leaving-node`: the leader's node is draining, or its replica is to go. `preferred`: back to the preferred leader. */
+  /**
+   * `leaving-node`: the leader's node is draining, or its replica is leaving. `preferred`: back to the preferred
+   * leader.
+   */
   readonly reason: 'leaving-node' | 'preferred';
   readonly partitionId: PartitionId;
   readonly fromNodeId: NodeId;
@@ -16,14 +19,14 @@ export interface LeaderTransfer {
 }
 
 /**
- * All of them, those that leave a node first. Each is a request to the partition's leader, which refuses while
- * the other has not caught up.
+ * Returns all transfers that are due, `leaving-node` ones first. Each is a request to the partition's leader, which
+ * rejects it until the target has caught up.
  *
- * Ends by itself: every partition is led by its preferred replica then, or by the best that is there; and preferred leaders
- * are even (see `nextMove`).
+ * The transfers converge: in the end every partition is led by its preferred replica, or by the best available one.
+ * `nextMove` balances the preferred leaders.
  *
  * @param leaders node that leads each partition, as far as known
- * @param declined replicas of a partition that were asked lately and did not take over
+ * @param declined replicas of a partition that were recently asked to lead and did not take over
  */
 export function leaderTransfers(
   state: ClusterState,
@@ -63,8 +66,8 @@ function transferOf(
   const [preferred] = voters;
   const isSteadyLeader = (replica: ReplicaView): boolean =>
     canLead(replica) && isSteady(replica.nodeId, liveness, settings);
-  // One that has just come back may go again, and one without room for appends refuses them: only who must not stay goes there, for
-  // want of a better one.
+  // A node that has just returned may fail again, and a node short of disk space rejects appends. So such a node is
+  // chosen only if the leader must leave and there is no better target.
   const to = mustLeave ? (voters.find(isSteadyLeader) ?? voters.find(canLead)) : preferred;
   if (to === undefined || !canLead(to) || (!mustLeave && !isSteadyLeader(to))) return undefined;
   return {

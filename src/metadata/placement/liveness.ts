@@ -1,21 +1,21 @@
-/** Which nodes can be counted on, as the leader of partition 0 sees them. */
+/** Node liveness, as the leader of partition 0 sees it. */
 import type { NodeId } from '../../base/ids.js';
 import type { ClusterSettings } from '../common/settings.js';
 import type { NodeView } from '../common/types.js';
 
 export interface NodeLiveness {
-  /** Monotonic time of the last sign of life. */
+  /** Monotonic time at which the node was last seen alive. */
   readonly lastSeenMs: number;
-  /** Since when the node has been heard of without a gap and might have led; while that is not so, the time of the last look. */
+  /** Since when the node has been continuously up and allowed to lead. While it is not, the time of the last check. */
   readonly upSinceMs: number;
-  /** False: it is short of space, or about to stop. */
+  /** False: the node is short of disk space, or about to stop. */
   readonly mayLead?: boolean;
 }
 
 /**
- * Facts with times from the caller's monotonic clock. A leader that has just taken over has heard of nobody: it begins with
- * its own start as the time of everybody's last sign of life, so that a change of leaders delays a verdict and never
- * hastens one. A node that is not listed is not counted on, and not declared dead either.
+ * All times are from the caller's monotonic clock. A new metadata leader has no history, so it treats every node as
+ * last seen when its own leadership began. A leader change can therefore delay a verdict, but never hasten one. A node
+ * that is not listed counts as neither alive nor dead.
  */
 export interface Liveness {
   readonly nowMs: number;
@@ -27,21 +27,21 @@ export function isAlive(nodeId: NodeId, liveness: Liveness, { nodeSuspectAfterMs
   return seen !== undefined && liveness.nowMs - seen.lastSeenMs < nodeSuspectAfterMs;
 }
 
-/** Silent for so long that its replicas are to be made elsewhere. */
+/** Whether the node has been silent for so long that its replicas must be rebuilt elsewhere. */
 export function isDead(nodeId: NodeId, liveness: Liveness, settings: ClusterSettings): boolean {
   const seen = liveness.nodes.get(nodeId);
   if (seen === undefined) return false;
   return liveness.nowMs - seen.lastSeenMs >= Math.max(settings.deadNodeDelayMs, settings.nodeSuspectAfterMs);
 }
 
-/** Alive for so long that leaderships may come back to it. */
+/** Whether the node has been up long enough to get its leaderships back. */
 export function isSteady(nodeId: NodeId, liveness: Liveness, settings: ClusterSettings): boolean {
   const seen = liveness.nodes.get(nodeId);
   if (seen === undefined || !isAlive(nodeId, liveness, settings)) return false;
   return liveness.nowMs - seen.upSinceMs >= settings.leaderReturnDelayMs;
 }
 
-/** All that is asked of a node's liveness above, in a word: a plan does not depend on what the times are besides. */
+/** Summarizes a node's liveness. Plans depend only on this verdict, not on the exact times. */
 export function verdictOn(
   nodeId: NodeId,
   liveness: Liveness,
@@ -53,12 +53,12 @@ export function verdictOn(
   return isDead(nodeId, liveness, settings) ? 'dead' : 'silent';
 }
 
-/** A node of which nothing is known may. */
+/** True for an unknown node. */
 export function mayLead(nodeId: NodeId, liveness: Liveness): boolean {
   return liveness.nodes.get(nodeId)?.mayLead !== false;
 }
 
-/** Can be counted on, and stays; whether it can be given replicas depends on its space, too. */
+/** Whether the node is alive and active. To get new replicas it also needs disk space (`mayLead`). */
 export function isEligible(node: NodeView, liveness: Liveness, settings: ClusterSettings): boolean {
   return node.state === 'active' && isAlive(node.id, liveness, settings);
 }

@@ -1,8 +1,8 @@
 /**
- * Where the replicas of metadata itself go. Pure.
+ * Places the replicas of the metadata group. Pure.
  *
- * Every node has one, for every node needs the table. Few of them vote: five survive the loss of two, and more would only
- * make each change slower. The others are learners, and one of them takes over when a voter dies or its node is to be left.
+ * Every node needs the table, so every node has a replica. Only a few are voters: five survive the loss of two, and
+ * more would only slow down each change. The others are learners. One is promoted when a voter's node dies or drains.
  */
 import type { NodeId } from '../../base/ids.js';
 import { isMissedWithout } from '../commands/replica-edits.js';
@@ -16,8 +16,8 @@ import type { Move, MoveReason } from './move.js';
 import { zonePenalty } from './zones.js';
 
 /**
- * Voters that metadata is to have: an even number survives no more losses than the odd one below it, and of two each would stop
- * the other.
+ * The desired number of metadata voters. It is odd, because an even number survives no more failures than the odd
+ * number below it, and two voters stop when either fails.
  */
 export function metadataVoters(nodes: number): number {
   if (nodes >= 5) return 5;
@@ -27,7 +27,7 @@ export function metadataVoters(nodes: number): number {
 const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
 const isVoter = ({ role }: ReplicaView): boolean => role === 'voter';
 
-/** What to change next in the placement of metadata; undefined when nothing, or nothing now. */
+/** The next change to the metadata group's placement; undefined if none is needed or possible now. */
 export function nextMetadataMove(state: ClusterState, liveness: Liveness): Move | undefined {
   const partition = state.partitions.get(metadataPartitionId as PartitionView['id']);
   return partition && new MetadataPlanner(state, partition, liveness).next();
@@ -50,7 +50,7 @@ class MetadataPlanner {
     return this.#newNode() ?? this.#moreVoters() ?? this.#makeRoom() ?? this.#lastButOne();
   }
 
-  /** A node without a replica gets one that learns. */
+  /** Adds a learner on a node that has no metadata replica. */
   #newNode(): Move | undefined {
     const { replicas } = this.#partition;
     if (replicas.length >= metadataLimits.replicasPerPartitionMax) return undefined;
@@ -67,7 +67,7 @@ class MetadataPlanner {
     const [promoted, another] = this.#readyLearners();
     if (promoted === undefined || !this.#hasMajority(voters)) return undefined;
     if (voters.some(({ state }) => state !== 'settled')) {
-      // Also while the one whose place it was to take is leaving: that waits for another.
+      // Redirect even while the voter being replaced is still leaving, because that voter waits for a replacement.
       const stuck = voters.find((replica) => replica.state === 'joining' && this.#isDead(replica));
       return stuck && this.#move('redirect', { removed: stuck, promoted });
     }
@@ -75,28 +75,28 @@ class MetadataPlanner {
     if (dead !== undefined) return this.#move('dead-node', { removed: dead, promoted });
     const active = [...this.#state.nodes.values()].filter((node) => node.state === 'active').length;
     const staying = voters.filter(({ nodeId }) => this.#state.nodes.get(nodeId)?.state === 'active').length;
-    // One that is to go, and cannot without another in its place: of two voters, one of which stays.
+    // A draining voter that the quorum depends on, as in a group of two, needs a replacement before it can leave.
     const isMissed = voters.some(({ nodeId }) => this.#isDraining(nodeId) && isMissedWithout(this.#partition, nodeId));
-    // A second voter alone would be another way to stop: it comes when a third can follow at once.
+    // A group of two voters stops when either fails, so a second is promoted only if a third can follow at once.
     const isGrowing = staying < metadataVoters(active) && (voters.length > 1 || another !== undefined);
     return isGrowing || isMissed ? this.#move('metadata-voter', { promoted }) : undefined;
   }
 
   /**
-   * Where there can be no more replicas, one that learns on a dead node leaves: with a new disk that node could be given no other
-   * beside it. Of those that vote, the dead are replaced anyway.
+   * At the replica limit, removes a learner on a dead node. Otherwise that node could not be replaced with a new disk,
+   * which needs one more replica. Dead voters are replaced anyway.
    */
   #makeRoom(): Move | undefined {
     const { replicas } = this.#partition;
     if (replicas.length < metadataLimits.replicasPerPartitionMax) return undefined;
-    // Also one that has never arrived: its disk may have been lost a second time.
+    // Includes a learner that is still joining: its node may have lost its disk a second time.
     const dead = replicas.find((one) => !isVoter(one) && isDesired(one) && this.#isDead(one));
     return dead && this.#move('dead-node', { removed: dead });
   }
 
   /**
-   * One of two voters, on a node that is empty besides: once removed, the node may end before the group has let it go, and the
-   * other would stand alone with half of the votes. So it leaves while it still belongs to the cluster.
+   * Removes one of two voters while its draining, otherwise empty node is still a member. After the node's removal, its
+   * process may exit before the group has dropped the voter, which would leave the other voter without a quorum.
    */
   #lastButOne(): Move | undefined {
     const { replicas } = this.#partition;
@@ -119,7 +119,7 @@ class MetadataPlanner {
     );
   }
 
-  /** Those that have settled on nodes that stay: the one that spreads zones best is the first. */
+  /** Settled learners on live, active nodes. The one that gives the best zone spread comes first. */
   #readyLearners(): readonly ReplicaView[] {
     const { replicas } = this.#partition;
     const votersOn = replicas

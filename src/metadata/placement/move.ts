@@ -3,7 +3,7 @@ import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { ReplicaRole } from '../common/types.js';
 
 export type MoveReason =
-  /** A replica that is on its way to a node that died, or is to be emptied, goes elsewhere. */
+  /** A joining replica is redirected, because its node has died or is draining. */
   | 'redirect'
   | 'over-replicated'
   | 'dead-node'
@@ -11,9 +11,9 @@ export type MoveReason =
   | 'draining-node'
   | 'zone-spread'
   | 'balance'
-  /** A node gets the metadata. */
+  /** A node gets a metadata replica. */
   | 'metadata-replica'
-  /** One of the nodes that have it is to vote on it. */
+  /** A metadata learner is promoted to voter. */
   | 'metadata-voter'
   /** No replica moves; another one becomes the preferred leader. */
   | 'preferred-leader';
@@ -25,8 +25,8 @@ export interface Move {
   /** The command's `expectedVersion`. */
   readonly expectedVersion: number;
   readonly desired: readonly { readonly nodeId: NodeId; readonly role: ReplicaRole }[];
-  /** The replica that is to go. */
+  /** The replica to remove. */
   readonly from: ReplicaId | undefined;
-  /** The node that is to get a replica, or to be the preferred leader. */
+  /** The node that gets a replica, or becomes the preferred leader. */
   readonly to: NodeId | undefined;
 }

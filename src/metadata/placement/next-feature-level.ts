@@ -1,10 +1,10 @@
-/** When the cluster's feature level rises: as soon as every node supports more, up to what operators allow. */
+/** The cluster's feature level rises as soon as every node supports a higher one, up to `feature-level-max`. */
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterState } from '../common/types.js';
 
 /**
- * The level to propose; undefined when the present one is to stay. Nodes that are down count with what they said last: one
- * that comes back with an older build is refused, and told why.
+ * The level to propose; undefined if the current one stays. A node that is down counts with the level that it last
+ * registered. If it returns with a build that is too old, it is rejected and told why.
  */
 export function nextFeatureLevel({ nodes, settings, featureLevel: present }: ClusterState): number | undefined {
   const members = [...nodes.values()].filter(({ state }) => state !== 'removed');

@@ -1,4 +1,4 @@
-/** What to change next in the placement of replicas. Pure; the leader of partition 0 asks, and proposes what it is told. */
+/** Plans the next change of replica placement. Pure; the leader of partition 0 calls it and proposes the result. */
 import type { NodeId } from '../../base/ids.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
@@ -12,15 +12,16 @@ import type { Move, MoveReason } from './move.js';
 import { zonePenalty } from './zones.js';
 
 /**
- * The most urgent move; undefined when there is none, or when as many partitions as `moves-max` are moving. Those that cannot get on do
- * not count, or they would keep lost replicas of all others from being made anew. Ask again with the state after it was applied.
+ * Returns the most urgent move; undefined if there is none, or if `moves-max` partitions are already moving. Stuck
+ * moves do not count, or they would block the rebuilding of lost replicas in all other partitions. Call it again once
+ * the move is applied.
  *
- * It ends, as long as the nodes stay as they are. Each move lowers the first of these that it changes: voters too many;
- * replicas on dead or draining nodes; voters missing; the sum of zone penalties; the sum of the squares of replicas a node;
- * the unevenness of preferred leaders.
+ * Termination, while the nodes do not change: each move lowers this tuple in lexicographic order: surplus voters;
+ * replicas on dead or draining nodes; missing voters; the sum of zone penalties; the sum of the squared replica counts
+ * per node; the imbalance of preferred leaders.
  *
- * It is safe: a group is left alone while it has no majority of voters on nodes that are alive, and no move leaves it
- * without one. Moves that only make things even are for groups that are whole.
+ * Safety: a group is left alone unless a majority of its voters is on live nodes, and no move leaves it without such a
+ * majority. Pure rebalancing moves touch only fully healthy groups (`#isWhole`).
  */
 export function nextMove(state: ClusterState, liveness: Liveness): Move | undefined {
   const metadata = nextMetadataMove(state, liveness);
@@ -42,22 +43,22 @@ export function nextMove(state: ClusterState, liveness: Liveness): Move | undefi
   return planner.balanceLeaders();
 }
 
-/** No replica of it comes or goes. */
+/** Whether all of the partition's replicas are settled. */
 const isAtRest = (partition: PartitionView): boolean => partition.replicas.every(({ state }) => state === 'settled');
 const isDesired = ({ state }: ReplicaView): boolean => state === 'joining' || state === 'settled';
 const majorityOf = (count: number): number => Math.floor(count / 2) + 1;
 
 class Planner {
-  /** Those of streams: metadata itself is on every node. */
+  /** Stream partitions only: the metadata is on every node. */
   readonly partitions: readonly PartitionView[];
   readonly settings: ClusterSettings;
   readonly #nodes: ReadonlyMap<NodeId, NodeView>;
   readonly #liveness: Liveness;
-  /** Nodes that can be counted on, ascending. */
+  /** Live, active nodes, ascending by id. */
   readonly #eligible: readonly NodeView[];
-  /** Of these, those that can get replicas. */
+  /** The eligible nodes that can take new replicas. */
   readonly #targets: readonly NodeView[];
-  /** Desired replicas of each node. */
+  /** The number of desired replicas on each node. */
   readonly #loads = new Map<NodeId, number>();
 
   constructor(state: ClusterState, liveness: Liveness) {
@@ -73,7 +74,7 @@ class Planner {
     }
   }
 
-  /** Replicas come or go, with a majority to agree on it, and not to a node that is dead or short of space. */
+  /** Whether a move can progress: the group has a quorum, and no target node is dead or short of space. */
   isMoving(partition: PartitionView): boolean {
     const isStuck = partition.replicas.some(({ nodeId, state }) => {
       if (state !== 'joining') return false;
@@ -101,7 +102,7 @@ class Planner {
     return this.#relocate('redirect', partition, replica) ?? this.#takeBack(partition, replica);
   }
 
-  /** There is nowhere else to go: the one whose place it was to take stays. */
+  /** Cancels a move that has no other target: the replica that was being replaced stays. */
   #takeBack(partition: PartitionView, replica: ReplicaView): Move | undefined {
     const { replicas } = partition;
     const leaving = replicas.filter(({ role, state }) => state === 'leaving' && role === replica.role);
@@ -122,7 +123,7 @@ class Planner {
     return replica && isAtRest(partition) ? this.#relocate('draining-node', partition, replica) : undefined;
   }
 
-  /** To the replication factor, where there were not enough nodes, or where it was raised. */
+  /** Adds voters up to the replication factor, after nodes were added or the factor was raised. */
   grow(partition: PartitionView): Move | undefined {
     const voters = partition.replicas.filter(isVoter).length;
     if (!isAtRest(partition) || voters >= this.settings.replicationFactor) return undefined;
@@ -130,17 +131,17 @@ class Planner {
     if (to === undefined) return undefined;
     const move = this.#moveIfSafe('under-replicated', partition, undefined, to);
     if (move === undefined || voters > 1 || this.settings.replicationFactor === 2) return move;
-    // A second voter would add nothing but another way to stop: it comes together with a third.
+    // A group of two voters stops when either fails, so the second is added together with a third.
     const third = this.#eligible.length < 3 ? undefined : this.#bestTarget(partition, undefined, to);
     return third && { ...move, desired: [...move.desired, { nodeId: third.id, role: 'voter' }] };
   }
 
-  /** To the replication factor, after it was lowered. */
+  /** Removes a voter after the replication factor was lowered. */
   shrink(partition: PartitionView): Move | undefined {
     const voters = partition.replicas.filter(isVoter);
     if (!isAtRest(partition) || voters.length <= this.settings.replicationFactor) return undefined;
-    // The one whose node is to be left, else one whose node is short of space, else the one that zones and balance miss least; the
-    // preferred leader stays.
+    // Prefer a voter on a dead or draining node, then one on a node short of space, then the one that matters least for
+    // zone spread and balance. In a tie, the preferred leader stays.
     const cost = (replica: ReplicaView): number =>
       (this.#mustLeave(replica) ? -1e12 : 0) +
       (mayLead(replica.nodeId, this.#liveness) ? 0 : -1e11) +
@@ -164,7 +165,9 @@ class Planner {
     return best && this.#moveIfSafe('zone-spread', partition, best.replica, best.to);
   }
 
-  /** From a node with many to one with few, as long as they differ by more than the tolerance, and zones stay as they are. */
+  /**
+   * Moves a replica to a less loaded node, if the counts differ by more than the tolerance and zone spread is no worse.
+   */
   balance(): Move | undefined {
     const byLoad = (nodes: readonly NodeView[]): readonly NodeView[] =>
       nodes.toSorted((one, other) => this.#load(one.id) - this.#load(other.id));
@@ -218,7 +221,7 @@ class Planner {
     return to && this.#moveIfSafe(reason, partition, replica, to);
   }
 
-  /** Of the nodes without a replica of the partition: the one that spreads zones best, and then the emptiest. */
+  /** Among the nodes without a replica of the partition: the best for zone spread, and then the least loaded. */
   #bestTarget(
     partition: PartitionView,
     replaced: ReplicaView | undefined,
@@ -241,14 +244,14 @@ class Planner {
     to: NodeView | undefined,
   ): Move | undefined {
     const after = partition.replicas.filter((replica) => isDesired(replica) && replica !== from);
-    // One that is joining votes only once it has caught up, as the added one does.
+    // Joining voters are counted like the added one: each votes only once it has caught up.
     const aliveAfter = after.filter((replica) => isVoter(replica) && this.#isUp(replica)).length;
     const isNewVoter = to !== undefined && (from?.role ?? 'voter') === 'voter';
     const votersAfter = after.filter(isVoter).length + (isNewVoter ? 1 : 0);
     if (!this.#hasMajority(partition)) return undefined;
     if (aliveAfter + (isNewVoter ? 1 : 0) < majorityOf(votersAfter)) return undefined;
     const added = to && { nodeId: to.id, role: from?.role ?? ('voter' as const) };
-    // In the place of the one that goes, so that the order of preference stays.
+    // The new replica takes the position of the old one, which keeps the order of leader preference.
     const desired = partition.replicas.filter(isDesired).flatMap((replica) => {
       if (replica !== from) return [{ nodeId: replica.nodeId, role: replica.role }];
       return added === undefined ? [] : [added];
@@ -263,7 +266,7 @@ class Planner {
     };
   }
 
-  /** Enough voters are alive for the group to agree on a change of itself. */
+  /** Whether enough voters are alive to commit a membership change. */
   #hasMajority(partition: PartitionView): boolean {
     const voters = partition.replicas.filter((replica) => isVoter(replica) && replica.state !== 'joining');
     return voters.filter((replica) => this.#isServing(replica)).length >= majorityOf(voters.length);
@@ -277,7 +280,7 @@ class Planner {
     return isAlive(nodeId, this.#liveness, this.settings);
   }
 
-  /** At rest, complete, and all on nodes that are to be there. */
+  /** Whether the partition is settled, as fully replicated as the nodes allow, and on eligible nodes only. */
   #isWhole(partition: PartitionView): boolean {
     const eligible = new Set(this.#eligible.map((node) => node.id));
     const voters = partition.replicas.filter(isVoter).length;

@@ -8,8 +8,8 @@ export function zoneCounts(nodes: Iterable<{ readonly zone: string }>): Map<stri
 }
 
 /**
- * Sum of the squares of the replicas in each zone: the lower, the more even. A replica that moves from one zone to another
- * lowers it exactly when the first has at least two more.
+ * Sum of the squared replica counts per zone: lower is more even. Moving a replica to another zone lowers it exactly
+ * when the source zone has at least two more replicas than the target.
  */
 export function zonePenalty(nodes: Iterable<{ readonly zone: string }>): number {
   let sum = 0;
