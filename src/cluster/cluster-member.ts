@@ -1,4 +1,4 @@
-/** Puts together what makes a node a member of a cluster, and starts and stops it in order. */
+/** Assembles the components of a cluster member, and starts and stops them in order. */
 import { sleep } from '../base/ports/clock.js';
 import { advertisedLinkAddress } from '../config/index.js';
 import { supportedFeatureLevel } from '../metadata/index.js';
@@ -39,7 +39,7 @@ import type { Membership } from './membership/membership.js';
 import type { RegistrationParts } from './membership/registration.js';
 import type { LinkSecurity, PeerCalls } from './peers/cluster-links.js';
 
-/** It takes milliseconds; on a full disk it takes until there is room, and the node serves reads meanwhile. */
+/** Becoming leader takes milliseconds. On a full disk it waits for space, and the node must serve reads meanwhile. */
 const singleNodeLeadMs = 1000;
 const otherAddressesMs = 3000;
 
@@ -51,13 +51,15 @@ export interface ClusterMemberParts {
   readonly directory: DataDirectory;
   readonly name: string;
   readonly version: string;
-  /** The highest that this build supports; only the simulator names another one. */
+  /** The highest level that this build supports. Only the simulator overrides it. */
   readonly featureLevel?: number | undefined;
-  /** What clients and other nodes are told. */
+  /** The addresses advertised to clients and other nodes. */
   readonly advertisedAddresses: readonly string[];
-  /** A replica of streams is there: found at the start, or made since. Answers what ends the work on it. */
+  /**
+   * Called for each stream replica, found at startup or created later. Returns a function that stops the work on it.
+   */
   readonly onReplica: (replica: OwnStreamsReplica) => () => Promise<void>;
-  /** The node cannot hold what the metadata gives to it, or is a member no more. */
+  /** Called if the node cannot host its assigned replicas, or is no longer a member. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -81,7 +83,7 @@ export class ClusterMember {
   readonly #groupReconciler: GroupReconciler;
   readonly #rebuilder: Rebuilder;
   readonly #controller: PlacementController;
-  /** What `onReplica` answered for each replica of streams. */
+  /** The stop function that `onReplica` returned for each stream replica. */
   readonly #ends = new Map<PartitionId, () => Promise<void>>();
   #replicaReconciler: ReplicaReconciler | undefined;
   #loops: Promise<void>[] = [];
@@ -169,7 +171,7 @@ export class ClusterMember {
     return this.#links;
   }
 
-  /** What the admin API reads and changes; it works on the metadata leader only. */
+  /** The admin API's access to the membership. It works on the metadata leader only. */
   get membership(): Membership {
     return {
       state: () => {
@@ -185,7 +187,7 @@ export class ClusterMember {
     };
   }
 
-  /** What the node's partitions are opened with, between `enrollment.join` and `attach`. */
+  /** Options for opening the node's partitions, between `enrollment.join` and `attach`. */
   partitionOptions(record: FormationRecord): MemberOptions {
     return {
       clusterId: record.clusterId,
@@ -198,7 +200,7 @@ export class ClusterMember {
     };
   }
 
-  /** Resolves when the metadata is known here, and the replicas that it gives to this node are there. */
+  /** Resolves when the metadata is known here and this node's assigned replicas exist. */
   async attach(manager: NodeManager, record: FormationRecord): Promise<void> {
     const { environment, onFatal } = this.#parts;
     const { enrollment, leadership } = this;
@@ -213,7 +215,7 @@ export class ClusterMember {
       onRemoving: (partitionId) => this.#removing(partitionId),
       onFatal,
     });
-    // Metadata last: its table may say at once that another one of them is to go.
+    // Add the metadata replica last: its table may immediately remove one of the other replicas.
     for (const replica of manager.replicas.toSorted((one, other) => other.partitionId - one.partitionId)) {
       this.#added(replica);
     }
@@ -228,11 +230,11 @@ export class ClusterMember {
     this.#groupReconciler.run();
     this.#rebuilder.run();
     this.#controller.run();
-    // Nobody else could lead, and what is asked right after the start need not wait.
+    // No other node could lead, so wait here and spare the first requests the wait for an election.
     if (this.#scaleOut.nodesKnown === 1) await leadership.led.awaitAll(singleNodeLeadMs);
   }
 
-  /** Keeps the metadata up to date with this node's addresses, as `host:port`, and with the repository that it can reach. */
+  /** Keeps this node's addresses (`host:port`) and its verified repository up to date in the metadata. */
   announce(advertisedAddresses: readonly string[], repository: RepositoryAccess | undefined): void {
     const { record } = this.enrollment;
     if (record === undefined) return;
@@ -242,7 +244,7 @@ export class ClusterMember {
     this.#loops.push(registered.catch(this.#parts.onFatal));
   }
 
-  /** Ends what works on replicas; before they are stopped. */
+  /** Stops the tasks that use replicas. Call it before the replicas are stopped. */
   async detach(): Promise<void> {
     const { led, gossip, catchUp } = this.leadership;
     this.#stopping.abort();
@@ -255,7 +257,7 @@ export class ClusterMember {
     await Promise.all([...this.#ends.values()].map((end) => end()));
   }
 
-  /** Ends links; after the replicas were stopped. */
+  /** Closes the peer connections. Call it after the replicas have stopped. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await this.#links.stop();

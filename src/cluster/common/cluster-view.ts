@@ -1,4 +1,4 @@
-/** What this node knows of its cluster: the newest table, where replicas are, and who leads. Any of it may be out of date. */
+/** This node's view of the cluster: the newest table, replica locations and leaders. Any of it may be outdated. */
 import { firstFeatureLevel } from '../../base/feature-level.js';
 import { partitionsOfSlots, presentNodes } from '../../metadata/index.js';
 import { appliedState } from './local-replicas.js';
@@ -46,14 +46,14 @@ export class ClusterView {
     return this.#state;
   }
 
-  /** The table of the metadata leader; undefined on other nodes, and before it has applied all entries of earlier terms. */
+  /** The table on the metadata leader, once it has applied all entries of earlier terms; otherwise undefined. */
   get leaderState(): ClusterState | undefined {
     const { leadership, replicas } = this.#parts;
     const replica = leadership.leads(metadataPartition) ? replicas.metadata : undefined;
     return replica && appliedState(replica);
   }
 
-  /** Whether this node's own metadata replica cannot be expected to bring the newest table. */
+  /** Whether this node's own metadata replica cannot be relied on for the newest table. */
   get isStale(): boolean {
     const { metadata } = this.#parts.replicas;
     return this.#state === undefined || metadata === undefined || metadata.leader === 0;
@@ -66,7 +66,7 @@ export class ClusterView {
     return nodeId ?? leadership.gossip.leaderOf(metadataPartition);
   }
 
-  /** The cluster's level only rises, so what this one allows stays allowed. */
+  /** The cluster's level never decreases, so anything that an outdated value allows is still allowed. */
   get featureLevel(): number {
     return this.#state?.featureLevel ?? firstFeatureLevel;
   }
@@ -80,7 +80,7 @@ export class ClusterView {
     return this.#state?.partitions.get(partitionId);
   }
 
-  /** Whether the group counts on this node's replica, which is neither joining nor leaving it. */
+  /** Whether this node's replica is a full member of its group, neither joining nor leaving. */
   isSettled(partitionId: PartitionId): boolean {
     return this.#settled.has(partitionId);
   }

@@ -1,16 +1,16 @@
 /**
- * The directory of a node.
+ * The data directory of a node.
  *
  * ```
- * DIR/node.json     identity, written before anything else; final once there is anything else
- * DIR/cluster.json  what the node's cluster was formed of (formation-record.ts)
- * DIR/formation.json  what the node has promised before there was a cluster (formation/formation-promise.ts)
- * DIR/restored.json of a node that was restored from a snapshot repository: from what (restore/restore-node.ts)
- * DIR/lock          held by the process that uses the directory
- * DIR/holder.json   which process that is, for messages only; may be stale
- * DIR/wal/          write-ahead log
- * DIR/partitions/   state stores
- * DIR/search-index/ made from the state stores; may be deleted at any time (query/index)
+ * DIR/node.json       identity; written first, and final once the directory holds anything else
+ * DIR/cluster.json    the cluster's initial members (formation-record.ts)
+ * DIR/formation.json  the node's promise from before the cluster existed (formation/formation-promise.ts)
+ * DIR/restored.json   the source of a node restored from a snapshot repository (restore/restore-node.ts)
+ * DIR/lock            held by the process that uses the directory
+ * DIR/holder.json     which process that is, for messages only; may be stale
+ * DIR/wal/            write-ahead log
+ * DIR/partitions/     state stores
+ * DIR/search-index/   derived from the state stores; may be deleted at any time (query/index)
  * ```
  *
  * Invariant: all data in the directory was written by the node that node.json identifies. The first start writes that
@@ -35,7 +35,7 @@ const formatVersions = { alone: 1, member: 2 } as const;
 const advice = 'Restore it, or replace the node';
 
 export interface NodeIdentity {
-  /** 14 hexadecimal digits, in layout 1 only: from layout 2 on cluster.json has it, once there is a cluster. */
+  /** 14 hexadecimal digits. Layout 1 only: from layout 2 on, the cluster id is in cluster.json. */
   readonly clusterId: string | undefined;
   readonly nodeId: NodeId;
   /** New on every fresh directory; 14 hexadecimal digits. */
@@ -57,17 +57,17 @@ export interface DataDirectoryOptions {
   readonly path: string;
   readonly nodeId: NodeId;
   readonly partitionCount: number;
-  /** Who will hold the lock, for the message that others get. */
+  /** The process that takes the lock, named in the error that other processes get. */
   readonly holder: { readonly pid: number; readonly hostname: string };
 }
 
 type Parts = Pick<Environment, 'disk' | 'random' | 'clock' | 'crc32'>;
 
-/** What a restore leaves in a directory before anything else; without node.json it was not finished. */
+/** The first file that a restore writes. If it exists without node.json, the restore is unfinished. */
 export const restoredFile = 'restored.json';
 
 /**
- * Locks a directory that a restore is to make a node's: one that is absent or empty, or in which it was interrupted.
+ * Locks the target directory of a restore. It must be absent, empty, or hold an interrupted restore.
  *
  * @throws LogboomError DATA_DIRECTORY_LOCKED, DATA_DIRECTORY_MISMATCH when there is anything else in it
  */
@@ -99,9 +99,9 @@ export async function lockForRestore(
 }
 
 /**
- * Locks the directory, making it when it is absent, and checks that it is this node's.
+ * Locks the directory, creating it if it is absent, and checks that it belongs to this node.
  *
- * @throws LogboomError DATA_DIRECTORY_LOCKED, DATA_DIRECTORY_MISMATCH, or DATA_CORRUPT when node.json is damaged
+ * @throws LogboomError DATA_DIRECTORY_LOCKED, DATA_DIRECTORY_MISMATCH, or DATA_CORRUPT when node.json is corrupt
  */
 export async function openDataDirectory(environment: Parts, options: DataDirectoryOptions): Promise<DataDirectory> {
   const { disk } = environment;
@@ -128,7 +128,9 @@ async function makeRoot(disk: Disk, path: string): Promise<void> {
   await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
 }
 
-/** Somebody else's directory is left as it is: it does not even get a lock. One with a lock is looked at under it. */
+/**
+ * Rejects a foreign directory before creating a lock file in it. One that has a lock file is checked under the lock.
+ */
 async function checkUnused(disk: Disk, path: string, more: readonly string[] = []): Promise<void> {
   const names = await disk.list(path);
   if (!names.includes('lock') && !names.includes('node.json')) checkEmpty(names, path, more);
@@ -138,7 +140,7 @@ async function makeSubdirectories(disk: Disk, path: string): Promise<void> {
   for (const name of ['wal', 'partitions']) {
     if (!(await disk.exists(`${path}/${name}`))) await disk.makeDirectory(`${path}/${name}`);
   }
-  // Also when they are there: a process that made them may have ended before it synced their names.
+  // Sync even if they exist: the process that created them may have crashed before it synced the directory.
   await disk.syncDirectory(path);
 }
 
@@ -224,7 +226,7 @@ async function readIdentity(environment: Parts, path: string): Promise<NodeIdent
   return { clusterId: clusterId as string | undefined, ...common };
 }
 
-/** What was stored; corrected as the configuration was, while nobody relies on it. */
+/** The stored identity. It is updated to match the configuration only while the directory holds no data. */
 async function ownIdentity(
   environment: Parts,
   stored: NodeIdentity,
@@ -238,11 +240,11 @@ async function ownIdentity(
   return identity;
 }
 
-/** Whether the node has stored and promised nothing yet: it has waited for a cluster, at the most. */
+/** Whether the node has stored and promised nothing yet: at most, it has waited for a cluster. */
 async function holdsNothing(disk: Disk, path: string): Promise<boolean> {
   const names = await disk.list(path);
   if (!names.every((name) => [...namesWithoutData, 'node.json', 'wal', 'partitions'].includes(name))) return false;
-  // A start that was interrupted has made neither.
+  // After an interrupted start, either directory may be missing.
   const made = ['wal', 'partitions'].filter((name) => names.includes(name));
   const inside = await Promise.all(made.map((name) => disk.list(`${path}/${name}`)));
   return inside.every((found) => found.length === 0);
@@ -283,8 +285,8 @@ async function newIdentity(environment: Parts, options: DataDirectoryOptions): P
 }
 
 /**
- * Makes the directory a node's, in layout 2 also when it was one in another; durable when it resolves. The cluster id, where
- * there is one, must be durable in cluster.json before.
+ * Writes node.json, always in layout 2; durable when it resolves. Layout 2 omits the cluster id, so if there is one, it
+ * must already be durable in cluster.json.
  */
 export async function writeIdentity(environment: Parts, path: string, identity: NodeIdentity): Promise<void> {
   const { clusterId: _, ...fields } = identity;

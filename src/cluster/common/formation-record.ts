@@ -15,7 +15,7 @@ import { metadataPartition } from './replicas.js';
 import { ownReplica } from './own-replicas.js';
 import type { ClusterState, NodeDescription } from '../../metadata/index.js';
 
-/** With a seat, which builds that know of none must not overlook. */
+/** A record with a `seat` has version 2, so that older builds reject it instead of ignoring the field. */
 const formatVersions = { founder: 1, seat: 2 } as const;
 const advice =
   'Restore it from a backup. Initial members of the cluster that were never replaced have identical copies';
@@ -31,17 +31,17 @@ export interface FormationRecord {
   readonly replicationFactor: number;
   /** Ascending by id. The position, from 1, is the member's replica id in the metadata group. */
   readonly members: readonly NodeDescription[];
-  /** Undefined of a founder with its first replica of the metadata. */
+  /** Undefined on an initial member that still has its first metadata replica. */
   readonly seat?: MetadataSeat | undefined;
 }
 
-/** Where a node begins with the metadata: its own replica, and where it finds the others. */
+/** A node's metadata replica assignment: the replica that it starts with, and where to find the others. */
 export interface MetadataSeat {
   readonly replicaId: ReplicaId;
   readonly initialVoters: readonly ReplicaId[];
-  /** Of the metadata group, when this was written. */
+  /** The metadata group's replicas when this was written. */
   readonly replicas: readonly { readonly replicaId: ReplicaId; readonly nodeId: NodeId }[];
-  /** Of the cluster, when this was written. */
+  /** The cluster's nodes when this was written. */
   readonly nodes: readonly NodeDescription[];
 }
 
@@ -103,7 +103,7 @@ export async function readFormationRecord(parts: Parts, directory: string): Prom
   const { disk } = parts;
   for (const name of ['wal', 'partitions']) {
     if ((await disk.list(`${directory}/${name}`)).length > 0) {
-      // Without it the node would count as empty, and its votes and entries as never given.
+      // Without the record the node would count as empty, as if it had never voted or acknowledged entries.
       throw damaged(file, `it is missing, and ${name} is not empty`, advice);
     }
   }
@@ -114,7 +114,7 @@ function parseRecord(file: string, fields: unknown): FormationRecord {
   const parsed = formationRecordSchema.safeParse(fields);
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
-  // Of a build that formed such clusters. They never had partitions.
+  // Written by an older build that allowed duplicate ids. Such clusters never had partitions.
   if (issue?.code === 'custom' && issue.params?.['twins'] === true)
     throw damaged(file, `${issue.path.join('.')}: ${twins}`, adviceOnTwins);
   throw damaged(file, `${issue?.path.join('.')} is not valid`, advice);
@@ -133,7 +133,7 @@ export function memberOf(record: FormationRecord, nodeId: NodeId): NodeDescripti
   return nodesOf(record).find(({ id }) => id === nodeId);
 }
 
-/** Where a node begins with the metadata, as the newest table says; undefined when the table has no place for it. */
+/** A node's metadata replica assignment according to the table; undefined if it has none. */
 export function seatIn({ nodes, partitions }: ClusterState, nodeId: NodeId): MetadataSeat | undefined {
   const partition = partitions.get(metadataPartition);
   const own = partition && ownReplica(partition, nodeId);

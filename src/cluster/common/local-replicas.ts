@@ -1,4 +1,6 @@
-/** The replicas of this node. There are none before its partitions are open, which is only after it has joined a cluster. */
+/**
+ * This node's replicas. There are none until its partitions are opened, which happens after it has joined a cluster.
+ */
 import { isLogboomError } from '../../base/errors.js';
 import { asMetadataReplica, metadataPartition } from './replicas.js';
 import type { PartitionId } from '../../base/ids.js';
@@ -36,7 +38,7 @@ export class LocalReplicas {
   }
 }
 
-/** Undefined before the first entry, and while the store cannot be read: watchers are called when it can again. */
+/** Undefined before the first entry, and while the store is unreadable. Watchers are called when it recovers. */
 export function appliedState(metadata: MetadataReplica): ClusterState | undefined {
   try {
     return metadata.machine.state;

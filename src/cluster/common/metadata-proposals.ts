@@ -1,4 +1,4 @@
-/** What members tell the metadata of replicas: proposed by the node that leads the metadata group, wherever it is told. */
+/** Reports about replicas. Any node can send them, and the metadata leader proposes them. */
 import { z } from 'zod';
 import { LogboomError } from '../../base/errors.js';
 import { encodeCommand, expectApplied } from '../../metadata/index.js';
@@ -40,9 +40,9 @@ export class MetadataProposals {
   }
 
   /**
-   * On the node that leads the metadata group.
+   * Works only on the metadata leader.
    *
-   * @throws LogboomError NOT_LEADER, FEATURE_LEVEL_UNSUPPORTED; the reason of a refusal
+   * @throws LogboomError NOT_LEADER, FEATURE_LEVEL_UNSUPPORTED, or the reason why the command was rejected
    */
   async propose(command: MetadataCommand): Promise<AppliedResult> {
     const { replicas, clock, view } = this.#parts;
@@ -52,7 +52,7 @@ export class MetadataProposals {
     return expectApplied((await replica.propose(entry)).result);
   }
 
-  /** From any node. @throws LogboomError NOT_LEADER, NODE_UNREACHABLE; the reason of a refusal */
+  /** Works on any node. @throws LogboomError NOT_LEADER, NODE_UNREACHABLE, or the reason why a report was rejected */
   async report(reports: readonly ReplicaReport[]): Promise<void> {
     if (this.isLeader) return this.#proposeAll(reports);
     const nodeId = this.#parts.view.metadataLeader;
@@ -72,7 +72,7 @@ export class MetadataProposals {
     };
   }
 
-  /** Each is a fact by itself: one that comes too late must not keep the others out. */
+  /** Reports are independent: one that is rejected as outdated must not block the others. */
   async #proposeAll(reports: readonly ReplicaReport[]): Promise<void> {
     const outcomes = await Promise.allSettled(reports.map((report) => this.propose(report)));
     for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason;

@@ -1,4 +1,4 @@
-/** Which replicas a node is to make, and which to give up, to have what the table gives to it. */
+/** Computes which replicas a node must create and delete to match the table. */
 import { metadataPartition } from './replicas.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { ClusterState, PartitionView, ReplicaView } from '../../metadata/index.js';
@@ -12,7 +12,7 @@ interface HeldReplica {
 
 export interface ReplicaWork {
   readonly remove: readonly HeldReplica[];
-  /** Each once nothing else is held of its partition. */
+  /** Create each only after the node's previous replica of that partition is removed. */
   readonly make: readonly ReplicaPlacement[];
 }
 
@@ -48,14 +48,14 @@ function isDropped({ replicas, nextReplicaId }: PartitionView, replicaId: Replic
   return found === undefined ? replicaId < nextReplicaId : found.state === 'lost';
 }
 
-/** The newest that is not lost: where one was made anew, the one before it may still be in the table. */
+/** The node's newest replica that is not lost. After a rebuild, the previous one may still be in the table. */
 export function ownReplica({ replicas }: PartitionView, nodeId: NodeId): ReplicaView | undefined {
   return replicas
     .filter((replica) => replica.nodeId === nodeId && replica.state !== 'lost')
     .toSorted((one, other) => other.replicaId - one.replicaId)[0];
 }
 
-/** The partitions of which a node has a replica that is to stay, and is there. */
+/** The partitions of which the node has a settled replica. */
 export function settledOn({ partitions }: ClusterState, nodeId: NodeId): ReadonlySet<PartitionId> {
   const settled = [...partitions.values()].filter((partition) => ownReplica(partition, nodeId)?.state === 'settled');
   return new Set(settled.map(({ id }) => id));
@@ -65,7 +65,7 @@ function placementOf({ id, initialVoters }: PartitionView, { replicaId }: Replic
   return { partitionId: id, replicaId, confState: confStateOf(initialVoters) };
 }
 
-/** Of a group before its first entry. What came later is in its log, or in the snapshot that takes the place of that. */
+/** A group's configuration before its first entry. Later changes come from its log or from a snapshot. */
 export function confStateOf(voters: readonly ReplicaId[]): ConfState {
   return { voters, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 }

@@ -1,4 +1,4 @@
-/** From settings to the options of the layers below. */
+/** Maps the node's settings to the options of the lower layers. */
 import { metadataPartitionId } from '../../metadata/index.js';
 import { defaultArchivingOptions } from '../../partition/index.js';
 import { defaultStateStoreSizes } from '../../state-store/index.js';
@@ -25,7 +25,7 @@ export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLi
       defaultStreamsLimits.labelledAttributesPerRecordMax,
       limits.attributesPerRecord,
     ),
-    // Of the node, and so of each partition as well; the node's own count is checked before.
+    // The node's limit also bounds each partition. The node-wide count is checked earlier.
     streamsMax: limits.streams,
     producersPerStreamMax: limits.producersPerStream,
     producerIdleMs: producers.expiryMs,
@@ -37,7 +37,7 @@ export type ManagerOptions = PartitionManagerOptions<
   StreamsStateMachine | MetadataMachine
 >;
 
-/** What the node's membership says. */
+/** The options that depend on cluster membership. */
 export type MemberOptions = Pick<
   ManagerOptions,
   'replicas' | 'transport' | 'nodeHeartbeats' | 'nodesKnown' | 'clusterId' | 'recordedRepository'
@@ -53,7 +53,7 @@ function archivingOptions({ snapshots, stateStore, trim }: Configuration): Archi
     bytesPerSecondMax: snapshots.bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : snapshots.bytesPerSecond,
     manifestsKept: snapshots.keep,
     graceMs: snapshots.collectGraceMs,
-    // What was seen to be without use by runs that are further apart than half the period counts anew.
+    // If two runs are more than half the grace period apart, the grace period of unused objects starts over.
     collectEveryMs: Math.min(defaultArchivingOptions.collectEveryMs, snapshots.collectGraceMs / 4),
     trimMarginEntries: trim.marginEntries,
     trimDelayMs: trim.delayMs,
@@ -62,8 +62,8 @@ function archivingOptions({ snapshots, stateStore, trim }: Configuration): Archi
 }
 
 /**
- * Elections are timed more finely than heartbeats: two replicas whose chance timeouts fall into one tick split the votes, while a
- * heartbeat more often only costs more.
+ * Ticks are finer than heartbeats. Two replicas whose randomized election timeouts fall into the same tick split the
+ * vote, whereas more frequent heartbeats would only add cost.
  */
 const ticksPerHeartbeat = 2;
 
@@ -81,9 +81,10 @@ export function partitionManagerOptions(
     ...member,
     offersMax: configuration.snapshots.concurrent,
     importsMax: configuration.snapshots.concurrent,
-    // Small, and what the node needs to know of the cluster.
+    // The metadata is small, and the node needs it to know the cluster.
     importsAtOnce: (partitionId) => partitionId === metadataPartitionId,
-    // As much as a node needs that was full, to take appends again. The metadata may say which replicas are to go, and so make room.
+    // Reserve the free space at which a full node accepts appends again. The metadata is exempt, because it may remove
+    // replicas from this node and so free space.
     importReserveBytes: (partitionId) =>
       partitionId === metadataPartitionId ? 0 : resumeMarkBytes(configuration.disk.lowWaterMarkBytes),
     tickMs: cluster.heartbeatMs / ticksPerHeartbeat,
@@ -118,7 +119,7 @@ export function partitionManagerOptions(
         cluster.leaseDriftBound === undefined ? {} : { readMode: 'lease', clockDriftBound: cluster.leaseDriftBound },
       trimMode: trimModeOf(configuration),
       archiving: archivingOptions(configuration),
-      // The node's admission is the limit that clients meet; a replica's own only guards against a bug in it.
+      // Clients hit the node's admission limit first. The replica's own limit only guards against a bug there.
       proposalsMax: append.inFlightItems + 1024,
       proposalBytesMax: append.inFlightBytes + limits.batchBytes + entryOverheadBytes,
       raftLimits: {
@@ -130,8 +131,8 @@ export function partitionManagerOptions(
 }
 
 /**
- * Free space at which a refused node accepts appends again: a quarter above the mark, so that it does not turn on and off
- * with every file that a compaction writes and deletes.
+ * Free space at which a full node accepts appends again. It is a quarter above the low-water mark, so that the node
+ * does not flap with every file that a compaction writes and deletes.
  */
 export function resumeMarkBytes(lowWaterMarkBytes: number): number {
   return Math.ceil(lowWaterMarkBytes * 1.25);

@@ -8,7 +8,7 @@ import type { LocalReplicas } from './local-replicas.js';
 
 export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine>;
 
-/** What operators are shown, whatever a partition holds. */
+/** The part of a replica that operators see, for stream and metadata partitions alike. */
 export type ShownReplica = Pick<StreamsReplica, 'partitionId' | 'status' | 'storeBytes' | 'verify'>;
 
 /** What the services need of a node's partitions. */

@@ -1,4 +1,4 @@
-/** Which node has which replica: as the newest table says, those that leave included. */
+/** Maps replicas to nodes according to the newest table, including replicas that are leaving. */
 import { asReplicaId } from '../../base/ids.js';
 import { metadataPartition } from './replicas.js';
 import { confStateOf } from './own-replicas.js';
@@ -11,8 +11,8 @@ export class ReplicaDirectory {
   readonly #nodes = new Map<PartitionId, Map<ReplicaId, NodeId>>();
 
   /**
-   * Of the metadata group, what the node began with counts as well: before there is a table it is all that is known, and later it
-   * does no harm, for an id names the same replica for ever.
+   * For the metadata group, the replicas in the formation record count too. Until there is a table, nothing else is
+   * known. Later they do no harm, because replica ids are never reused.
    */
   constructor(record: FormationRecord, state: ClusterState | undefined) {
     for (const { id, replicas } of state?.partitions.values() ?? []) {

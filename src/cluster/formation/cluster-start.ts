@@ -21,11 +21,13 @@ export interface ClusterStartParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
   readonly record: FormationRecord;
   readonly replica: MetadataReplica;
-  /** Whether a table is known, from whomever. */
+  /** Whether this node has a table, from any source. */
   readonly isKnown: () => boolean;
-  /** Whether it is certain that there never was one: this node leads, and has applied all that its group ever committed. */
+  /**
+   * Whether the metadata was certainly never initialized: this node leads, has applied every commit, and has no table.
+   */
   readonly isEmpty: () => boolean;
-  /** The members but this one. */
+  /** The other initial members. */
   readonly others: readonly NodeDescription[];
   /** Rejects when the node does not answer. */
   readonly ask: (node: NodeDescription) => Promise<FormationState>;
@@ -33,7 +35,7 @@ export interface ClusterStartParts {
 }
 
 interface MissingMember {
-  /** Its disk was lost: it has forgotten the record, and is another node now. */
+  /** The member lost its disk: it no longer has the record, and has a new incarnation. */
   readonly isNew: boolean;
   readonly because: string;
 }
@@ -53,7 +55,7 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
   while (!signal.aborted) {
     try {
       if (isKnown()) return;
-      // Without a leader nobody else would say who is missing.
+      // Non-leaders also check periodically. Otherwise no node would log the missing members while there is no leader.
       const isDue = clock.monotonicMs() - loggedMs >= waitingLogMs;
       const missing = replica.isLeader || isDue ? await missingMembers(parts) : undefined;
       if (isDue) loggedMs = clock.monotonicMs();
@@ -62,7 +64,7 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
       }
       if (missing?.length === 0 && replica.isLeader) expectApplied((await replica.propose(command)).result);
     } catch (error) {
-      // Another leader, a full queue, a store that is reopened: what passes by itself.
+      // Transient: a leader change, a full queue, or a store that is reopening.
       if (!isLogboomError(error) || !error.retryable) throw error;
       logger.debug('cluster metadata not initialized yet', { error });
     }
@@ -70,7 +72,7 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
   }
 }
 
-/** The members that do not show the record, each with what it says instead. */
+/** The members that do not report the formation record, each with the reason. */
 async function missingMembers({ record, others, ask }: ClusterStartParts): Promise<readonly MissingMember[]> {
   const answers = await Promise.all(
     others.map(async (node): Promise<MissingMember | undefined> => {
@@ -89,12 +91,12 @@ async function missingMembers({ record, others, ask }: ClusterStartParts): Promi
 
 function explain(missing: readonly MissingMember[], isEmpty: boolean): string {
   const because = missing.map((member) => member.because).join('; ');
-  // What it was formed of cannot be had any more, and nobody can be let in by a cluster without metadata.
+  // An initial member's disk is gone, and a cluster without metadata cannot admit a replacement.
   const isLost = isEmpty && missing.some(({ isNew }) => isNew);
   return isLost ? `${because}. ${neverBegan}` : because;
 }
 
-/** The same for every member: nothing but the record goes into it. */
+/** Depends only on the record, so every member builds the same command. */
 export function initialCommand(record: FormationRecord): InitializeClusterCommand {
   const { clusterId, partitionCount, replicationFactor, members } = record;
   const slotPattern = initialSlotPattern(partitionCount);

@@ -1,4 +1,4 @@
-/** The calls by which a cluster is formed: what are you, will you take part, and an operator's word to begin without some. */
+/** The peer calls of cluster formation: get a node's state, ask for its promise, and `logboom cluster init`. */
 import { z } from 'zod';
 import { LogboomError } from '../../base/errors.js';
 import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
@@ -39,7 +39,7 @@ function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string
   }
 }
 
-/** @param own what this node is now; with a record only once it is durable */
+/** @param own this node's current state, which must include a record only once that is durable */
 export function formationHandler(own: () => FormationState): CallMethod {
   return {
     kind: 'unary',
@@ -49,11 +49,11 @@ export function formationHandler(own: () => FormationState): CallMethod {
   };
 }
 
-/** @throws LogboomError LINK_CORRUPT, as all that decode here */
+/** @throws LogboomError LINK_CORRUPT, like every decoder here */
 export const decodeFormationState = (answer: Uint8Array): FormationState =>
   decode(stateSchema, answer, "node's formation state");
 
-/** @param give resolves with why the founder does not get the promise */
+/** @param give resolves with undefined if the promise is given, otherwise with the reason */
 export function promiseHandler(
   give: (founder: NodeId, listed: readonly ListedNode[]) => Promise<string | undefined>,
 ): CallMethod {
@@ -63,7 +63,7 @@ export function promiseHandler(
     requestBytesMax: 64 * 1024,
     handle: async (request, { hello }) => {
       const { listed } = decode(promiseSchema, request, 'formation promise request');
-      // A founder speaks for itself only.
+      // A founder can request a promise only for itself.
       if (hello.nodeId === undefined) throw new LogboomError('INVALID_ARGUMENT', 'only a node can form a cluster');
       return encode({ because: await give(hello.nodeId, listed) });
     },
@@ -106,14 +106,14 @@ interface Init {
 }
 
 /**
- * Operators' requests to form the cluster from some nodes of the list, until formation tries them. Each is tried once: the caller hears
- * the outcome, and nothing is formed later that nobody waits for.
+ * Pending operator requests to form the cluster from a subset of the listed nodes. Each is tried once and the caller
+ * gets the outcome, so no cluster is formed later from a request that nobody is waiting for.
  */
 export class InitRequests {
   readonly #waiting = new Set<Init>();
   #final: InitOutcome | undefined;
 
-  /** Resolves when it was tried, or the node belongs to a cluster, however that came; rejects when `signal` aborts. */
+  /** Resolves when the request was tried, or the node has become a member in any way. Rejects when `signal` aborts. */
   async ask(chosen: readonly number[], signal: AbortSignal): Promise<InitOutcome> {
     if (this.#final !== undefined) return this.#final;
     return new Promise((resolve, reject) => {
@@ -134,13 +134,13 @@ export class InitRequests {
     });
   }
 
-  /** What is to be tried now. */
+  /** The next request to try. */
   next(): Init | undefined {
     const [first] = this.#waiting;
     return first;
   }
 
-  /** The node forms no cluster any more: it belongs to one, or there is one that has to let it in. */
+  /** Formation is over on this node: it is a member, or must ask to join an existing cluster. */
   close(outcome: InitOutcome): void {
     this.#final = outcome;
     for (const { settle } of this.#waiting) settle(outcome);

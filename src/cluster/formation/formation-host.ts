@@ -1,4 +1,4 @@
-/** A node's part in the formation of a cluster, as others reach it: it asks, promises, and takes an operator's word. */
+/** A node's side of cluster formation: it polls other nodes, gives promises, and accepts operator requests. */
 import { assert } from '../../base/assert.js';
 import { LogboomError } from '../../base/errors.js';
 import {
@@ -22,7 +22,7 @@ import type { FormationRecord } from '../common/formation-record.js';
 import type { FormationState } from './formation-verdict.js';
 
 export interface FormationHostParts extends Pick<FormationParts, 'environment' | 'directory'> {
-  /** What this node is while it belongs to no cluster. */
+  /** This node's state while it belongs to no cluster. */
   readonly own: () => FormationState;
   readonly links: Pick<NodeLinks, 'handle'> & {
     askFormation(node: ListedNode): Promise<FormationState>;
@@ -48,7 +48,11 @@ export class FormationHost {
     );
   }
 
-  /** Before links listen: what was promised before holds from the first answer on. @throws LogboomError of `FormationPromise.open` */
+  /**
+   * Loads the stored promise. Call it before the peer port listens, so that the first response already honors it.
+   *
+   * @throws LogboomError see `FormationPromise.open`
+   */
   async open(): Promise<void> {
     const { environment, directory, own, links } = this.#parts;
     const { self, listed } = own();
@@ -60,7 +64,7 @@ export class FormationHost {
     return this.#promise?.promisedTo;
   }
 
-  /** As `joinFormation`. */
+  /** See `joinFormation`. */
   form(signal: AbortSignal, autoJoin: boolean): Promise<FormationRecord | 'join'> {
     const { environment, directory, own, links } = this.#parts;
     const { listed } = own();
@@ -80,7 +84,7 @@ export class FormationHost {
     });
   }
 
-  /** The record is durable. */
+  /** Call it once the record is durable. */
   joined(record: FormationRecord): void {
     this.#isMember = true;
     this.#inits.close({ record });

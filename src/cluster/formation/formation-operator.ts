@@ -1,4 +1,7 @@
-/** Looks at the nodes of a list, and has a cluster formed of some of them: from outside, with the configuration of one. */
+/**
+ * The operator's client for cluster formation. With one node's configuration, it polls the listed nodes and asks for a
+ * cluster to be formed from some of them.
+ */
 import { noLogger } from '../../base/ports/logger.js';
 import { noMetrics } from '../../base/ports/metrics.js';
 import { supportedFeatureLevel } from '../../metadata/index.js';
@@ -20,7 +23,7 @@ import type { Configuration, ListedNode } from '../../config/index.js';
 import type { FormationAnswer } from './formation-verdict.js';
 
 const pollTimeoutMs = 2000;
-/** A founder asks the other nodes twice, each time for as long as they may take. */
+/** Allows for the founder's two rounds of calls to the other nodes, each of which may run into its timeout. */
 const initTimeoutMs = 15_000;
 
 export class FormationOperator {
@@ -33,7 +36,7 @@ export class FormationOperator {
   }
 
   /**
-   * @param configuration of one of the nodes: its list, and its certificate of links
+   * @param configuration that of any listed node; supplies the node list and the certificate for peer connections
    * @throws LogboomError CONFIGURATION_INVALID
    */
   static async open(configuration: Configuration): Promise<FormationOperator> {
@@ -56,7 +59,7 @@ export class FormationOperator {
     return new FormationOperator(configuration.cluster.nodes, links);
   }
 
-  /** What each node of the list says of itself, in its order. */
+  /** The state of each listed node, in list order. */
   poll(): Promise<FormationAnswer[]> {
     return Promise.all(
       this.#listed.map(async (node): Promise<FormationAnswer> => {
@@ -73,9 +76,9 @@ export class FormationOperator {
   }
 
   /**
-   * Has a node try once to form the cluster of the chosen ones, of which it is the lowest.
+   * Asks a node to try once to form the cluster from the chosen nodes. It must have the lowest id among them.
    *
-   * @throws LogboomError INVALID_ARGUMENT when they are no majority of the list; of `Links.callAt`
+   * @throws LogboomError INVALID_ARGUMENT if they are not a majority of the list; see also `Links.callAt`
    */
   async init({ linkAddress }: ListedNode, chosen: readonly number[]): Promise<InitOutcome> {
     const options = { timeoutMs: initTimeoutMs };

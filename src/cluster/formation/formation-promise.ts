@@ -21,11 +21,11 @@ const fields = z.object({ founder: z.int().min(1).transform(asNodeId) });
 export interface PromiseState {
   readonly id: NodeId;
   readonly promisedTo: NodeId | undefined;
-  /** The record of a cluster is being written, or was. */
+  /** This node is writing the formation record as founder, or has written it. */
   readonly isFounding: boolean;
 }
 
-/** Whether a node may promise to `founder`; `ask`: when the one that has its promise has given way. Pure. */
+/** Whether a node may promise `founder`. `ask`: only if the current holder of the promise has yielded. Pure. */
 export function judgePromise({ id, promisedTo, isFounding }: PromiseState, founder: NodeId): 'give' | 'ask' | 'refuse' {
   if (promisedTo === undefined || promisedTo === founder) return 'give';
   if (founder > promisedTo) return 'refuse';
@@ -33,7 +33,9 @@ export function judgePromise({ id, promisedTo, isFounding }: PromiseState, found
   return 'ask';
 }
 
-/** Whether a node that wanted to found a cluster never will. One that has forgotten what it wanted does not count. Pure. */
+/**
+ * Whether a founder has yielded, and so will never form a cluster. One that has lost its promise does not count. Pure.
+ */
 export function hasGivenWay({ self, record, promisedTo }: FormationState): boolean {
   return record === undefined && promisedTo !== undefined && promisedTo < self.id;
 }
@@ -52,9 +54,9 @@ export class FormationPromise {
   readonly #parts: FormationPromiseParts;
   #promisedTo: NodeId | undefined;
   #isFounding = false;
-  /** While another promise is written, this node must not begin to found. */
+  /** True while a new promise is being written. The node must not start founding meanwhile. */
   #isChanging = false;
-  /** One decision at a time: each rests on what the one before has written. */
+  /** Serializes decisions, because each depends on the promise that the previous one wrote. */
   #last: Promise<unknown> = Promise.resolve();
 
   private constructor(parts: FormationPromiseParts, promisedTo: NodeId | undefined) {
@@ -72,19 +74,19 @@ export class FormationPromise {
     return new FormationPromise(parts, parsed.data.founder);
   }
 
-  /** The node that may found a cluster with this one. */
+  /** The founder that holds this node's promise. */
   get promisedTo(): NodeId | undefined {
     return this.#promisedTo;
   }
 
-  /** Resolves with undefined when the promise is durable; otherwise with why it is not given. @throws DiskError */
+  /** Resolves with undefined once the promise is durable, or with the reason why it is not given. @throws DiskError */
   give(founder: NodeId): Promise<string | undefined> {
     const given = this.#last.then(() => this.#give(founder));
     this.#last = given.catch(() => {});
     return given;
   }
 
-  /** Whether this node founds the cluster now: from here on it gives way to nobody. */
+  /** Tries to start founding the cluster. Once this returns true, the node no longer yields to another founder. */
   beginFounding(): boolean {
     this.#isFounding ||= this.#promisedTo === this.#parts.id && !this.#isChanging;
     return this.#isFounding;

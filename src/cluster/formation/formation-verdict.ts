@@ -1,4 +1,4 @@
-/** What a node without a cluster makes of the answers of the nodes on its list. Pure. */
+/** Decides what a node without a cluster does next, given the responses of the listed nodes. Pure. */
 import { LogboomError } from '../../base/errors.js';
 import { memberOf } from '../common/formation-record.js';
 import type { NodeId } from '../../base/ids.js';
@@ -6,15 +6,15 @@ import type { NodeDescription } from '../../metadata/index.js';
 import type { ListedNode } from '../../config/index.js';
 import type { FormationRecord } from '../common/formation-record.js';
 
-/** What a node says of itself to those who would form a cluster with it. */
+/** The state that a node reports to others during cluster formation. */
 export interface FormationState {
   readonly self: NodeDescription;
   readonly listed: readonly ListedNode[];
   readonly partitionCount: number;
   readonly replicationFactor: number;
-  /** Undefined while the node belongs to no cluster: then its directory is empty. Durable otherwise. */
+  /** Set only once it is durable. Undefined while the node belongs to no cluster, and so has an empty directory. */
   readonly record: FormationRecord | undefined;
-  /** The node with which alone it forms a cluster; undefined while it is free, and of builds that promise nothing. */
+  /** The founder that holds this node's promise. Undefined if there is none, or if the build predates promises. */
   readonly promisedTo?: NodeId | undefined;
 }
 
@@ -28,13 +28,13 @@ export type FormationVerdict =
   | { readonly type: 'adopt'; readonly record: FormationRecord }
   | { readonly type: 'wait'; readonly because: string }
   /**
-   * There is a cluster, and it has to let this node in: it was formed without it, or knows it with another data directory, whose
-   * place it may take only as a new node.
+   * A cluster exists, and this node must ask to join it. Either it was formed without this node, or it knows the node
+   * with another data directory, which this one can replace only as a new incarnation.
    */
   | { readonly type: 'join' }
   | { readonly type: 'refuse'; readonly error: LogboomError };
 
-/** Of so many nodes of a list any two choices have one in common. */
+/** Any two subsets of this size have a node in common. */
 export const majorityOf = (listed: readonly ListedNode[]): number => Math.floor(listed.length / 2) + 1;
 
 /** Why a cluster cannot be formed of these nodes of the list; undefined when it can. */
@@ -51,8 +51,8 @@ export function choiceProblem(listed: readonly ListedNode[], chosen: readonly nu
 }
 
 /**
- * @param answers of all listed nodes but `own`
- * @param chosen ids of the nodes that an operator wants the cluster to be formed of, a majority of the list; undefined: all
+ * @param answers from all listed nodes except `own`
+ * @param chosen ids of the nodes that an operator chose as initial members, a majority of the list; undefined: all
  */
 export function judgeFormation(
   own: FormationState,
@@ -62,10 +62,11 @@ export function judgeFormation(
   const formed = answers.flatMap((answer) =>
     'state' in answer && answer.state.record !== undefined ? [{ ...answer.state, record: answer.state.record }] : [],
   );
-  // Who has taken over the record knows no less of it than the founder; but the list is of each node's own configuration.
+  // An adopted record is as good as the founder's. But each node has its own configured list, so prefer a holder that
+  // lists this node.
   const holder = formed.find(({ listed }) => listed.some(({ id }) => id === own.self.id)) ?? formed[0];
   if (holder !== undefined) return judgeRecord(own, holder, holder.record);
-  // Of all that answer, chosen or not: where this node itself answers as another one, it has no part in the choice.
+  // Check all responses, not only the chosen nodes': this node may itself respond under an entry that was not chosen.
   const misnumbered = misnumberedNodes(answers, own.self.incarnation);
   if (misnumbered !== undefined) return { type: 'wait', because: misnumbered };
   const taking = own.listed.filter(({ id }) => chosen?.includes(id) ?? true);
@@ -106,7 +107,7 @@ export function misnumberedNodes(answers: readonly FormationAnswer[], incarnatio
   return `${problems.join('; ')}: correct its nodeId (--node-id), and start it again`;
 }
 
-/** Where nodes are missing, and those that are there are enough. */
+/** Suggests `cluster init` if some nodes are missing and the others form a majority. */
 function advice({ listed }: FormationState, answers: readonly FormationAnswer[]): string {
   const silent = answers.filter((answer) => 'failure' in answer).map(({ node }) => node.id);
   if (silent.length === 0 || listed.length - silent.length < majorityOf(listed)) return '';
@@ -114,12 +115,13 @@ function advice({ listed }: FormationState, answers: readonly FormationAnswer[])
   return `. To form the cluster without ${which}, run "logboom cluster init" with the configuration of this node`;
 }
 
-/** Another node belongs to a cluster already: it is this node's as well, or lets it in, or has nothing to do with it. */
+/** Another node already belongs to a cluster. This node adopts its record, asks to join, or fails as unrelated. */
 function judgeRecord(own: FormationState, holder: FormationState, record: FormationRecord): FormationVerdict {
   const { id, incarnation } = own.self;
   const { clusterId } = record;
   const known = memberOf(record, id);
-  // A seat in the metadata group is of the node that shows it; who has none yet asks for its own.
+  // A `seat` belongs to the node that reports it, so such a record cannot be adopted. This node must join to get its
+  // own.
   if (known?.incarnation === incarnation && record.seat === undefined) return { type: 'adopt', record };
   if (known !== undefined || holder.listed.some((node) => node.id === id)) return { type: 'join' };
   const { id: holderId, linkAddress } = holder.self;
@@ -133,7 +135,7 @@ function judgeRecord(own: FormationState, holder: FormationState, record: Format
   return { type: 'refuse', error };
 }
 
-/** In what an empty node does not fit; undefined when it does. */
+/** How another empty node's configuration differs from this node's; undefined if they match. */
 function differenceOf(own: FormationState, other: FormationState): string | undefined {
   const list = listText(other.listed);
   if (list !== listText(own.listed)) return `has a different list of nodes in cluster.nodes: ${list}`;

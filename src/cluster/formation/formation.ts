@@ -46,21 +46,21 @@ export interface FormationParts {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32' | 'logger'>;
   /** Absolute; locked by this node, with node.json. */
   readonly directory: string;
-  /** What this node is: without a record. */
+  /** This node's state, which has no record. */
   readonly own: FormationState;
   /** Rejects when the node does not answer. */
   readonly ask: (node: ListedNode) => Promise<FormationState>;
   readonly promise: FormationPromise;
-  /** Asks a node to take part in what this one founds; resolves with why it does not. Rejects when it does not answer. */
+  /** Asks a node for its promise. Resolves with the reason if it declines, and rejects if it does not respond. */
   readonly askPromise: (node: ListedNode) => Promise<string | undefined>;
   readonly inits: InitRequests;
-  /** A cluster that was formed without this node is asked to let it in, whatever its nodes list. */
+  /** Ask to join a cluster that was formed without this node, even if its members do not list this node. */
   readonly autoJoin?: boolean;
   readonly signal: AbortSignal;
 }
 
 /**
- * Resolves with the record when it is durable here; with `join` when there is a cluster that has to let this node in.
+ * Resolves with the record once it is durable here, or with `join` if this node must ask to join an existing cluster.
  *
  * @throws LogboomError CLUSTER_MISMATCH, SHUTTING_DOWN; DiskError
  */
@@ -100,7 +100,7 @@ export async function joinFormation(parts: FormationParts): Promise<FormationRec
   throw new LogboomError('SHUTTING_DOWN', 'the node was stopped before a cluster was formed');
 }
 
-/** Gets the promise of every member, its own first; undefined when all have given it, and this node founds the cluster. */
+/** Collects every member's promise, this node's first. Undefined means that all promised and this node is founding. */
 async function promiseProblem(
   { own, promise, askPromise }: FormationParts,
   members: FormationRecord['members'],
@@ -142,7 +142,8 @@ function newRecord({ environment, own }: FormationParts, members: FormationRecor
     clusterId: nextIdentity(random).toString(16).padStart(14, '0'),
     formedUnixMs: Math.floor(clock.wallMs()),
     partitionCount: own.partitionCount,
-    // Of fewer nodes than were listed, it is what they can hold. A node alone has it for those that will join.
+    // If listed nodes were left out, cap the factor at the member count. A single node keeps the configured factor for
+    // the nodes that join later.
     replicationFactor:
       members.length < own.listed.length ? Math.min(own.replicationFactor, members.length) : own.replicationFactor,
     members,

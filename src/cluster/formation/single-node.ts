@@ -1,4 +1,4 @@
-/** How the directory of a node that was alone for good, layout 1 of node.json, becomes that of a cluster of one. */
+/** Upgrades a pre-cluster data directory (layout 1 of node.json) to that of a single-node cluster. */
 import { writeIdentity } from '../common/data-directory.js';
 import { hasFormationRecord, writeFormationRecord } from '../common/formation-record.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -6,8 +6,9 @@ import type { NodeDescription } from '../../metadata/index.js';
 import type { DataDirectory } from '../common/data-directory.js';
 
 /**
- * Under the cluster id it has, and with the replicas it has. The record comes first: killed in between, the next start finds
- * both and goes on; only then do builds that know nothing of clusters refuse the directory.
+ * Keeps the cluster id and the replicas. cluster.json is written before node.json is rewritten, so after a crash in
+ * between, the next start finds both and continues. Builds without clustering reject the directory only after the
+ * rewrite.
  */
 export async function adoptSingleNode(
   environment: Pick<Environment, 'disk' | 'random' | 'clock' | 'crc32'>,

@@ -1,4 +1,4 @@
-/** Whether the replicas of a node have once shown, since its start, everything that was acknowledged before it. */
+/** Tracks whether each local replica has caught up with everything acknowledged before this node started. */
 import { isLogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
 import type { PartitionId } from '../../base/ids.js';
@@ -27,7 +27,7 @@ export class CatchUp {
     this.#loops.push(this.#untilCaughtUp(replica, stop.signal));
   }
 
-  /** The replica is removed. */
+  /** Called when the replica is removed. */
   forget(partitionId: PartitionId): void {
     this.#behind.delete(partitionId);
   }
@@ -42,7 +42,7 @@ export class CatchUp {
     await Promise.all(this.#loops);
   }
 
-  /** A linearizable read says it: it waits until the leader's commit LSN of now is applied here. */
+  /** Uses a linearizable read, which waits until the leader's current commit LSN is applied here. */
   async #untilCaughtUp(replica: NodeReplica, signal: AbortSignal): Promise<void> {
     while (!signal.aborted && replica.stopped === undefined) {
       try {

@@ -1,6 +1,7 @@
 /**
- * Who leads which partition, and who may lead more, as the nodes themselves tell every other: a node that has no replica of a partition hears of its
- * elections in no other way. What is told is a hint; whoever is sent to a node that does not lead is refused there.
+ * Each node tells every other node which partitions it leads, and whether it may lead more. A node without a replica of
+ * a partition has no other way to learn of its elections. This is only a hint: a node that does not lead rejects the
+ * requests sent to it.
  */
 import { isLogboomError } from '../../base/errors.js';
 import { sleep, untilNextRoundMs } from '../../base/ports/clock.js';
@@ -10,41 +11,41 @@ import type { CallMethod } from '../../transport/index.js';
 
 export const leadersMethod = 'leaders';
 
-/** What holds up a group changes without a word; and who has lately connected has been told nothing. */
+/** Polled, because a changed wait reason triggers no event, and a newly connected peer has been told nothing yet. */
 const checkEveryMs = 2000;
-/** A message that was lost is made up for by the next one. */
+/** Announcements are repeated, in case one was lost. */
 const repeatMs = 10_000;
 const requestBytesMax = 256 * 1024;
-/** In the place of a partition: the node is to lead nothing more. Builds that do not know of it take it for a partition that nobody asks for. */
+/** Sentinel partition id: the node must get no more leaderships. Older builds treat it as an unused partition. */
 const leadsNoMore = asPartitionId(-1);
 
 export interface Led {
   readonly partitionId: PartitionId;
-  /** Raft's; of two nodes that say they lead, the one with the higher is right. */
+  /** The Raft term. If two nodes claim to lead, the higher term wins. */
   readonly term: number;
-  /** What holds up the group on its way to its placement, in a word; empty when nothing does. */
+  /** What the group's reconciliation is waiting for; empty if nothing. */
   readonly waitsFor: string;
 }
 
 export interface LeaderGossipParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
-  /** What this node leads. */
+  /** The partitions that this node leads. */
   readonly led: () => readonly Led[];
   /** Whether it may be given leaderships. */
   readonly mayLead: () => boolean;
-  /** Nodes that answer, and what tells one connection from the next. */
+  /** The connected nodes, each with a value that identifies the current connection. */
   readonly peers: () => ReadonlyMap<NodeId, unknown>;
   readonly call: (nodeId: NodeId, request: Uint8Array) => Promise<unknown>;
 }
 
-/** What another node has told, and the same as it came. */
+/** A peer's last announcement, decoded and as received. */
 interface Heard {
   readonly text: string;
   readonly mayLead: boolean;
   readonly led: ReadonlyMap<PartitionId, Led>;
 }
 
-/** What another node was told, and when. */
+/** The last announcement sent to a peer. */
 interface Told {
   readonly text: string;
   readonly connection: unknown;
@@ -75,13 +76,13 @@ export class LeaderGossip {
     await this.#loop;
   }
 
-  /** What this node leads has changed. */
+  /** Call it when this node's leaderships have changed. */
   changed(): void {
     this.#isDue = true;
     this.#wake?.();
   }
 
-  /** The node that says it leads, of the newest term; of others than this one. */
+  /** The other node that claims to lead the partition in the highest term. */
   leaderOf(partitionId: PartitionId): NodeId | undefined {
     return this.#newest(partitionId)?.nodeId;
   }
@@ -94,7 +95,7 @@ export class LeaderGossip {
     return this.#newest(partitionId)?.waitsFor ?? '';
   }
 
-  /** True of a node that has told nothing yet. */
+  /** True for a node that has announced nothing yet. */
   mayLead(nodeId: NodeId): boolean {
     return this.#heard.get(nodeId)?.mayLead ?? true;
   }
@@ -108,7 +109,7 @@ export class LeaderGossip {
     return newest;
   }
 
-  /** Calls back after another node has told something new, until the answered function is called. */
+  /** Calls back when a peer's announcement changes. Returns a function that unsubscribes. */
   watch(onChange: () => void): () => void {
     const watcher = (): void => onChange();
     this.#watchers.add(watcher);
@@ -142,7 +143,7 @@ export class LeaderGossip {
     }
   }
 
-  /** Those who have not heard of this, or not for long. */
+  /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
   #tell(): void {
     const { environment, led, mayLead, peers, call } = this.#parts;
     const leads = led().map(({ partitionId, term, waitsFor }) => [partitionId, term, waitsFor]);
@@ -154,7 +155,7 @@ export class LeaderGossip {
       const isTold = told?.text === text && told.connection === connection && nowMs - told.atMs < repeatMs;
       if (isTold) continue;
       this.#told.set(nodeId, { text, connection, atMs: nowMs });
-      // Not waited for: a node that does not answer must not keep the others from hearing of the next change.
+      // Not awaited: an unresponsive node must not delay the next announcement to the others.
       call(nodeId, request).catch((error: unknown) => {
         this.#told.delete(nodeId);
         if (!isLogboomError(error)) environment.logger.error('leader announcement failed', { peer: nodeId, error });

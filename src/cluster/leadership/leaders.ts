@@ -1,22 +1,22 @@
-/** Where requests for a partition go: to the replica here when it leads, otherwise to the node whose replica does. */
+/** Routes a partition's requests: to the local replica if it leads, otherwise to the leader's node. */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 
-/** How long a request waits for an election to end before it is refused: a few of them, should the first ones be split. */
+/** How long a request waits for a leader before it is rejected. Covers a few elections, in case of split votes. */
 export const leaderWaitMs = 3000;
-/** Where nothing tells of a change, it is looked for this often. */
+/** Poll interval, for changes that trigger no notification. */
 const pollMs = 50;
 const refusedRetryAfterMs = 100;
-/** How long a request that another node has sent here waits for a replica that was elected to serve. */
+/** How long a forwarded request waits for a newly elected local replica to become ready to serve. */
 export const becomingWaitMs = 1000;
-/** After a change of leaders, the answers of the old one may still be on their way. */
+/** After a leader change, responses from the old leader may still be in flight. */
 export const lateAnswerMs = 250;
 
-/** What is looked at of a replica here. */
+/** The part of a local replica that routing uses. */
 export interface LeadingReplica {
   readonly isLeader: boolean;
-  /** It was elected, and will serve in a moment, when it has applied what its predecessors acknowledged. */
+  /** Elected, but not serving until it has applied all entries that earlier leaders acknowledged. */
   readonly isBecomingLeader: boolean;
   /** 0 when none is known. */
   readonly leader: ReplicaId;
@@ -26,16 +26,16 @@ export interface LeadingReplica {
 /** What routing needs to know of the cluster. */
 export interface RoutingView {
   readonly nodeId: NodeId;
-  /** False of a partition that the cluster does not have; true as long as this node does not know the cluster. */
+  /** False if the cluster has no such partition. Always true until this node has a table. */
   hasPartition(partitionId: PartitionId): boolean;
-  /** Undefined of a partition that has no replica here, or none yet. */
+  /** Undefined if the partition has no replica here, or none yet. */
   replicaOf(partitionId: PartitionId): LeadingReplica | undefined;
-  /** The node that says it leads a partition; asked where no replica here could know. */
+  /** The node that claims to lead the partition. Used when there is no local replica. */
   leaderOf(partitionId: PartitionId): NodeId | undefined;
-  /** Calls back when the answer of `leaderOf` may be another one, until the answered function is called. */
+  /** Calls back when the result of `leaderOf` may have changed. Returns a function that unsubscribes. */
   watchLeaders(onChange: () => void): () => void;
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined;
-  /** `HOST:PORT` of gRPC; undefined of an unknown node. */
+  /** The node's gRPC `HOST:PORT`; undefined for an unknown node. */
   addressOf(nodeId: NodeId): string | undefined;
 }
 
@@ -46,10 +46,10 @@ export interface RemoteNode {
 
 export type Route = { readonly type: 'local' } | ({ readonly type: 'remote' } & RemoteNode);
 
-/** What is needed of a call. */
+/** The part of a call that routing uses. */
 export interface RoutedCall {
   readonly signal: AbortSignal;
-  /** Another node has sent it here: it is carried out here or refused, never sent on, so that no request can circle. */
+  /** Another node forwarded the call. It is executed or rejected here, never forwarded again, so it cannot loop. */
   readonly isForwarded: boolean;
 }
 
@@ -71,16 +71,16 @@ export class Leaders {
     this.#clock = clock;
   }
 
-  /** Undefined of an unknown replica. */
+  /** Undefined for an unknown replica. */
   nodeOf(partitionId: PartitionId, replicaId: ReplicaId): NodeId | undefined {
     return this.#view.nodeOf(partitionId, replicaId);
   }
 
-  /** Undefined when nobody is known to lead. */
+  /** Undefined if no leader is known. */
   routeOf(partitionId: PartitionId): Route | undefined {
     const replica = this.#view.replicaOf(partitionId);
     if (replica?.isLeader === true) return { type: 'local' };
-    // A replica here knows better than what was told: in an election, that is the leader before it.
+    // Prefer the local replica to gossip, which still names the previous leader during an election.
     const nodeId = replica ? this.#view.nodeOf(partitionId, replica.leader) : this.#view.leaderOf(partitionId);
     // A replica that stopped while it led still believes that it does.
     if (nodeId === undefined || nodeId === this.#view.nodeId) return undefined;
@@ -94,7 +94,7 @@ export class Leaders {
     return route?.type === 'local' ? this.#view.nodeId : route?.nodeId;
   }
 
-  /** Calls back when the route may have changed, until the answered function is called. */
+  /** Calls back when the route may have changed. Returns a function that unsubscribes. */
   watch(partitionId: PartitionId, onChange: () => void): () => void {
     const unwatchReplica = this.#view.replicaOf(partitionId)?.watchLeadership(onChange);
     const unwatchLeaders = this.#view.watchLeaders(onChange);
@@ -127,14 +127,14 @@ export class Leaders {
       } catch (error) {
         const mayWait = !call.isForwarded && this.#clock.monotonicMs() < untilMs;
         if (!isLogboomError(error, 'NOT_LEADER') || !mayWait) throw error;
-        // What changed while the refusal was on its way tells nobody any more.
+        // A route change while the rejection was in flight triggers no further notification, so check before waiting.
         if (isSameRoute(route, this.routeOf(partitionId))) await this.#changeOrPause(partitionId, call.signal);
       }
     }
   }
 
   /**
-   * Waits until somebody is known to lead.
+   * Waits until a leader is known.
    *
    * @param untilMs monotonic
    * @throws LogboomError NOT_LEADER; the signal's reason
@@ -175,7 +175,7 @@ export class Leaders {
     }
   }
 
-  /** What a caller is told who is to go elsewhere. */
+  /** The NOT_LEADER error for a caller, with the leader's address if it is known. */
   notLeader(partitionId: PartitionId): LogboomError {
     const route = this.routeOf(partitionId);
     const hint = route?.type === 'remote' ? { leader_node: route.nodeId, leader_address: route.address } : {};
@@ -189,7 +189,7 @@ export class Leaders {
     });
   }
 
-  /** A replica's refusal names replicas, which are nothing to callers: this one names nodes. */
+  /** A replica's NOT_LEADER names replica ids, which mean nothing to callers. Converts it to one that names a node. */
   explained(error: LogboomError): LogboomError {
     const { partition, leader_address: address } = error.facts;
     if (error.reason !== 'NOT_LEADER' || typeof partition !== 'number' || address !== undefined) return error;

@@ -19,7 +19,7 @@ export class LedPartitions {
   readonly #leads = new Map<PartitionId, Lead>();
   readonly #onChange: () => void;
 
-  /** @param onChange what this node leads may have changed */
+  /** @param onChange called when this node's leaderships may have changed */
   constructor(clock: Clock, onChange: () => void) {
     this.#clock = clock;
     this.#onChange = onChange;
@@ -32,13 +32,13 @@ export class LedPartitions {
     lead.watchLeadership(this.#onChange);
   }
 
-  /** The replica is removed. */
+  /** Called when the replica is removed. */
   remove(partitionId: PartitionId): void {
     this.#leads.get(partitionId)?.stop();
     this.#leads.delete(partitionId);
   }
 
-  /** What this node leads, and may be asked about. */
+  /** The partitions that this node leads and is ready to serve. */
   get all(): readonly { readonly partitionId: PartitionId; readonly term: number }[] {
     return [...this.#leads]
       .filter(([, lead]) => lead.isLeader)
@@ -49,7 +49,7 @@ export class LedPartitions {
     return this.#leads.get(partitionId);
   }
 
-  /** Resolves when this node leads all of them, or the time is over. */
+  /** Resolves when this node leads all of its partitions, or on timeout. */
   async awaitAll(timeoutMs: number): Promise<void> {
     const timeout = new AbortController();
     const all = Promise.all([...this.#leads.values()].map((lead) => lead.awaitLeader()));
@@ -67,7 +67,7 @@ class Lead implements LeadingReplica {
   readonly #clock: Clock;
   readonly #watchers = new Set<() => void>();
   readonly #unwatch: () => void;
-  /** Of the leadership that is being confirmed or is confirmed. */
+  /** Aborts the confirmation of the current leadership. */
   #term: AbortController | undefined;
   #isConfirmed = false;
 
@@ -117,7 +117,10 @@ class Lead implements LeadingReplica {
     this.#term?.abort();
   }
 
-  /** Also when only the term has changed: leaderships of two terms have another's in between, whose entries may be new here. */
+  /**
+   * Confirms again even if only the term changed: another leader in between may have added entries not yet applied
+   * here.
+   */
   #onChange(): void {
     this.#isConfirmed = false;
     this.#term?.abort();
@@ -136,7 +139,7 @@ class Lead implements LeadingReplica {
         this.#isConfirmed = true;
         return this.#tell();
       } catch (error) {
-        // Of another kind: the replica has stopped, and its health says why.
+        // Any other error means that the replica has stopped. Its health status gives the reason.
         if (!isLogboomError(error)) return;
         await sleep(this.#clock, tryAgainMs, signal);
       }

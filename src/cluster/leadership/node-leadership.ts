@@ -1,4 +1,4 @@
-/** The leaderships of this node: which it holds, whether it may be given more, and what it tells other nodes and hears from them. */
+/** This node's leaderships: which it holds, whether it may get more, and the gossip about them. */
 import { CatchUp } from './catch-up.js';
 import { LeaderGossip, leadersMethod } from './leader-gossip.js';
 import { LedPartitions } from './led-partitions.js';
@@ -17,7 +17,7 @@ import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { RoutingView } from './leaders.js';
 import type { TransferRequest } from './transfers.js';
 
-/** Transfers take milliseconds; beyond this, an election is as good. */
+/** Transfers take milliseconds. After this long, an election is just as good. */
 const shutdownTransferMs = 2000;
 
 export interface NodeLeadershipParts {
@@ -25,7 +25,7 @@ export interface NodeLeadershipParts {
   readonly nodeId: NodeId;
   readonly replicas: LocalReplicas;
   readonly links: Pick<ClusterLinks, 'hellos' | 'call' | 'handle'>;
-  /** What keeps a group that this node leads from its placement; empty when nothing does. */
+  /** What the reconciliation of a group that this node leads is waiting for; empty if nothing. */
   readonly waitReason: (partitionId: PartitionId) => string;
 }
 

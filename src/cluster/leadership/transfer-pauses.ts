@@ -1,11 +1,11 @@
-/** Replicas that were asked to lead and did not: each is left alone for a while, so that another one has its turn. */
+/** Backoff for replicas that were asked to lead and did not take over, so that another replica gets its turn. */
 import { isLogboomError } from '../../base/errors.js';
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
 
 /**
- * After a transfer that was refused, as to a replica that is catching up, it is the least pause; after one that failed, twice as long
- * each time, because nothing is appended while it is tried.
+ * The pause after a rejected transfer, for example to a replica that is catching up. After a failed transfer the pause
+ * doubles each time, because every attempt blocks appends.
  */
 const pauseMsMin = 5000;
 
@@ -26,7 +26,7 @@ export class TransferPauses {
     this.#pauseMsMax = pauseMsMax;
   }
 
-  /** Of a partition: who is not to be asked now. */
+  /** The partition's replicas that must not be asked now. */
   of(partitionId: PartitionId): ReadonlySet<ReplicaId> {
     const pauses = this.#pauses.get(partitionId);
     if (pauses === undefined) return nobody;
@@ -34,7 +34,7 @@ export class TransferPauses {
     return new Set([...pauses].filter(([, { untilMs }]) => untilMs > nowMs).map(([replica]) => replica));
   }
 
-  /** Whether somebody may be asked later who is not now. */
+  /** Whether any replica is currently paused. */
   get isAny(): boolean {
     return [...this.#pauses.keys()].some((partitionId) => this.of(partitionId).size > 0);
   }

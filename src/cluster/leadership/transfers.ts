@@ -1,6 +1,6 @@
 /**
- * Leadership transfers: the one that the metadata leader asks another node for, and those of a node that stops. A transfer takes a few
- * round trips, an election many.
+ * Leadership transfers, requested by the metadata leader or made by a node that is stopping. A transfer takes a few
+ * round trips, whereas an election takes many.
  */
 import { z } from 'zod';
 import { asPartitionId, asReplicaId, type ReplicaId } from '../../base/ids.js';
@@ -14,7 +14,7 @@ import type { NodeReplica } from '../common/replicas.js';
 export const transferMethod = 'transfer-leader';
 
 const requestBytesMax = 1024;
-/** Less than the call waits for its answer. */
+/** Shorter than the timeout of the peer call. */
 const transferTimeoutMs = 1500;
 
 const requestSchema = z.object({
@@ -54,11 +54,11 @@ export async function transferLocally(
 }
 
 const attemptsMax = 2;
-/** Voters that are well answer a heartbeat: who has not answered for this long is not waited for. */
+/** A healthy voter responds to a heartbeat, so stop waiting for one that has been silent this long. */
 const unknownMsMax = 1000;
 const pollMs = 10;
 
-/** Resolves when this node leads nothing that others could, or the time is over. */
+/** Resolves when this node has no leadership left that another could take over, or on timeout. */
 export async function transferAllLeaderships(
   replicas: readonly NodeReplica[],
   { clock, timeoutMs }: { readonly clock: Clock; readonly timeoutMs: number },

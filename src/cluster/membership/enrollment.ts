@@ -1,4 +1,4 @@
-/** How this node comes to belong to a cluster, by forming or by joining one, and the record of that in its data directory. */
+/** Makes this node a cluster member, by forming or joining a cluster, and keeps the record in its data directory. */
 import { replicationFactorOf } from '../../config/index.js';
 import { reachableAddress } from '../../platform/listen.js';
 import { readFormationRecord, writeFormationRecord } from '../common/formation-record.js';
@@ -19,7 +19,7 @@ export interface EnrollmentParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
   readonly directory: DataDirectory;
-  /** As far as it is known before anything listens. */
+  /** This node's description, as far as it is known before the listeners start. */
   readonly self: NodeDescription;
   readonly links: ClusterLinks;
   readonly signal: AbortSignal;
@@ -39,7 +39,7 @@ export class Enrollment {
     this.#formation = new FormationHost({ environment, directory: directory.path, own, links });
   }
 
-  /** What this node says of itself. */
+  /** This node's current description. */
   get self(): NodeDescription {
     return this.#self;
   }
@@ -49,7 +49,7 @@ export class Enrollment {
     return this.#record;
   }
 
-  /** What the node answers while it belongs to no cluster. */
+  /** The state that this node reports while it belongs to no cluster. */
   get formationState(): FormationState {
     const { configuration } = this.#parts;
     const { nodes } = configuration.cluster;
@@ -66,8 +66,8 @@ export class Enrollment {
   }
 
   /**
-   * Listens for other nodes, and resolves when this one is a member of a cluster: at once when it was before, otherwise
-   * when all listed nodes are there.
+   * Listens for other nodes, and resolves when this node is a cluster member: at once if it already was one, otherwise
+   * when it has formed or joined a cluster.
    *
    * @throws LogboomError ADDRESS_IN_USE, CLUSTER_MISMATCH, CONFIGURATION_INVALID, DATA_CORRUPT
    */
@@ -75,7 +75,8 @@ export class Enrollment {
     const { environment, directory, configuration, links } = this.#parts;
     await adoptSingleNode(environment, directory, this.#self, replicationFactorOf(configuration));
     const stored = await readFormationRecord(environment, directory.path);
-    // Before it listens: asked in between, it would say that it is empty, and another cluster might be formed with it.
+    // Load the record before listening. Otherwise the node could report that it is empty, and a second cluster could be
+    // formed with it.
     if (stored) this.#joined(stored);
     else await this.#formation.open();
     this.#linksListen(await links.run());

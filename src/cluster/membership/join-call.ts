@@ -1,4 +1,4 @@
-/** The call by which a node that belongs to no cluster asks to be let in. */
+/** The call with which a node that belongs to no cluster asks to join. */
 import { z } from 'zod';
 import { LogboomError } from '../../base/errors.js';
 import { formationRecordSchema, nodeDescriptionSchema } from '../common/formation-record.js';
@@ -6,7 +6,7 @@ import type { NodeDescription } from '../../metadata/index.js';
 import type { FormationRecord } from '../common/formation-record.js';
 
 export const joinMethod = 'join-cluster';
-/** The same, passed on by a member to the node that leads the metadata. */
+/** The same request, forwarded by a member to the metadata leader. */
 export const joinForwardedMethod = 'join-forwarded';
 
 export const joinRequestBytesMax = 16 * 1024;

@@ -1,4 +1,4 @@
-/** A node with an empty data directory asks the members of a cluster to be let in, until it is, or never will be. */
+/** A node with an empty data directory asks members to admit it, until it is admitted or permanently rejected. */
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
 import { memberOf, writeFormationRecord } from '../common/formation-record.js';
@@ -10,10 +10,10 @@ import type { FormationRecord } from '../common/formation-record.js';
 
 const askAgainMs = 1000;
 const waitingLogMs = 5000;
-/** Until a node that is gone is known to be, one that comes in its place looks like a second one. */
+/** Until the cluster notices that a node is gone, its replacement looks like a duplicate. Retry for this long. */
 const secondNodeMs = 15_000;
 
-/** Asking again changes nothing. */
+/** Rejections that a retry cannot change. */
 const finalReasons: readonly Reason[] = [
   'CLUSTER_MISMATCH',
   'FEATURE_LEVEL_UNSUPPORTED',
@@ -28,16 +28,16 @@ export interface JoinClientParts {
   /** Absolute; locked by this node, with node.json. */
   readonly directory: string;
   readonly self: NodeDescription;
-  /** `HOST:PORT` of links of any members. */
+  /** The peer addresses of any members, as `HOST:PORT`. */
   readonly addresses: readonly string[];
   readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
   readonly signal: AbortSignal;
 }
 
 /**
- * Resolves with the record when it is durable here.
+ * Resolves with the record once it is durable here.
  *
- * @throws LogboomError why the cluster does not take the node; SHUTTING_DOWN
+ * @throws LogboomError the reason why the cluster rejects the node; SHUTTING_DOWN
  */
 export async function joinCluster(parts: JoinClientParts): Promise<FormationRecord> {
   const { environment, directory, self, signal } = parts;

@@ -30,19 +30,22 @@ import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { Enrollment } from './enrollment.js';
 import type { ScaleOut } from './scale-out.js';
 
-/** A node that waits asks every second. */
+/** A pending request expires after this long. A waiting node repeats its request every second. */
 const pendingMs = 10_000;
 const pendingMax = 64;
-/** One that is registered, and still asks, is there. */
+/** A registered node counts as alive for this long after its last join request. */
 const arrivingMs = 5000;
-/** An operator may be faster than the node; and a node that has just come to lead the metadata knows of nobody yet. */
+/**
+ * How long an operator's command waits for the node's request. The operator may be faster than the node, and a new
+ * metadata leader knows of no pending nodes yet.
+ */
 const awaitRequestMs = 3000;
 const checkEveryMs = 100;
 
-/** A node that has asked lately and is not let in. */
+/** A node that has recently asked to join and has not been admitted. */
 export interface PendingNode {
   readonly node: NodeDescription;
-  /** What an operator can let it in by. */
+  /** The operator command that would admit the node. */
   readonly kind: 'add' | 'replace' | 'none';
   readonly because: string;
 }
@@ -54,24 +57,24 @@ export interface JoinHandlerParts {
   readonly view: Pick<ClusterView, 'leaderState' | 'metadataLeader'>;
   readonly enrollment: Pick<Enrollment, 'record'>;
   readonly links: Pick<ClusterLinks, 'connected' | 'call'>;
-  /** Name that the certificates of all nodes carry on links, and nobody else's; empty: each carries its host. */
+  /** The name in every node's peer certificate, and in no other certificate. Empty: each certificate names its host. */
   readonly sharedName: string;
   readonly scaleOut: Pick<ScaleOut, 'prepare'>;
 }
 
 export class JoinHandler {
   readonly #parts: JoinHandlerParts;
-  /** By data directory: two nodes that ask for one id are told apart. */
+  /** Keyed by incarnation, to tell apart two nodes that ask for the same id. */
   readonly #pending = new Map<string, PendingNode & { readonly seenMs: number }>();
 
-  /** When each was last heard. */
+  /** The time of each arriving node's last request. */
   readonly #arriving = new Map<NodeId, number>();
 
   constructor(parts: JoinHandlerParts) {
     this.#parts = parts;
   }
 
-  /** Known on the node that leads the metadata. */
+  /** Known only on the metadata leader. */
   get pending(): readonly PendingNode[] {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [key, { seenMs }] of this.#pending) if (nowMs - seenMs > pendingMs) this.#pending.delete(key);
@@ -79,8 +82,8 @@ export class JoinHandler {
   }
 
   /**
-   * Nodes that are registered and ask for their replica of the metadata. They are alive, though they have no links before they have that
-   * replica.
+   * Registered nodes that are waiting for their metadata replica. They count as alive, although they have no peer
+   * connections until they have that replica.
    */
   get arriving(): readonly NodeId[] {
     const nowMs = this.#parts.clock.monotonicMs();
@@ -88,7 +91,7 @@ export class JoinHandler {
     return [...this.#arriving.keys()];
   }
 
-  /** Of nodes that are no members yet. */
+  /** Handles join requests from nodes that are not members yet. */
   get handler(): CallMethod {
     return {
       kind: 'unary',
@@ -104,7 +107,7 @@ export class JoinHandler {
     };
   }
 
-  /** Of members, for nodes that have asked them. */
+  /** Handles join requests that other members forward. */
   get forwarded(): CallMethod {
     return {
       kind: 'unary',
@@ -114,7 +117,7 @@ export class JoinHandler {
     };
   }
 
-  /** An operator lets in a node that waits. @throws LogboomError NODE_NOT_FOUND; the reason of a refusal */
+  /** An operator admits a waiting node. @throws LogboomError NODE_NOT_FOUND, or the reason for a rejection */
   async approve(nodeId: NodeId): Promise<void> {
     const clusterId = this.#parts.enrollment.record?.clusterId ?? '';
     const node = await this.#asked(nodeId, 'add');
@@ -128,14 +131,18 @@ export class JoinHandler {
     await this.#parts.proposals.propose({ type: 'register-node', clusterId, node });
   }
 
-  /** An operator gives up the data of a node for one that waits. @throws LogboomError NODE_NOT_FOUND; the reason of a refusal */
+  /**
+   * An operator declares a node's data lost and admits its waiting replacement.
+   *
+   * @throws LogboomError NODE_NOT_FOUND, or the reason for a rejection
+   */
   async replace(nodeId: NodeId): Promise<void> {
     const node = await this.#asked(nodeId, 'replace');
     const oldIncarnation = this.#known().nodes.get(nodeId)?.incarnation ?? '';
     await this.#parts.proposals.propose({ type: 'replace-node', oldIncarnation, node });
   }
 
-  /** Those that have stopped asking go, and then the one that asked first: whoever still waits asks again. */
+  /** Drops expired requests, and then the oldest if the list is still full. A node that is still waiting asks again. */
   #makeRoom(): void {
     const [first] = this.pending.length < pendingMax ? [] : this.#pending.keys();
     if (first !== undefined) this.#pending.delete(first);
@@ -147,19 +154,19 @@ export class JoinHandler {
     return { type: 'wait', because };
   }
 
-  /** Waits a little for one that does not ask yet. */
+  /** Returns the waiting node's description. Waits briefly if its request has not arrived yet. */
   async #asked(nodeId: NodeId, kind: PendingNode['kind']): Promise<NodeDescription> {
     const { clock, proposals } = this.#parts;
     const untilMs = clock.monotonicMs() + awaitRequestMs;
     while (!this.pending.some((one) => one.node.id === nodeId && one.kind === kind) && clock.monotonicMs() < untilMs) {
       await sleep(clock, checkEveryMs);
-      // The node asks another one now.
+      // The node's requests now go to the new leader.
       if (!proposals.isLeader) throw notLeader();
     }
     return this.#waiting(nodeId, kind);
   }
 
-  /** A leader that was just elected has applied nothing yet of what it is asked about. @throws LogboomError NOT_LEADER */
+  /** Fails on a new leader that has not applied the entries of earlier terms yet. @throws LogboomError NOT_LEADER */
   #known(): ClusterState {
     const state = this.#parts.view.leaderState;
     if (state === undefined) throw notLeader();
@@ -210,13 +217,14 @@ export class JoinHandler {
     try {
       return decodeJoinAnswer(await links.call(to, joinForwardedMethod, encodeJoinRequest(node, trust)));
     } catch (error) {
-      // This node itself is turned away, removed for one: that says nothing of the node that asks, which would end by it.
+      // The leader may reject this node itself, for example because it was removed. That error says nothing about the
+      // joining node, which would exit if it received it.
       const isOwn = isLogboomError(error) && error.facts['node'] === nodeId && node.id !== nodeId;
       throw isOwn ? notLeader() : error;
     }
   }
 
-  /** @throws LogboomError why the node is not let in */
+  /** @throws LogboomError the reason why the node is not admitted */
   async #decide(request: JoinRequest): Promise<JoinAnswer> {
     try {
       return await this.#judge(request);
@@ -245,13 +253,16 @@ export class JoinHandler {
     return { type: 'welcome', record: { ...formed, seat } };
   }
 
-  /** Registered all the same, a node would wait for ever for its replica of the metadata. */
+  /** A node that was registered in a full cluster would wait forever for its metadata replica. */
   get #isFull(): boolean {
     const state = this.#parts.view.leaderState;
     return state !== undefined && presentNodes(state).length >= metadataLimits.nodesMax;
   }
 
-  /** While the group has a replica under this id, a new node would be taken for it: with an empty log, and without its vote. */
+  /**
+   * While the metadata group has a replica on this node id, a new node with that id would be mistaken for it, despite
+   * an empty log and no record of its vote.
+   */
   #holdsMetadata(nodeId: NodeId, isMeant: (replica: ReplicaView) => boolean = () => true): boolean {
     const replicas = this.#parts.view.leaderState?.partitions.get(metadataPartition)?.replicas ?? [];
     return replicas.some((replica) => replica.nodeId === nodeId && isMeant(replica));
@@ -270,14 +281,14 @@ export class JoinHandler {
     try {
       await this.#parts.proposals.propose({ type: 'register-node', clusterId, node });
     } catch (error) {
-      // Another one took the last place meanwhile.
+      // Another node took the last place meanwhile.
       if (isLogboomError(error, 'NODE_LIMIT_REACHED') && this.#isFull) return this.#await(node, 'none', fullText);
       throw error;
     }
     return { type: 'wait', because: 'the node is registered, and is waiting for its metadata replica' };
   }
 
-  /** The one that the same data directory was registered as. */
+  /** The member that is already registered with this data directory, if any. */
   #otherNodeOf({ incarnation }: NodeDescription): NodeView | undefined {
     const state = this.#parts.view.leaderState;
     return state && presentNodes(state).find((known) => known.incarnation === incarnation);
@@ -315,7 +326,7 @@ const fullText = `a cluster has at most ${metadataLimits.nodesMax} nodes: remove
 
 const formerText = 'the removed node with the same id has not left the metadata group yet';
 
-/** Whichever was let in, the operator may have meant the other. */
+/** Neither node is admitted, because the operator may have meant the other. */
 function twoOfOneId(one: NodeDescription, other: NodeDescription): LogboomError {
   const addresses = [one, other].map(({ linkAddress, incarnation }) => `${linkAddress} (incarnation ${incarnation})`);
   return new LogboomError(

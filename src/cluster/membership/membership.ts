@@ -2,15 +2,15 @@
 import type { NodeId, PartitionId } from '../../base/ids.js';
 import type { AppliedResult, ClusterState, MetadataCommand, NodeView } from '../../metadata/index.js';
 
-/** The cluster's own view of its members, on the node that leads the metadata. */
+/** The authoritative view of the members, on the metadata leader. */
 export interface Membership {
   /** @throws LogboomError NOT_LEADER */
   readonly state: () => ClusterState;
-  /** Nodes that have asked to join and are not let in. */
+  /** Nodes that have asked to join and have not been admitted. */
   readonly pending: () => readonly PendingSketch[];
-  /** What holds up a group on its way to its placement, in a word; empty when nothing does. */
+  /** What a group's reconciliation is waiting for; empty if nothing. */
   readonly waitReason: (partitionId: PartitionId) => string;
-  /** @throws LogboomError the reason of a refusal */
+  /** @throws LogboomError the reason why the command was rejected */
   readonly propose: (command: MetadataCommand) => Promise<AppliedResult>;
   readonly approve: (nodeId: NodeId) => Promise<void>;
   readonly replace: (nodeId: NodeId) => Promise<void>;

@@ -1,4 +1,6 @@
-/** What a node says of itself, kept up to date in the metadata: addresses, name, zone and version may change with a restart. */
+/**
+ * Keeps a node's description in the metadata up to date. Addresses, name, zone and version may change with a restart.
+ */
 import { z } from 'zod';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -16,7 +18,9 @@ export const registrationMethod = 'register-node';
 const tryAgainMs = 500;
 const requestBytesMax = 16 * 1024;
 
-/** With a version only the repository is to change, and only if the node's entry is still of that version. */
+/**
+ * With `repositoryOfVersion`, only the repository id is updated, and only if the node's entry still has that version.
+ */
 const requestSchema = nodeDescriptionSchema.and(z.object({ repositoryOfVersion: z.int().min(0).optional() }));
 
 export interface RegistrationParts {
@@ -29,13 +33,13 @@ export interface RegistrationParts {
   readonly signal: AbortSignal;
 }
 
-/** Resolves when the metadata says of this node what it says of itself. */
+/** Resolves when the metadata matches this node's description, or the leader has permanently rejected it. */
 export async function registerSelf(parts: RegistrationParts): Promise<void> {
   const { environment, self, signal } = parts;
   while (!signal.aborted) {
     try {
       const known = parts.view.state?.nodes.get(self.id);
-      // Which repository it has proved to see is told on its own (repository-verification.ts), and outlives a restart.
+      // The verified repository is reported separately (repository-verification.ts), and survives a restart.
       const described = { ...self, repositoryId: known?.repositoryId ?? '' };
       if (known !== undefined && isSame(known, described)) return;
       if (known !== undefined) await register({ ...parts, self: described });
@@ -50,7 +54,7 @@ export async function registerSelf(parts: RegistrationParts): Promise<void> {
   }
 }
 
-/** Proposes what another member says of itself, on the leader. */
+/** On the metadata leader: proposes the description that another member sends. */
 export function registrationHandler(parts: () => Omit<RegistrationParts, 'self'> | undefined): CallMethod {
   return {
     kind: 'unary',
@@ -82,7 +86,7 @@ function decodeDescription(request: Uint8Array): z.infer<typeof requestSchema> |
   }
 }
 
-/** @throws LogboomError NOT_LEADER, NODE_UNREACHABLE; the reason of a refusal */
+/** @throws LogboomError NOT_LEADER, NODE_UNREACHABLE, or the reason why the command was rejected */
 async function register({ self, proposals, clusterId, view, call }: RegistrationParts): Promise<void> {
   if (proposals.isLeader) {
     await proposals.propose({ type: 'register-node', clusterId, node: self });

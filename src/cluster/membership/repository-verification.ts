@@ -16,19 +16,21 @@ import { registerRepository, type RegistrationParts } from './registration.js';
 import type { RepositoryAccess } from '../../partition/index.js';
 
 const checkEveryMs = 1000;
-/** A store that is away for a moment is no other one. */
+/** A brief outage does not mean that the node uses a different repository, so the record is kept for this long. */
 export const withdrawAfterMs = 60_000;
 
 export interface RepositoryAccessCheck {
-  /** What the metadata says. */
+  /** The repository id in the metadata. */
   readonly recorded: string;
-  /** What the node sees now; empty: it does not reach its repository, or misses something there; undefined: none is configured. */
+  /**
+   * The id that the node sees now. Empty: the repository is unreachable or incomplete. Undefined: none is configured.
+   */
   readonly seen: string | undefined;
-  /** For how long it has not reached it. */
+  /** How long `seen` has been empty. */
   readonly unreachableForMs: number;
 }
 
-/** What the metadata is to say. */
+/** The repository id that the metadata should record. */
 export function verifiedRepository({ recorded, seen, unreachableForMs }: RepositoryAccessCheck): string {
   if (seen !== '') return seen ?? '';
   return unreachableForMs < withdrawAfterMs ? recorded : '';
@@ -55,7 +57,7 @@ export async function keepRepositoryVerified(
         problem = '';
       } catch (error) {
         if (!isLogboomError(error)) throw error;
-        // The entry has changed meanwhile: the next look is at the new one.
+        // The node's entry has changed meanwhile. The next check uses the new one.
         const isOutdated = error.reason === 'METADATA_VERSION_MISMATCH';
         if (!error.retryable && !isOutdated && error.message !== problem)
           logger.warn('snapshot repository report rejected by the metadata leader', { error: error.message });

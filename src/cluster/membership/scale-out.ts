@@ -15,7 +15,7 @@ import type { Clock } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
 import type { ClusterView } from '../common/cluster-view.js';
 
-/** After that long without a node that asks, the node is alone as before. A node that waits asks every second. */
+/** After this long without a join request, the node acts as a single node again. A waiting node asks every second. */
 const askedMs = 60_000;
 
 export interface ScaleOutReplica {
@@ -46,23 +46,26 @@ export class ScaleOut {
     this.#parts = parts;
   }
 
-  /** Whether a second node is to be counted on already. */
+  /** Whether a second node has recently asked to join. */
   get hasBegun(): boolean {
     return this.#parts.clock.monotonicMs() - this.#askedAtMs < askedMs;
   }
 
-  /** The number of nodes, with one that is about to join a single node. Before there is a table, a second one is assumed. */
+  /** The number of nodes, including one that is about to join a single node. Two until there is a table. */
   get nodesKnown(): number {
     const known = this.#parts.view.presentNodes?.length ?? 2;
     return Math.max(known, this.hasBegun ? 2 : 1);
   }
 
-  /** A node that is in the table holds the log by being there, and no longer once it is removed. */
+  /**
+   * Once the second node is in the table, its entry holds back trimming. Forget its request, so that removing the node
+   * releases the log.
+   */
   onTable(): void {
     if (!this.#parts.view.isSingleNode) this.#askedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** What a second node has to wait for; undefined: nothing. Begins what has to be done. */
+  /** Returns what a second node must wait for, or undefined if it can join. Starts any snapshots that are needed. */
   prepare(): string | undefined {
     const { replicas, view, hasRepository, clock } = this.#parts;
     if (!view.isSingleNode) return undefined;
@@ -96,7 +99,7 @@ export class ScaleOut {
   }
 }
 
-/** By where the log begins, not by the trim point that is reported: a trim counts from the moment that it is asked for. */
+/** Uses the log's first LSN rather than the reported trim point, because a trim counts as soon as it is requested. */
 function lacksSnapshot({ status }: ScaleOutReplica): boolean {
   const trimmedTo = status.firstLsn - 1;
   return trimmedTo > 0 && (status.archivedLsn ?? 0) < trimmedTo;

@@ -15,11 +15,11 @@ import type { ClusterView } from '../common/cluster-view.js';
 export const tableMethod = 'cluster-table';
 
 const checkEveryMs = 1000;
-/** Also without a reason: of what has removed it, a node may see nothing. */
+/** Ask occasionally even if the view is not stale, because a node may never see the entry that removed it. */
 const checksPerAsk = 5;
 const versionBytes = 8;
 
-/** Answers the newest table of this node when it is newer than the caller's, otherwise nothing. */
+/** Responds with this node's table if it is newer than the caller's, otherwise with nothing. */
 export function tableHandler(view: Pick<ClusterView, 'state'>): CallMethod {
   return {
     kind: 'unary',
@@ -36,11 +36,11 @@ export function tableHandler(view: Pick<ClusterView, 'state'>): CallMethod {
 export interface TableExchangeParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
   readonly view: Pick<ClusterView, 'state' | 'isStale'>;
-  /** `HOST:PORT` of links of other nodes, of any age. */
+  /** The peer addresses of other nodes, as `HOST:PORT`. They may be outdated. */
   readonly addresses: () => readonly string[];
   readonly ask: (address: string, request: Uint8Array) => Promise<Uint8Array>;
   readonly onTable: (state: ClusterState) => void;
-  /** The cluster does not take this node any more. */
+  /** Called when a peer reports that this node was removed. */
   readonly onRemoved: (error: LogboomError) => void;
 }
 

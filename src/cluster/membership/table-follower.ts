@@ -1,6 +1,6 @@
 /**
- * Keeps the `ClusterView` at the newest table, from this node's metadata replica or from other nodes, and ends a node that the table
- * has no place for.
+ * Keeps the `ClusterView` at the newest table, from this node's metadata replica or from other nodes. Shuts the node
+ * down if it was removed or replaced.
  */
 import { LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -15,7 +15,7 @@ import type { MetadataReplica } from '../common/replicas.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
 import type { Enrollment } from './enrollment.js';
 
-/** A node that was removed goes on for so long, so that others take over what it leads. */
+/** A removed node keeps running for this long, so that others can take over its leaderships. */
 const removedGraceMs = 5000;
 
 export interface TableFollowerParts {
@@ -25,7 +25,7 @@ export interface TableFollowerParts {
   readonly links: Pick<ClusterLinks, 'addresses' | 'callAt' | 'follow' | 'handle'>;
   /** The setting `cluster.join`. */
   readonly joinAddresses: readonly string[];
-  /** Called with every newer table that knows this node by its present data directory. */
+  /** Called with every newer table that lists this node with its current incarnation. */
   readonly onTable: (state: ClusterState) => void;
   /** The node was removed, or its build is too old for the cluster. */
   readonly onFatal: (error: Error) => void;
@@ -56,12 +56,14 @@ export class TableFollower {
     links.handle(tableMethod, tableHandler(view));
   }
 
-  /** The node is no member any more, and exits in a moment. */
+  /** The node is no longer a member, and exits in a moment. */
   get isRemoved(): boolean {
     return this.#isRemoved;
   }
 
-  /** The table is the one from before the start, and no other node has confirmed it: this node may have been removed since. */
+  /**
+   * The table dates from before this start, and no other node has confirmed it. This node may have been removed since.
+   */
   get isUnconfirmed(): boolean {
     return this.#parts.view.isStale && !this.#exchange.wasAnswered;
   }
@@ -75,7 +77,7 @@ export class TableFollower {
     return this.#exchange.stop();
   }
 
-  /** Takes the tables of this node's metadata replica, the present one at once, until `unwatch`. */
+  /** Follows the tables of this node's metadata replica, starting with the current one, until `unwatch`. */
   watch(metadata: MetadataReplica): void {
     const onTable = (): void => {
       const state = appliedState(metadata);
@@ -99,13 +101,13 @@ export class TableFollower {
     links.follow(state);
     const known = state.nodes.get(id);
     if (known?.incarnation !== incarnation) {
-      // The table speaks of another data directory: the replicas in that one must not start here empty.
+      // The table describes another incarnation of this node. Its replicas must not be started here with empty logs.
       if (known?.retiredIncarnations.includes(incarnation) === true) this.#onRemoved(removedError(id));
       return;
     }
     this.#parts.onTable(state);
     this.#onKnown();
-    // Until its groups have let it go, they may need its vote.
+    // Keep running until all groups have removed this node's replicas, because they may need its vote.
     if (known.state === 'removed' && !hasReplicaOn(state, id)) this.#onRemoved(removedError(id));
   }
 

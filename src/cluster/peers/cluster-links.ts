@@ -1,4 +1,4 @@
-/** A member's links: who is admitted, where messages of replicas go, and from whom they are taken. */
+/** A member's peer connections: admits peers, routes Raft messages to nodes, and checks their senders. */
 import { LogboomError } from '../../base/errors.js';
 import { linkListenAddress } from '../../config/index.js';
 import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
@@ -31,7 +31,7 @@ import type { FormationState } from '../formation/formation-verdict.js';
 
 const askTimeoutMs = 2000;
 
-/** What links need of the node's certificates and tokens. */
+/** The part of the node's security (certificates and tokens) that peer connections use. */
 export type LinkSecurity = Pick<NodeSecurity, 'linkTls' | 'onLinkRenewal' | 'followNodes'>;
 
 export type PeerCalls = Pick<ClusterLinks, 'handle' | 'call'>;
@@ -42,7 +42,7 @@ export interface ClusterLinksParts {
   readonly self: Pick<NodeDescription, 'id' | 'incarnation' | 'featureLevel'>;
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;
-  /** What this node is while it belongs to no cluster. */
+  /** This node's state while it belongs to no cluster. */
   readonly formationState: () => FormationState;
 }
 
@@ -79,7 +79,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /**
-   * Listens; answers where, undefined of a node alone that does not.
+   * Listens on the peer port and returns the address. Returns undefined for a single node without a peer port.
    *
    * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
    */
@@ -110,7 +110,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     this.#setPeers([...state.nodes.values()].filter((node) => this.#isPresent(node)));
   }
 
-  /** A removed node is heard until its replicas are out of their groups: it may be the one that leads them. */
+  /** A removed node stays a peer until its replicas have left their groups, because it may still lead them. */
   #isPresent({ id, state }: NodeView): boolean {
     const partitions = [...(this.#state?.partitions.values() ?? [])];
     return state !== 'removed' || partitions.some(({ replicas }) => replicas.some(({ nodeId }) => nodeId === id));
@@ -123,7 +123,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     for (const { id, address } of this.#addresses.known(peers)) this.#links.setPeer(id, nodeAddress(address));
   }
 
-  /** Nodes that cannot be reached are looked for at the other addresses that are known of them; every few seconds. */
+  /** Switches unreachable nodes to their other known address. Called every few seconds. */
   tryOtherAddresses(): void {
     for (const { nodeId, state } of this.#links.status) {
       const other = state === 'connected' ? undefined : this.#addresses.other(nodeId);
@@ -140,7 +140,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return [...this.hellos.keys()];
   }
 
-  /** What each of them said of itself as it connected: an object of its own for each connection. */
+  /** The hello of each connected peer. Every connection has its own object. */
   get hellos(): ReadonlyMap<NodeId, MemberHello> {
     return new Map(
       this.#links.status.flatMap(({ nodeId, hello }): [NodeId, MemberHello][] =>
@@ -149,7 +149,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     );
   }
 
-  /** Where other nodes are, or were. */
+  /** The known addresses of other nodes, which may be outdated. */
   get addresses(): readonly string[] {
     return this.#addresses.all;
   }
@@ -158,7 +158,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return this.#directory;
   }
 
-  /** Also of a node that is no member yet. @throws LogboomError of `Links.callAt` */
+  /** Also works for a node that is not a member yet. @throws LogboomError see `Links.callAt` */
   async askFormation({ linkAddress }: ListedNode): Promise<FormationState> {
     const options = { timeoutMs: askTimeoutMs };
     return decodeFormationState(
@@ -166,23 +166,23 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     );
   }
 
-  /** A method that members call. */
+  /** Registers the handler of a peer call. */
   handle(method: string, implementation: CallMethod): void {
     this.#links.handle(method, implementation);
   }
 
-  /** Of whoever answers at an address of links. @throws LogboomError of `Links.callAt` */
+  /** Calls whichever node listens at a peer address. @throws LogboomError see `Links.callAt` */
   callAt(address: string, method: string, request: Uint8Array): Promise<Uint8Array> {
     return this.#links.callAt(nodeAddress(address), method, request, { timeoutMs: askTimeoutMs });
   }
 
-  /** @throws LogboomError of `Links.call` */
+  /** @throws LogboomError see `Links.call` */
   call(nodeId: NodeId, method: string, request: Uint8Array): Promise<Uint8Array> {
     return this.#links.call(nodeId, method, request, { timeoutMs: askTimeoutMs });
   }
 
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void {
-    // Mostly each is for another node: those that follow each other to the same one go together, and keep their order.
+    // Most messages go to different nodes. Consecutive ones to the same node are sent together, in order.
     for (let from = 0; from < messages.length;) {
       const to = (messages[from] as WireMessage).to;
       let end = from + 1;
@@ -206,7 +206,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return this.#links.call(nodeId, peerSnapshotMethod, encodePeerCall(partitionId, request), callOptions);
   }
 
-  /** Signs of life, and what they are looked at for. */
+  /** The transport for node heartbeats, and the replica-to-node lookup needed to evaluate them. */
   get nodeHeartbeats(): NodeHeartbeatTransport {
     return {
       nodeOf: (partitionId, replicaId) => this.#directory?.nodeOf(partitionId, replicaId),
@@ -222,7 +222,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   admit({ nodeId, incarnation, clusterId, featureLevel }: MemberHello): LogboomError | undefined {
     const node = this.#state?.nodes.get(nodeId);
     const isRetired = node?.retiredIncarnations.includes(incarnation) === true;
-    // Whatever its build: it ends only when it is told so.
+    // Check this before the feature level: a removed node exits only when it gets NODE_REMOVED, whatever its build.
     if (isRetired || (node?.incarnation === incarnation && !this.#isPresent(node))) return removed(nodeId);
     const level = this.#state?.featureLevel ?? firstFeatureLevel;
     if (featureLevel < level) return tooOld(nodeId, featureLevel, level);
@@ -242,8 +242,8 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   }
 
   /**
-   * Takes only what the metadata knows: a message of a replica on another node than the one it came from, or for a
-   * partition or a replica that this node does not know, is dropped, as if the network had lost it.
+   * Delivers a message only if the metadata places its sender on the node that it came from, and its recipient on this
+   * node. Any other message is dropped, as if the network had lost it.
    */
   deliver(from: NodeId, deliveries: readonly Delivery[]): void {
     const { self } = this.#parts;

@@ -1,6 +1,6 @@
 /**
- * Where the other nodes serve a protocol. Each is asked over its link, so the answer needs no quorum, and a node that is not
- * connected has no address. docs/formats/links.md
+ * The addresses at which other nodes serve a protocol. Each node is asked over its peer connection, so the lookup needs
+ * no quorum, and a disconnected node has no address. See docs/formats/links.md.
  */
 import { encodeUtf8 } from '../../base/bytes.js';
 import type { NodeId } from '../../base/ids.js';
@@ -19,12 +19,12 @@ interface Known {
 const freshMs = 1000;
 
 export class ListenerAddresses {
-  /** What other nodes are told: `HOST:PORT`, or empty. */
+  /** This node's address as reported to other nodes: `HOST:PORT`, or empty. */
   own = '';
   readonly #method: string;
   readonly #links: Links;
   readonly #clock: Clock;
-  /** By the hello of a connection: a node that restarts may listen elsewhere. */
+  /** Keyed by the connection's hello, because a node that restarts may listen elsewhere. */
   readonly #known = new WeakMap<object, Known>();
 
   constructor(listener: string, links: Links, clock: Clock) {
@@ -39,7 +39,7 @@ export class ListenerAddresses {
     });
   }
 
-  /** Of the connected nodes that have one. */
+  /** The addresses of the connected nodes that have one. */
   async others(): Promise<Map<NodeId, string>> {
     const found = new Map<NodeId, string>();
     const find = async ([nodeId, hello]: [NodeId, object]): Promise<void> => {

@@ -17,7 +17,7 @@ export class PeerAddresses {
     this.#listed = new Map(listed.map(({ id, linkAddress }) => [id, linkAddress]));
   }
 
-  /** The address to use of each; one that was moved while this node runs is there where it says. */
+  /** The address to use for each node. If a node's address in the metadata changes at run time, the new one wins. */
   known(nodes: readonly Pick<NodeDescription, 'id' | 'linkAddress'>[]): { id: NodeId; address: string }[] {
     const known = nodes.map(({ id, linkAddress }) => {
       const before = this.#told.get(id);
@@ -30,7 +30,7 @@ export class PeerAddresses {
     return known;
   }
 
-  /** The one that is not in use of two; undefined when there is only one. */
+  /** Switches to the node's other address and returns it; undefined if only one is known. */
   other(nodeId: NodeId): string | undefined {
     const [listed, told] = [this.#listed.get(nodeId), this.#told.get(nodeId)];
     const used = this.#used.get(nodeId);
@@ -39,7 +39,7 @@ export class PeerAddresses {
     return other;
   }
 
-  /** Of all nodes but this one. */
+  /** The known addresses of all other nodes. */
   get all(): readonly string[] {
     const listed = [...this.#listed].filter(([id]) => id !== this.#self).map(([, address]) => address);
     return [...new Set([...this.#told.values(), ...listed])];

@@ -11,7 +11,7 @@ export const peerSnapshotMethod = 'peer-snapshot';
 const headerBytes = 4;
 const requestBytesMax = 4096;
 
-/** `u32 partition`, big-endian, and what its replica is asked. */
+/** `u32 partition`, big-endian, followed by the request for its replica. */
 export function encodePeerCall(partitionId: PartitionId, request: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(headerBytes + request.length);
   writeUint32(bytes, 0, partitionId);

@@ -1,4 +1,4 @@
-/** Brings every group that this node leads to what the metadata wants of it, and tells the metadata how far that is. */
+/** Reconciles every group that this node leads with its placement in the metadata, and reports the progress. */
 import { isLogboomError } from '../../base/errors.js';
 import { Rounds } from '../../base/rounds.js';
 import { nextStep, placementReports } from '../../metadata/index.js';
@@ -14,9 +14,9 @@ import type { ClusterView } from '../common/cluster-view.js';
 import type { LocalReplicas } from '../common/local-replicas.js';
 
 const checkEveryMs = 100;
-/** While there is nothing to do: what comes up then comes by the metadata, whose own looks are no closer. */
+/** The interval while idle. New work comes from the placement controller, which checks no more often than this. */
 const checkAtRestEveryMs = 500;
-/** A report whose answer, or whose effect, is still on its way is not repeated sooner. */
+/** The minimum interval between repeats of a report, whose response or effect may still be in flight. */
 const reportAgainMs = 1000;
 const transferPauseMsMax = 60_000;
 
@@ -28,7 +28,7 @@ export interface GroupReconcilerParts {
   readonly proposals: Pick<MetadataProposals, 'report'>;
 }
 
-/** What is remembered of a group for as long as this node leads it. */
+/** State kept for a group while this node leads it. */
 interface LedGroup {
   readonly activity: MemberActivity;
   waitsFor: Extract<ReconcileStep, { type: 'wait' }> | undefined;
@@ -46,7 +46,7 @@ interface Settled {
   readonly confState: ConfState;
 }
 
-/** Every step is decided anew from what is applied, so another leader may take up the work at any point. */
+/** Every step is derived from applied state, so a new leader can continue at any point. */
 export class GroupReconciler {
   readonly #parts: GroupReconcilerParts;
   readonly #rounds: Rounds;
@@ -73,7 +73,7 @@ export class GroupReconciler {
     return this.#rounds.stop();
   }
 
-  /** What holds up a group that this node leads, in a word; empty when nothing does. */
+  /** What the reconciliation of a group that this node leads is waiting for; empty if nothing. */
   waitReason(partitionId: PartitionId): string {
     const waitsFor = this.#groups.get(partitionId)?.waitsFor;
     if (waitsFor === undefined) return '';
@@ -93,7 +93,7 @@ export class GroupReconciler {
         if (replica.isLeader) this.#isSettled = this.#check(replica) && this.#isSettled;
         else this.#groups.delete(replica.partitionId);
       } catch (error) {
-        // Another leader, a full queue, a store that is reopened, a replica that stops: the next look sees what has become of it.
+        // A leader change, a full queue, a reopening store or a stopping replica. The next check sees the outcome.
         if (!isLogboomError(error)) throw error;
         this.#isSettled = false;
         environment.logger.debug('Raft membership change failed', { partition: replica.partitionId, error });
@@ -101,7 +101,7 @@ export class GroupReconciler {
     }
   }
 
-  /** Answers whether there is nothing to do. */
+  /** Returns true if the group needs no work. */
   #check(replica: NodeReplica): boolean {
     const { environment, view, electionTimeoutMs } = this.#parts;
     const { partitionId, confState, term } = replica;
@@ -150,7 +150,7 @@ export class GroupReconciler {
         replica.proposeConfChange({ transition: 'auto', steps: [], context });
         return;
       case 'transfer-leadership':
-        // The core gives one up after an election timeout.
+        // The Raft core abandons a transfer after an election timeout.
         if (nowMs < group.transferUntilMs) return;
         group.transferUntilMs = nowMs + 2 * electionTimeoutMs;
         environment.logger.info('transferring leadership before this replica is removed', {
@@ -169,7 +169,7 @@ export class GroupReconciler {
    */
   #isTested(replica: NodeReplica, { activity }: LedGroup): boolean {
     if (activity.endTest()) return true;
-    // That is what leaving a joint configuration comes to where there is none.
+    // Outside a joint configuration, a request to leave one just appends an entry that changes nothing.
     activity.beginTest(replica.proposeConfChange({ transition: 'auto', steps: [], context: new Uint8Array(0) }));
     return false;
   }
@@ -207,7 +207,7 @@ function takesVoterOut({ operations }: Extract<ReconcileStep, { type: 'change' }
   return first !== undefined && another === undefined && first.type !== 'add-voter' && voters.includes(first.replicaId);
 }
 
-/** The views and configurations that change are new objects. */
+/** Compares by identity, because a changed view or configuration is a new object. */
 function isSame(settled: Settled, now: { readonly [Field in keyof Settled]: Settled[Field] | undefined }): boolean {
   return settled.term === now.term && settled.desired === now.desired && settled.confState === now.confState;
 }

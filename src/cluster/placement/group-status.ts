@@ -1,11 +1,11 @@
-/** What the leader of a group knows of its members, from what its core says at one moment after another. */
+/** The leader's knowledge of its group's members, from repeated samples of the Raft core's status. */
 import { asLsn, type Lsn, type ReplicaId } from '../../base/ids.js';
 import type { ActualConfiguration, GroupStatus } from '../../metadata/index.js';
 import type { ProgressStatus, RaftStatus } from '../../raft/types.js';
 
-/** Entries by which a replica may be behind and still not hold up a commit that waits for it. */
+/** A replica may lag by this many entries without delaying a commit that needs it. */
 const lagMax = 1000;
-/** A group that was not looked at for so long is looked at anew. */
+/** After a longer gap between samples, tracking of the due LSN starts over. */
 const forgottenAfterMs = 1000;
 
 /**
@@ -28,9 +28,9 @@ export class MemberActivity {
   }
 
   observe({ term, progress, commit }: Pick<RaftStatus, 'term' | 'progress' | 'commit'>, nowMs: number): void {
-    // What an earlier leadership had heard says nothing of this one.
+    // Responses from an earlier term say nothing about this one.
     if (term !== this.#term) this.#lastMs.clear();
-    // Nor does what was committed when a group was looked at long ago.
+    // A commit LSN from an earlier term or from a much older sample is discarded too.
     const isNewPeriod = term !== this.#term || nowMs - this.#observedMs > Math.max(this.#forMs, forgottenAfterMs);
     const { nextLsn, sinceMs } = this.#due;
     if (isNewPeriod) this.#testLsn = undefined;
@@ -41,18 +41,18 @@ export class MemberActivity {
     for (const { replica, recentActive } of progress) if (recentActive) this.#lastMs.set(replica, nowMs);
   }
 
-  /** Whoever can store has it: it was committed long enough ago, or is a test. */
+  /** Every voter that can write has stored this LSN: it was committed long enough ago, or is the test entry. */
   get dueLsn(): Lsn {
     const testLsn = this.#testLsn ?? asLsn(0);
     return testLsn > this.#due.lsn ? testLsn : this.#due.lsn;
   }
 
-  /** From now on only who has stored this entry counts as one that can. */
+  /** From now on, only voters that have stored this entry count as able to write. */
   beginTest(lsn: Lsn): void {
     this.#testLsn = lsn;
   }
 
-  /** Whether there was a test; it is good for one time. */
+  /** Returns whether a test was started. Each test is valid only once. */
   endTest(): boolean {
     const wasTested = this.#testLsn !== undefined;
     this.#testLsn = undefined;
@@ -78,7 +78,7 @@ export function groupStatus(
   const active = activity.active(nowMs);
   const others = progress.filter(({ replica }) => replica !== id);
   const stores = ({ match }: ProgressStatus): boolean => match >= activity.dueLsn;
-  // One that learns may still be far behind.
+  // A learner may still be far behind, so it only has to respond.
   const healthy = others.filter((one) => active.has(one.replica) && (one.learner || stores(one)));
   const caughtUp = others.filter((one) => {
     return one.state === 'replicate' && one.match + lagMax >= lastLsn && stores(one);

@@ -1,4 +1,4 @@
-/** Since when the leader of the metadata hears of which node; see `Liveness`. */
+/** The metadata leader's record of when each node was last seen, and since when it has been up. See `Liveness`. */
 import type { NodeId } from '../../base/ids.js';
 import type { Liveness } from '../../metadata/index.js';
 
@@ -11,12 +11,12 @@ interface Seen {
 export class NodeLiveness {
   readonly #seen = new Map<NodeId, Seen>();
 
-  /** Nobody was heard of before: a new leader begins with its own start as everybody's last sign of life. */
+  /** Forgets all nodes, so that a new leader treats every node as last seen when its leadership began. */
   reset(): void {
     this.#seen.clear();
   }
 
-  /** @param alive nodes of which there is a sign of life now, and whether they may be given leaderships */
+  /** @param alive the nodes that are alive now, and whether they may be given leaderships */
   observe(nodes: Iterable<NodeId>, alive: ReadonlyMap<NodeId, { readonly mayLead: boolean }>, nowMs: number): Liveness {
     const known = new Set(nodes);
     for (const nodeId of this.#seen.keys()) if (!known.has(nodeId)) this.#seen.delete(nodeId);
@@ -25,7 +25,7 @@ export class NodeLiveness {
       const mayLead = alive.get(nodeId)?.mayLead !== false;
       if (before === undefined) this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: nowMs, mayLead });
       else if (!alive.has(nodeId)) this.#seen.set(nodeId, { ...before, upSinceMs: nowMs, mayLead });
-      // As one that has just come back: it has no room for appends, or is about to stop.
+      // Short of disk space or about to stop: treat it like a node that has just returned.
       else if (!mayLead) this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: nowMs, mayLead });
       else this.#seen.set(nodeId, { lastSeenMs: nowMs, upSinceMs: before.upSinceMs, mayLead });
     }

@@ -1,4 +1,4 @@
-/** On the node that leads the metadata: changes where replicas are to be, and who is to lead, one thing after another. */
+/** Runs on the metadata leader, and changes replica placement and leaderships step by step. */
 import { isLogboomError } from '../../base/errors.js';
 import { Rounds } from '../../base/rounds.js';
 import { nextIdentity } from '../../base/ports/random.js';
@@ -22,12 +22,12 @@ import type { NodeLeadership } from '../leadership/node-leadership.js';
 import type { JoinHandler } from '../membership/join-handler.js';
 
 const checkEveryMs = 500;
-/** Each is an interruption of a partition; and the next are better decided when these have come to pass. */
+/** Each transfer interrupts a partition, and the next ones are better planned once these have taken effect. */
 const transferEveryMs = 2000;
-/** Of a cluster with many partitions several at a time, so that it comes to rest within a minute or two. */
+/** Each round makes one transfer per this many partitions, so that a large cluster converges within a minute or two. */
 const partitionsPerTransfer = 32;
 const transferPauseMsMax = 600_000;
-/** Of a node that is being emptied: it cannot go before its leaderships do. */
+/** A lower cap for a draining node, which cannot be removed until its leaderships have moved. */
 const leavingPauseMsMax = 60_000;
 
 export interface PlacementControllerParts {
@@ -44,12 +44,12 @@ export interface PlacementControllerParts {
   readonly leaders: Pick<Leaders, 'leaderOf'>;
 }
 
-/** What a plan is made of. With nothing to do, and nothing of it changed, there is nothing to do the next time. */
+/** The inputs of planning. If a check finds nothing to do, planning is skipped until they change. */
 interface Situation {
   readonly state: ClusterState;
-  /** What counts of the liveness of each node, in the order of the table. */
+  /** The liveness verdict of each node, in table order. */
   readonly verdicts: readonly string[];
-  /** Of each partition, in the order of the table. */
+  /** The leader of each partition, in table order. */
   readonly leaders: readonly (NodeId | undefined)[];
 }
 
@@ -112,7 +112,7 @@ export class PlacementController {
   async #raiseFeatureLevel(state: ClusterState): Promise<void> {
     const level = nextFeatureLevel(state);
     const { environment, proposals, links } = this.#parts;
-    // What the table has of a node may be of a newer build that it was before.
+    // The table may still record a node's level from before a downgrade, so check the running builds too.
     const supported = [
       this.#parts.featureLevel,
       ...Array.from(links.hellos.values(), ({ featureLevel }) => featureLevel),
@@ -122,7 +122,7 @@ export class PlacementController {
     await proposals.propose({ type: 'raise-feature-level', level });
   }
 
-  /** Answers whether there was something to move. */
+  /** Returns whether there was something to move. */
   async #move(state: ClusterState, liveness: Liveness): Promise<boolean> {
     const { environment, proposals } = this.#parts;
     const move = nextMove(state, liveness);
@@ -139,7 +139,7 @@ export class PlacementController {
     return true;
   }
 
-  /** Answers whether there was something to transfer, or may be as soon as the last ones have come to pass. */
+  /** Returns whether there was something to transfer, or may be once recent transfers and pauses are over. */
   async #transfer(state: ClusterState, liveness: Liveness, nowMs: number): Promise<boolean> {
     if (nowMs - this.#lastTransferMs < transferEveryMs) return true;
     const leaders = new Map<PartitionId, NodeId>();
@@ -147,7 +147,7 @@ export class PlacementController {
       const leader = this.#parts.leaders.leaderOf(id);
       if (leader !== undefined) leaders.set(id, leader);
     }
-    // Asked first: a pause that ends during the look must not be forgotten.
+    // Read this first, so that a pause that expires during this check is not missed.
     const isAnyPaused = this.#pauses.isAny;
     const wanted = leaderTransfers(state, liveness, leaders, (partitionId) => this.#pauses.of(partitionId));
     const transfers = wanted.slice(0, Math.ceil(leaders.size / partitionsPerTransfer));
@@ -180,7 +180,7 @@ export class PlacementController {
     }
   }
 
-  /** Refused because things have changed meanwhile, or not done for another reason that passes: the next look sees it. */
+  /** The change was outdated, or failed for another transient reason. The next check plans again. */
   #failed(error: unknown): void {
     if (!isLogboomError(error)) throw error;
     this.#parts.environment.logger.debug('placement change failed', { error });

@@ -11,7 +11,7 @@ import type { NodeReplica } from '../common/replicas.js';
 import type { MetadataProposals, ReplicaReport } from '../common/metadata-proposals.js';
 
 const checkEveryMs = 1000;
-/** A machine or a build that makes a replica diverge does it again: each time costs a copy of the partition. */
+/** A machine or build that made a replica diverge will do so again, and each rebuild copies the whole partition. */
 const rebuildAgainMs = 600_000;
 
 export interface RebuilderParts {
@@ -23,7 +23,7 @@ export interface RebuilderParts {
 export class Rebuilder {
   readonly #parts: RebuilderParts;
   readonly #rounds: Rounds;
-  /** When the metadata took the last request for a partition. */
+  /** When the metadata accepted the last rebuild request for each partition. */
   readonly #acceptedMs = new Map<PartitionId, number>();
   readonly #problems = new Map<PartitionId, string>();
 

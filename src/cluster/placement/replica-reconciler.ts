@@ -1,4 +1,4 @@
-/** Makes and removes the replicas of this node as the newest table says, one table after another. */
+/** Creates and removes this node's replicas to match the newest table, one table at a time. */
 import { isLogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
 import { isDiskError } from '../../base/ports/disk.js';
@@ -20,16 +20,16 @@ export interface ReplicaReconcilerParts {
   readonly manager: NodeManager;
   readonly enrollment: Pick<Enrollment, 'record' | 'changeSeat'>;
   readonly onAdded: (replica: NodeReplica) => void;
-  /** Before it is removed. */
+  /** Called before a replica is removed. */
   readonly onRemoving: (partitionId: PartitionId) => Promise<void> | void;
-  /** The node cannot hold what the metadata gives to it. */
+  /** Called if the node cannot host its assigned replicas. */
   readonly onFatal: (error: Error) => void;
 }
 
 export class ReplicaReconciler {
   readonly #parts: ReplicaReconcilerParts;
   readonly #stopping = new AbortController();
-  /** Of a table that waits for the one before to be carried out; older ones that waited are left out. */
+  /** The newest table that is waiting to be processed. Older waiting tables are skipped. */
   #next: ClusterState | undefined;
   #working: Promise<void> = Promise.resolve();
   #settled: Promise<void> = Promise.resolve();
@@ -48,7 +48,7 @@ export class ReplicaReconciler {
     this.#working = this.#work();
   }
 
-  /** Resolves when this node has what the tables so far say, or there is something that it cannot have yet. */
+  /** Resolves when this node's replicas match the tables so far, or when a step has failed and must be retried. */
   get settled(): Promise<void> {
     return this.#settled;
   }
@@ -73,7 +73,7 @@ export class ReplicaReconciler {
     }
   }
 
-  /** A full disk passes, and what the node holds already is served meanwhile. */
+  /** Retries transient errors such as a full disk. The node keeps serving its existing replicas meanwhile. */
   async #failed(error: unknown, state: ClusterState): Promise<void> {
     const { clock, logger } = this.#parts.environment;
     const { signal } = this.#stopping;
@@ -104,7 +104,8 @@ export class ReplicaReconciler {
 
   async #remove(partitionId: PartitionId, replicaId: ReplicaId, state: ClusterState): Promise<void> {
     if (this.#stopping.signal.aborted) return;
-    // First where the node begins instead: killed in between, it would begin with the old one, empty.
+    // Store the new metadata replica assignment first. Otherwise a crash in between would make the node restart the old
+    // replica with an empty log.
     if (partitionId === metadataPartition) await this.#takeSeat(state);
     await this.#parts.onRemoving(partitionId);
     await this.#parts.manager.removeReplica(partitionId, replicaId);
