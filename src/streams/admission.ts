@@ -1,7 +1,7 @@
 /**
- * What the leader checks before it proposes, and the commands that come of it. Only checks that nothing in flight can
- * make wrong: what is malformed stays malformed, and an epoch that is gone does not come back. Whether positions, tokens
- * and record numbers fit is left to apply, because what is in flight may change that.
+ * The leader's checks before it proposes, and the commands that result. It makes only checks whose outcome no in-flight
+ * entry can change: a malformed request stays malformed, and an old epoch never returns. Seqs, fencing tokens and
+ * record numbers are checked by apply, because in-flight entries may change them.
  */
 import { LogboomError } from '../base/errors.js';
 import type {
@@ -33,11 +33,11 @@ export interface CreateStreamRequest {
 export interface UpdateStreamRequest extends ConfigChange {
   /** Empty removes it. */
   readonly fencingToken?: string | undefined;
-  /** Empty: only when there is none. */
+  /** Update only if the stream has this token; empty: only if it has none. */
   readonly expectedFencingToken?: string | undefined;
 }
 
-/** What an append asks for beside its records. */
+/** The options of an append, apart from its records. */
 export interface AppendConditions {
   readonly producer?: ProducerPosition | undefined;
   readonly expectedNextSeq?: number | undefined;
@@ -46,7 +46,7 @@ export interface AppendConditions {
 }
 
 /**
- * @param epoch of the stream to be; from `nextIdentity` of base/ports/random.ts
+ * @param epoch the new stream's epoch, from `nextIdentity` in base/ports/random.ts
  * @throws LogboomError STREAM_NAME_INVALID, INVALID_ARGUMENT
  */
 export function createStreamCommand(
@@ -126,7 +126,7 @@ export function appendCommand(
 }
 
 /**
- * @param checkpoint undefined only fences
+ * @param checkpoint if undefined, the command only fences older epochs of the producer
  * @throws LogboomError INVALID_ARGUMENT, STREAM_EPOCH_MISMATCH
  */
 export function updateProducerCommand(
@@ -171,7 +171,7 @@ function requireProducer(producer: ProducerPosition, recordCount: number, limits
 const requireUnsigned = (field: string, value: number): number => inRange(field, value, 0, Number.MAX_SAFE_INTEGER);
 
 function requireTextBytes(field: string, text: string, min: number, max: number): void {
-  // Some decoders drop it, and then replicas would not read the same.
+  // Some decoders drop a byte order mark, so replicas could read different text.
   if (text.startsWith('\ufeff')) {
     throw new LogboomError('INVALID_ARGUMENT', `${field} begins with a byte order mark.`, { facts: { field } });
   }

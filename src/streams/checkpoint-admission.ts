@@ -1,4 +1,4 @@
-/** What the leader checks of a checkpoint's change before it proposes. Its version, and the size of the whole, are left to apply. */
+/** The leader's checks of a checkpoint change. Apply checks its version and the checkpoint's total size. */
 import { LogboomError } from '../base/errors.js';
 import type { Crc32 } from '../base/ports/environment.js';
 import { ProtobufError } from '../base/protobuf.js';
@@ -12,7 +12,7 @@ const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
  * @param encoded a CheckpointChange message
- * @param payloadBytes of the records that come with it, as they are stored
+ * @param payloadBytes the stored size of the records that come with it
  * @throws LogboomError INVALID_ARGUMENT, CHECKPOINT_TOO_LARGE
  */
 export function verifyCheckpointChange(
@@ -63,7 +63,7 @@ function keyText(key: Uint8Array): string {
     throw invalid('a key is not UTF-8');
   }
   if (text === '') throw invalid('a key is empty');
-  // Some decoders drop it, and the producer would read another key back.
+  // Some decoders drop a byte order mark, so the producer would read back a different key.
   if (text.startsWith('\ufeff')) throw invalid('a key begins with a byte order mark');
   return text;
 }

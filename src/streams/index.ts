@@ -1,7 +1,7 @@
 /**
- * Streams: the state machine of a partition, and everything that reads what it wrote.
+ * Streams: the state machine of a partition, and the code that reads its state.
  *
- * An append, on the leader (apply decides; only what nothing in flight can change is checked before):
+ * An append, on the leader (apply decides; the leader checks only conditions that no in-flight entry can change):
  *
  *     const batch = await verifyBatch(parseRecordBatch(batchBytes), { compressor, crc32, limits });
  *     const stream = requireStream(machine, name);
@@ -16,8 +16,8 @@
  *
  * A tail: `readPage` once, then `readPageAt` from `page.next` whenever the topic `stream.id` changes.
  *
- * In the background: the leader proposes what `retentionCommand` and `expiredProducers` answer for each stream; every
- * replica runs the loop of `nextPhysicalDeletion`.
+ * In the background, the leader proposes the commands that `retentionCommand` and `expiredProducers` return for each
+ * stream, and every replica runs the `nextPhysicalDeletion` loop.
  */
 export { checkpointLimitsOf, defaultStreamsLimits, readLimits } from './common/limits.js';
 export type { StreamsLimits } from './common/limits.js';

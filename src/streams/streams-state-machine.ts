@@ -32,14 +32,14 @@ export interface StreamsStateMachineOptions {
 const producersCachedDefault = 10_000;
 
 /**
- * Keeps all streams of its partition in memory (about 0.5 KB each), and the producers used last.
+ * Keeps all streams of its partition in memory (about 0.5 KB each), and the most recently used producers.
  *
- * Invariant: what apply reads is either in memory as of the entries applied so far, or comes from the transaction; and
- * nothing that physical deletion may have removed changes a result. So equal entries give equal writes and results,
- * however they are grouped, wherever a restart falls, and whatever was cleared.
+ * Invariant: apply reads only in-memory state as of the entries applied so far, or reads through the transaction. No
+ * result depends on data that physical deletion may have removed. So the same entries give the same writes and results,
+ * regardless of how they are grouped, of restarts, and of the progress of physical deletion.
  */
 export class StreamsStateMachine implements StateMachine<StreamsResult> {
-  /** What physical deletion has to do; see physical-deletion.ts. */
+  /** The pending work of physical deletion; see physical-deletion.ts. */
   readonly clearing = new ClearingWork();
   readonly #streams = new StreamTable();
   readonly #producers: ProducerTable;
@@ -79,8 +79,9 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   }
 
   /**
-   * Begins new epochs for streams that a restore brings back as they were at a snapshot. Not a command: it happens before the
-   * first entry of the new log, of which it takes the place of one, with equal effects on every replica.
+   * Starts new epochs for the streams that a restore returns to their state in a snapshot. This is not a command. It
+   * runs before the first entry of the new log and takes the place of one entry, with the same effects on every
+   * replica.
    */
   fork(lsn: Lsn, streamIds: readonly number[], salt: number, transaction: StateTransaction): void {
     assert(lsn > this.#appliedLsn, () => `a fork at ${lsn} after ${this.#appliedLsn} was applied`);
@@ -130,7 +131,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#producers.cachedCount;
   }
 
-  /** The longest time without an append, from the last one that was loaded until `nowMs`: a sign of a wrong clock. */
+  /** The longest gap between appends, from the last one before the load until `nowMs`. It can reveal a wrong clock. */
   longestGapMs(nowMs: number): number {
     return this.#time.longestGapMs(nowMs);
   }
@@ -166,9 +167,9 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
 type ResultOf<Type extends StreamsResult['type']> = Extract<StreamsResult, { readonly type: Type }>;
 
 /**
- * The result of a proposal, as what its command answers.
+ * Narrows a proposal's result to the type that its command returns.
  *
- * @throws LogboomError with the reason of a refusal
+ * @throws LogboomError with the reason for a rejection
  */
 export function expectResult<Type extends Exclude<StreamsResult['type'], 'refused'>>(
   result: StreamsResult,

@@ -73,9 +73,9 @@ function decodeProducer(header: HeaderReader): ProducerPosition | undefined {
 }
 
 /**
- * Checks in this order: stream, expected epoch, fencing token, producer, expected next seq, limit of producers, checkpoint.
- * The producer comes before the expected next seq, so that a conditional append that is sent again because its answer was
- * lost is answered as the repeat that it is.
+ * Checks in this order: stream, expected epoch, fencing token, producer, expected next seq, producer limit, checkpoint.
+ * The producer comes before the expected next seq, so that a conditional append that is retried after a lost response
+ * is recognized as a duplicate instead of failing its condition.
  */
 export function applyAppend(command: AppendCommand, context: ApplyContext): StreamsResult {
   const stream = context.streams.applyingById(command.streamId);
@@ -137,7 +137,7 @@ function store(
   };
 }
 
-/** Moves the producer on, and answers the LSN that its batches are keyed by; 0 without a producer. */
+/** Advances the producer's state, and returns the LSN that its batches are keyed by; 0 without a producer. */
 function storeProducer(
   stream: StreamState,
   command: AppendCommand,

@@ -1,4 +1,4 @@
-/** What a command is applied to, and the answer that it was refused. */
+/** The context in which a command is applied, and common rejections. */
 import type { ErrorFacts, Reason } from '../../base/errors.js';
 import type { Lsn } from '../../base/ids.js';
 import { topicOfStream } from '../../base/shards.js';
@@ -53,7 +53,7 @@ export function fencingMismatch(stream: StreamState): RefusedResult {
   });
 }
 
-/** The expected epoch, then the fencing token: one that is named must be the stream's, and one that it carries must be named. */
+/** Checks the expected epoch, then the fencing token. The tokens must be equal; no token matches only no token. */
 export function unmetCondition(
   stream: StreamState,
   { expectedEpoch, fencingToken = '' }: Pick<AppendCommand, 'expectedEpoch' | 'fencingToken'>,

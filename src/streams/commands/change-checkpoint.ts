@@ -1,4 +1,4 @@
-/** What a change does to a producer's checkpoint, whether it comes with records or without. Decision 0035 has the reasons. */
+/** Applies a change to a producer's checkpoint, with or without records. Decision 0035 has the reasons. */
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { RefusedResult } from '../common/types.js';
 import { parseCheckpointChange } from '../format/checkpoint-change.js';
@@ -9,14 +9,15 @@ import type { ApplyContext } from './apply-context.js';
 import type { CheckpointChange } from './commands.js';
 
 /**
- * An entry of the log is one write of the index, together with up to 4 MiB of its group, and a write that does not fit the memtable
- * stops the partition. All replicas must agree on this number, so it changes only with the versions of the commands.
+ * A log entry goes to the index in one write, together with up to 4 MiB from its apply group. A write that does not fit
+ * the memtable stops the partition. All replicas must agree on this limit, so it changes only with the command
+ * versions.
  */
 const writtenBytesMax = 12 * 1024 * 1024;
 
 export const emptyCheckpoint: CheckpointHead = { version: 0, changeCrc: 0, entryCount: 0, bytes: 0, activeMs: 0 };
 
-/** The last field of a header, since feature level 2; none without a change. */
+/** The last header field, since feature level 2. Omitted if there is no change. */
 export function encodeCheckpointChange(change: CheckpointChange | undefined): readonly HeaderField[] {
   return change === undefined ? [] : [[change.version, change.crc, change.entriesMax, change.bytesMax, change.encoded]];
 }
@@ -32,7 +33,7 @@ export function decodeCheckpointChange(header: HeaderReader): CheckpointChange |
   }));
 }
 
-/** The checkpoint has had this change. Only the latest one can be compared by its content. */
+/** Whether this change was already applied. Only the latest change can be compared by content. */
 export function isRepeatedChange(change: CheckpointChange, { checkpoint = emptyCheckpoint }: ProducerValue): boolean {
   return (
     change.version < checkpoint.version ||
@@ -51,10 +52,10 @@ export function checkpointMismatch(change: CheckpointChange, producer: ProducerV
 }
 
 /**
- * Writes the entries and answers the new head, for the caller to store with the producer. A refusal has written nothing; after
- * anything else the caller must not refuse any more.
+ * Writes the entries and returns the new head, which the caller stores with the producer. A rejection writes nothing.
+ * After a success, the caller must no longer reject the command.
  *
- * @param producer undefined for one that this command makes
+ * @param producer undefined if this command creates the producer
  */
 export function changeCheckpoint(
   streamId: number,
@@ -66,7 +67,7 @@ export function changeCheckpoint(
   if (change.version !== before.version + 1) return checkpointMismatch(change, producer);
   const owner = { streamId, producerLsn: producer?.lsn ?? lsn };
   const { entries } = parseCheckpointChange(change.encoded);
-  // Admission has seen to it that no key comes twice, so each can be counted by itself.
+  // Admission has rejected duplicate keys, so each entry can be counted independently.
   const sizesBefore = entries.map(({ key }) => storedValueBytes(owner, key, transaction));
   const written = entries.reduce((sum, entry, index) => sum + writtenBytes(entry, sizesBefore[index]), 0);
   if (written > writtenBytesMax) {
@@ -80,7 +81,7 @@ export function changeCheckpoint(
     if (value !== undefined) bytes += key.length + value.length;
     if (valueBytes !== undefined) bytes -= key.length + valueBytes;
   }
-  // One that is above a limit which was lowered may stay there, or shrink.
+  // If a limit was lowered, a checkpoint that already exceeds it may keep its size or shrink.
   if (entryCount > Math.max(before.entryCount, change.entriesMax))
     return full('entries', entryCount, change.entriesMax);
   if (bytes > Math.max(before.bytes, change.bytesMax)) return full('bytes', bytes, change.bytesMax);

@@ -1,4 +1,6 @@
-/** A command as an entry of the log: the envelope of base/command-entry.ts, a msgpack header, and the payload of an append. */
+/**
+ * Encodes commands as log entries: the envelope of base/command-entry.ts, a msgpack header, and an append's payload.
+ */
 import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../base/assert.js';
 import { encodeEntry, splitEntry } from '../../base/command-entry.js';
@@ -26,10 +28,10 @@ const packr = new Packr({ useRecords: false });
 
 const nothing = new Uint8Array(0);
 
-/** Added to the type of every command from feature level 2 on: all replicas change the rule of time at the same entry. */
+/** Set in every command's type from feature level 2 on, so all replicas switch to per-stream time at the same entry. */
 const timePerStreamFlag = 0x40;
 
-/** A command and the time that its leader gave to it. */
+/** A command with its leader's timestamp. */
 export interface StampedCommand {
   readonly timeMs: number;
   readonly isTimePerStream: boolean;
@@ -37,9 +39,9 @@ export interface StampedCommand {
 }
 
 /**
- * What is proposed. One copy of the payload.
+ * Encodes a command as a log entry to propose. Copies the payload once.
  *
- * @param stamp `timeMs`: the leader's wall time; fractions are dropped. `featureLevel`: the cluster's, the first by default
+ * @param stamp `timeMs`: the leader's wall time, rounded down. `featureLevel`: the cluster's; defaults to the first
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED for a command that not every node can read yet
  */
 export function encodeCommand(
@@ -72,7 +74,9 @@ export function requireCheckpointsLevel(level: number): void {
   requireFeatureLevel("a producer's checkpoint", secondFeatureLevel, level);
 }
 
-/** Since when builds know a command. A new one gets the next level, and `supportedFeatureLevel` is raised to it. */
+/**
+ * The feature level of each command. A new command gets the next level, and `supportedFeatureLevel` is raised to it.
+ */
 const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'create-stream': 1,
   'update-stream': 1,
@@ -127,9 +131,9 @@ function headerOf(command: StreamsCommand): { type: number; version: number; fie
 }
 
 /**
- * Reads an entry of the log. Its payload is a view of `entry`.
+ * Decodes a log entry. The command's payload is a view of `entry`.
  *
- * @throws InvariantViolation: what a quorum has accepted cannot be skipped, so a replica that cannot read it must stop
+ * @throws InvariantViolation: a committed entry cannot be skipped, so a replica that cannot decode it must stop
  */
 export function decodeCommand(entry: Uint8Array): StampedCommand {
   const { type, header: headerBytes, payload } = splitEntry(entry);

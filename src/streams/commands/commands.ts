@@ -1,11 +1,11 @@
-/** What a partition of streams replicates. Every number is a safe non-negative integer. */
+/** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../base/ports/compressor.js';
 import type { ProducerPosition, Sharding, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
   readonly type: 'create-stream';
   readonly name: string;
-  /** Of the stream that comes into being; drawn by the leader with `nextIdentity`. */
+  /** The new stream's epoch, which the leader picks at random with `nextIdentity`. */
   readonly epoch: number;
   readonly config: StreamConfig;
   /** Empty for none. */
@@ -45,7 +45,7 @@ export interface CreateShardCommand extends Omit<CreateStreamCommand, 'type'> {
 export interface UpdateShardCommand extends ConfigChange {
   readonly type: 'update-shard';
   readonly streamId: number;
-  /** Only when the stream has this revision; 0: when it has no sharding. */
+  /** Update only if the stream has this revision; 0: only if it has no sharding. */
   readonly expectedRevision: number;
   readonly sharding: Sharding;
 }
@@ -61,7 +61,7 @@ export interface AppendCommand {
   readonly codec: Codec;
   readonly recordCount: number;
   readonly uncompressedBytes: number;
-  /** CRC-32 of the uncompressed RecordSet; with its length it is the content hash that tells a repeat from a conflict. */
+  /** CRC-32 of the uncompressed RecordSet. With the length, it distinguishes a duplicate from a conflict. */
   readonly contentCrc: number;
   readonly producer: ProducerPosition | undefined;
   /** The leader's limit of producers in a stream. */
@@ -77,18 +77,18 @@ export interface AppendCommand {
 
 /** A change of a producer's checkpoint that admission has checked. */
 export interface CheckpointChange {
-  /** The checkpoint's, after it. */
+  /** The checkpoint's version after this change. */
   readonly version: number;
   /** CRC-32 of `encoded`. */
   readonly crc: number;
-  /** The leader's limits of one checkpoint. */
+  /** The leader's limits per checkpoint. */
   readonly entriesMax: number;
   readonly bytesMax: number;
   /** The producer's CheckpointChange message, untouched. */
   readonly encoded: Uint8Array;
 }
 
-/** Without records: makes a producer or raises its epoch, and may change its checkpoint. */
+/** Creates a producer or raises its epoch, and may change its checkpoint. Appends no records. */
 export interface UpdateProducerCommand extends Pick<
   AppendCommand,
   'streamId' | 'producersMax' | 'fencingToken' | 'expectedEpoch' | 'checkpoint'
@@ -98,7 +98,7 @@ export interface UpdateProducerCommand extends Pick<
   readonly producer: ProducerPosition;
 }
 
-/** Retention: records below `firstSeq` are gone from here on. */
+/** Retention: deletes the records below `firstSeq`, as of this entry. */
 export interface SetFirstSeqCommand {
   readonly type: 'set-first-seq';
   readonly streamId: number;
@@ -106,16 +106,16 @@ export interface SetFirstSeqCommand {
   readonly firstSeq: number;
 }
 
-/** Expiry: drops the state of those of the named producers that have no retained record and were idle long enough. */
+/** Expiry: drops the state of each named producer that has no retained record and has been idle long enough. */
 export interface DropProducersCommand {
   readonly type: 'drop-producers';
   readonly streamId: number;
   readonly producerIds: readonly string[];
-  /** The leader's limit of idle entry time. */
+  /** The leader's limit on a producer's idle time, measured in entry time. */
   readonly idleMs: number;
 }
 
-/** Sets the append times of a stream that lie in the future back to the present. */
+/** Resets a stream's append times that are in the future to the present. */
 export interface ResetTimeCommand {
   readonly type: 'reset-time';
   readonly streamId: number;

@@ -36,7 +36,7 @@ export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
   };
 }
 
-/** Creating a stream again with the same configuration answers the one there is, so that a lost answer can be retried. */
+/** Idempotent: the same configuration returns the existing stream, so a client can retry after a lost response. */
 export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) {

@@ -21,7 +21,7 @@ export function decodeDropProducers(header: HeaderReader): DropProducersCommand 
   return { type: 'drop-producers', streamId, idleMs, producerIds: header.texts() };
 }
 
-/** The leader named candidates; what has become of them since decides. */
+/** The leader only names candidates. Each is checked again, because it may have been active since. */
 export function applyDropProducers(command: DropProducersCommand, context: ApplyContext): StreamsResult {
   const { streams, producers, transaction, timeMs } = context;
   const stream = streams.applyingById(command.streamId);
@@ -45,7 +45,7 @@ export function applyDropProducers(command: DropProducersCommand, context: Apply
   return { type: 'producers-dropped', count };
 }
 
-/** No record of it is retained, and it has been idle for so long, in entry time. */
+/** Whether the producer has no retained record and has been idle for `idleMs` of entry time. */
 export function isExpired(
   producer: ProducerValue,
   stream: StreamWithResets & { readonly firstSeq: number },
@@ -56,7 +56,7 @@ export function isExpired(
   return !hasRecords && isIdle(producer, stream, timeMs - idleMs);
 }
 
-/** After `sinceMs` it has appended nothing, has not changed its checkpoint, and was not fenced. */
+/** Whether the producer has not appended, changed its checkpoint or been fenced since `sinceMs`. */
 export function isIdle(producer: ProducerValue, stream: StreamWithResets, sinceMs: number): boolean {
   const appendedMs = appendTimeOf(stream, producer.lastSeq, producer.lastAppendMs);
   return Math.max(appendedMs, producer.checkpoint?.activeMs ?? 0) <= sinceMs;

@@ -1,11 +1,13 @@
-/** Which time an entry gets; docs/decisions/0028-time-per-stream.md has the reasons. */
+/** Computes an entry's time; docs/decisions/0028-time-per-stream.md has the reasons. */
 import type { StateReader, StateTransaction } from '../../base/state-machine.js';
 import { entryTimeKey } from '../format/keys.js';
 import { decodeEntryTimeValue, encodeEntryTimeValue } from '../format/time-values.js';
 import type { StreamTable } from '../state/stream-table.js';
 import type { StampedCommand } from './codec.js';
 
-/** 2020-01-01. An earlier stamp is from a clock that was never set, and retention would soon delete what carries it. */
+/**
+ * 2020-01-01. An earlier timestamp comes from an unset clock, and retention would soon delete records that carry it.
+ */
 const setClockMsMin = 1_577_836_800_000;
 
 export class EntryTime {
@@ -20,7 +22,7 @@ export class EntryTime {
     this.#streams = streams;
   }
 
-  /** @param lastAppendMs the latest of all streams */
+  /** @param lastAppendMs the latest append time of all streams */
   load(reader: StateReader, lastAppendMs: number): void {
     const bytes = reader.getIndex(entryTimeKey);
     const stored = bytes && decodeEntryTimeValue(bytes);
@@ -34,7 +36,9 @@ export class EntryTime {
     return Math.max(this.#floorMs(stamped), stamped.timeMs);
   }
 
-  /** For an entry that changed something. An append's time is stored with its batch, any other's under a key of its own. */
+  /**
+   * Records the time of an entry that changed state. An append's is stored with its batch, others under `entryTimeKey`.
+   */
   keep(stamped: StampedCommand, timeMs: number, transaction: StateTransaction): void {
     const isAppend = stamped.command.type === 'append';
     const beginsPerStream = stamped.isTimePerStream && !this.#isPerStream;
@@ -49,13 +53,13 @@ export class EntryTime {
     transaction.putIndex(entryTimeKey, encodeEntryTimeValue(value));
   }
 
-  /** The longest time without an append, from the last one that was loaded until `nowMs`. */
+  /** The longest gap between appends, from the last append before the load until `nowMs`. */
   longestGapMs(nowMs: number): number {
     return Math.max(this.#longestGapMs, this.#previousMs === 0 ? 0 : nowMs - this.#previousMs);
   }
 
   #floorMs({ command, timeMs, isTimePerStream }: StampedCommand): number {
-    // The rule stays once it has begun: a leader that has just started may not know the cluster's level yet.
+    // Per-stream time stays on once it has begun, because a newly started leader may not know the cluster's level yet.
     if (!(isTimePerStream || this.#isPerStream) || timeMs < setClockMsMin) return this.#latestMs;
     return command.type === 'append' ? (this.#streams.applyingById(command.streamId)?.lastAppendMs ?? 0) : 0;
   }

@@ -1,4 +1,4 @@
-/** What an append's record numbers mean, given what the stream knows of its producer. */
+/** Classifies an append by its record numbers and the stored state of its producer. */
 import { assert } from '../../base/assert.js';
 import { asLsn, asSeq } from '../../base/ids.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
@@ -19,19 +19,19 @@ export type ProducerVerdict =
   | { readonly type: 'answered'; readonly result: StreamsResult };
 
 /**
- * With `next` the number that the producer's next record should have (0 of a producer that is not known):
+ * `next` is the producer's next expected record number, or 0 for an unknown producer:
  *
  *     epoch lower than the known one             PRODUCER_FENCED
  *     first > next                               PRODUCER_GAP
- *     first = next                               to be appended
+ *     first = next                               appended
  *     first < next < first + count               PRODUCER_OVERLAP
- *     first + count <= next, and a stored batch with first and count
- *                            of the same content answered as a repeat
- *                            of other content    PRODUCER_CONFLICT
- *     first + count <= next otherwise            PRODUCER_OVERLAP: stored in batches cut otherwise, or deleted by
- *                                                retention since, so that the content cannot be compared
+ *     first + count <= next, and a stored batch has the same first and count
+ *                            same content        duplicate: returns the original result
+ *                            other content       PRODUCER_CONFLICT
+ *     first + count <= next otherwise            PRODUCER_OVERLAP: stored with other batch boundaries, or since deleted
+ *                                                by retention, so the content cannot be compared
  *
- * Every refusal names `next_record_number`.
+ * Every rejection includes `next_record_number`.
  */
 export function judgeProducer(stream: StreamState, command: AppendCommand, context: ApplyContext): ProducerVerdict {
   const position = command.producer;
@@ -68,7 +68,7 @@ function judgeStored(
       { ...facts(producer), first_seq: stored.firstSeq },
     );
   }
-  // The records were stored without this change: to answer a repeat would say that it was made.
+  // The records were stored without this change. Answering as a duplicate would claim that it was applied.
   if (command.checkpoint !== undefined && !isRepeatedChange(command.checkpoint, producer)) {
     return checkpointMismatch(command.checkpoint, producer);
   }
@@ -79,8 +79,8 @@ function judgeStored(
 }
 
 /**
- * The stored batch that begins with this record number. One below the first seq counts as absent, whether physical
- * deletion, which differs from replica to replica, has come to it or not.
+ * The stored batch that begins with this record number. A batch below the first seq counts as absent even if it is
+ * still stored, because physical deletion progresses differently on each replica.
  */
 function retainedBatch(
   stream: StreamState,

@@ -23,7 +23,8 @@ export function applyResetTime(command: ResetTimeCommand, context: ApplyContext)
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
-  // Times that are set back too far make retention delete records, so one clock that is behind must not be enough.
+  // Times that are set back too far make retention delete records. Take the later of two clocks, so that one slow clock
+  // cannot cause this.
   const timeMs = Math.max(context.timeMs, command.callerTimeMs);
   if (stream.lastAppendMs > timeMs) {
     const earlier = stream.timeResets.filter((reset) => reset.timeMs < timeMs);

@@ -19,7 +19,7 @@ export function decodeSetFirstSeq(header: HeaderReader): SetFirstSeqCommand {
   return { type: 'set-first-seq', streamId: header.integer(), firstSeq: header.integer() };
 }
 
-/** Never moves back: a first seq at or below the current one changes nothing and answers the current one. */
+/** The first seq never decreases: a value at or below the current one changes nothing and returns the current one. */
 export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyContext): StreamsResult {
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);
@@ -42,8 +42,8 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
 }
 
 /**
- * Stored bytes of all batches below `seq`; undefined when `seq` is not where a batch begins. Looks only at or above the
- * first seq, where physical deletion never was: equal on all replicas.
+ * Stored bytes of all batches below `seq`; undefined if no batch begins at `seq`. Reads only at or above the first seq,
+ * which physical deletion never touches, so the result is the same on all replicas.
  */
 function bytesBelow(stream: StreamState, seq: number, { transaction }: ApplyContext): number | undefined {
   if (seq === stream.nextSeq) return stream.bytesThrough;

@@ -1,6 +1,6 @@
 /**
- * The commands for the streams of a topic with several shards. Each is conditional on what its proposer saw, so that a late
- * one changes nothing. Which of them come in which order is decided in api/topics.
+ * The commands for the streams of a topic with several shards. Each is conditional on the state that its proposer saw,
+ * so a late command changes nothing. api/topics decides which commands are sent, and in which order.
  */
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import { refused, streamGone } from './apply-context.js';
@@ -45,7 +45,7 @@ export function decodeCreateShard(header: HeaderReader): CreateShardCommand {
   return { ...decodeCreateStream(header), type: 'create-shard', sharding: decodeSharding(header) };
 }
 
-/** A stream of this name is answered as it is, whichever topic it belongs to. */
+/** If a stream of this name exists, returns it unchanged, whichever topic it belongs to. */
 export function applyCreateShard(command: CreateShardCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) return { type: 'stream-created', stream: viewOf(existing), created: false };

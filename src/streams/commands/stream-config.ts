@@ -1,9 +1,9 @@
-/** The configuration of a stream, as the commands that create and update streams and shards carry and change it. */
+/** Helpers for the stream configuration in the commands that create and update streams and shards. */
 import type { HeaderField, HeaderReader } from '../../base/header-reader.js';
 import type { StreamConfig } from '../common/types.js';
 import type { ConfigChange, StreamsCommand } from './commands.js';
 
-/** `indexDisabled` is there only when it is true, as after a load. */
+/** Sets `indexDisabled` only if it is true, to match a configuration that was loaded from the store. */
 export function changedConfig(config: StreamConfig, change: ConfigChange): StreamConfig {
   const indexDisabled = change.indexDisabled ?? config.indexDisabled;
   return {
@@ -27,7 +27,7 @@ export function encodeIndexSwitch(command: StreamsCommand): readonly HeaderField
   return 'indexDisabled' in command && command.indexDisabled !== undefined ? [command.indexDisabled] : [];
 }
 
-/** @param command as the fields before the switch give it */
+/** @param command as decoded from the fields before the switch */
 export function withIndexSwitch(command: StreamsCommand, header: HeaderReader): StreamsCommand {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return command;
   const indexDisabled = header.trailingBoolean();

@@ -41,7 +41,10 @@ export function decodeUpdateProducer(header: HeaderReader): UpdateProducerComman
   };
 }
 
-/** Checks in the order of an append. A change waits for the records before it, which its entries may speak of. */
+/**
+ * Checks in the same order as an append. A checkpoint change is rejected until the records before it are stored,
+ * because its entries may refer to them.
+ */
 export function applyUpdateProducer(command: UpdateProducerCommand, context: ApplyContext): StreamsResult {
   const { lsn, timeMs, transaction, streams, producers } = context;
   const { producer: position, checkpoint: change } = command;
@@ -51,7 +54,7 @@ export function applyUpdateProducer(command: UpdateProducerCommand, context: App
   const refusal = unmetCondition(stream, command) ?? outOfTurn(position, producer);
   if (refusal !== undefined) return refusal;
   const done = { type: 'producer-updated', streamEpoch: stream.epoch, lsn, timeMs } as const;
-  // A higher epoch has sent nothing yet that it could repeat.
+  // A change from a higher epoch cannot be a duplicate, because nothing from that epoch was applied yet.
   if (change !== undefined && producer?.epoch === position.epoch && isRepeatedChange(change, producer)) {
     return { ...done, repeated: true };
   }

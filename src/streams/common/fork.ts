@@ -1,24 +1,24 @@
 /**
- * Histories that were cut off. A restore brings a stream back as it was at a snapshot; what was appended after it is lost, and
- * its positions are given anew. So the stream gets another epoch, and keeps where the one before ended: a position of the
- * old epoch at or below the fork still stands for the same records, one above it stands for none.
+ * A fork is the point at which a restore cut off a stream's history. The stream returns to its state in a snapshot,
+ * later records are lost, and their seqs are reused. The stream therefore gets a new epoch, and records where the old
+ * one ended. A position of the old epoch is still valid at or below the fork, and invalid above it.
  */
 import type { Seq } from '../../base/ids.js';
 
 export interface StreamFork {
-  /** Of the history that ended. */
+  /** The epoch that ended. */
   readonly epoch: number;
-  /** Its records below this one are part of the stream; those from here on were lost. */
+  /** Records below this seq were kept. Those from this seq on were lost. */
   readonly seq: Seq;
 }
 
-/** Older ones are forgotten: their tokens are those of an unknown epoch then. */
+/** Older forks are forgotten, and their page tokens are then treated as those of an unknown epoch. */
 export const forksKept = 8;
 
 /**
  * The epoch after a fork, the same on every replica.
  *
- * @param salt of the restore, drawn at random: in [1, 2^53)
+ * @param salt the restore's random value, in [1, 2^53)
  */
 export function forkedEpoch(epoch: number, salt: number): number {
   const half = 0x1_0000_0000;
@@ -27,7 +27,7 @@ export function forkedEpoch(epoch: number, salt: number): number {
   return high * half + low || (epoch === 1 ? 2 : 1);
 }
 
-/** Up to where positions of an older epoch are good; undefined when the epoch is not known. */
+/** The highest position of an older epoch that is still valid; undefined if the epoch is unknown. */
 export function forkSeqOf({ forks }: { readonly forks: readonly StreamFork[] }, epoch: number): Seq | undefined {
   const at = forks.findIndex((fork) => fork.epoch === epoch);
   if (at < 0) return undefined;

@@ -1,6 +1,6 @@
 /**
- * What a node accepts. Checked by the leader before it proposes. The limits that apply has to judge (`streamsMax`,
- * `producersPerStreamMax`, those of a checkpoint) travel in the command, so that nodes with different settings still agree.
+ * A node's limits, which the leader checks before it proposes. The limits that apply must enforce (`streamsMax`,
+ * `producersPerStreamMax`, the checkpoint limits) travel in the command, so nodes with different settings still agree.
  */
 export interface StreamsLimits {
   /** Encoded bytes of one Record message. */
@@ -16,8 +16,9 @@ export interface StreamsLimits {
   /** Keys and values of one label set together, in bytes of UTF-8. */
   readonly labelBytesPerSetMax: number;
   /**
-   * In a batch of the codec `zstdLabels` this replaces `attributesPerRecordMax`, and only `recordBytesMax` bounds the bytes
-   * of attributes: OpenTelemetry senders bring hundreds of attributes, and stack traces as values. Labels count for neither.
+   * Replaces `attributesPerRecordMax` in batches of the codec `zstdLabels`, where only `recordBytesMax` bounds the size
+   * of attributes. OpenTelemetry senders use hundreds of attributes, and stack traces as values. Labels count toward
+   * neither limit.
    */
   readonly labelledAttributesPerRecordMax: number;
   readonly streamNameBytesMax: number;
@@ -28,7 +29,7 @@ export interface StreamsLimits {
   readonly producersPerStreamMax: number;
   /** Entry time that must pass after a producer's last record before its state may be dropped. */
   readonly producerIdleMs: number;
-  /** Of one producer's checkpoint; bytes are those of keys and values. */
+  /** Limits per producer checkpoint. Bytes count keys and values. */
   readonly checkpointEntriesMax: number;
   readonly checkpointBytesMax: number;
 }
@@ -57,10 +58,10 @@ type CheckpointLimits = Readonly<Record<'keyBytes' | 'valueBytes' | 'changeEntri
 /** As CheckpointLimits of proto/logboom/v1/cluster.proto. */
 export function checkpointLimitsOf(limits: StreamsLimits): CheckpointLimits {
   return {
-    // A path of 4 KiB fits, and the key in the store stays below the 8 KiB that it may have.
+    // Fits a 4 KiB path, and keeps the store's key below its limit of 8 KiB.
     keyBytes: 6 * 1024,
-    // A record that its producer holds back fits, with what is known about it. The largest entry still fits one write of the
-    // index (commands/change-checkpoint.ts), and one scan of a page (state/checkpoint-entries.ts).
+    // Fits a record that the producer is holding back, plus its metadata. The largest entry still fits one index write
+    // (commands/change-checkpoint.ts) and one page scan (state/checkpoint-entries.ts).
     valueBytes: Math.min(limits.recordBytesMax + 64 * 1024, limits.batchBytesMax, 6 * 1024 * 1024),
     // Apply looks up each of them, on the thread that runs consensus.
     changeEntries: 4096,

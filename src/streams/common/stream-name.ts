@@ -1,4 +1,4 @@
-/** Names of streams: what is allowed. */
+/** Validation of stream and topic names. */
 import { LogboomError } from '../../base/errors.js';
 import { encodeUtf8 } from '../../base/bytes.js';
 import { shardName, topicOfStream } from '../../base/shards.js';
@@ -8,7 +8,7 @@ import { defaultStreamsLimits } from './limits.js';
 const allowedName = /^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
 
 /**
- * For the leader and for clients only: apply takes a name as it comes, because what is a letter depends on the Unicode
+ * For the leader and clients only. Apply does not validate names, because the set of letters depends on the Unicode
  * version of the JavaScript engine.
  *
  * @throws LogboomError STREAM_NAME_INVALID

@@ -1,6 +1,6 @@
 /**
- * Append times that a wrong clock put into the future, and that an operator has set back. The stored batches stay as they
- * are; whoever reads a time from them passes it through `appendTimeOf`.
+ * A time reset is an operator's correction of append times that a wrong clock put in the future. Stored batches are not
+ * rewritten, so every time that is read from a batch must go through `appendTimeOf`.
  */
 
 /** No record below `belowSeq` has an append time after `timeMs`. */
@@ -14,10 +14,10 @@ export interface StreamWithResets {
   readonly timeResets: readonly TimeReset[];
 }
 
-/** Nodes whose clocks are set differ by far less; a stream whose last append is further ahead needs a reset. */
+/** Far above normal clock skew. A stream whose last append is further in the future than this needs a reset. */
 export const clockToleranceMs = 60_000;
 
-/** The append time of the record at `seq`, which was stored with `storedMs`. It never goes back along a stream. */
+/** The append time of the record at `seq`, which was stored with `storedMs`. It never decreases along a stream. */
 export function appendTimeOf({ timeResets }: StreamWithResets, seq: number, storedMs: number): number {
   for (const { belowSeq, timeMs } of timeResets) if (seq < belowSeq) return Math.min(storedMs, timeMs);
   return storedMs;

@@ -1,4 +1,4 @@
-/** The nouns of streams: what is shown of a stream, what apply answers, and what reads answer. */
+/** The types of stream views, apply results and read results. */
 import type { Reason, ErrorFacts } from '../../base/errors.js';
 import type { Lsn, Seq } from '../../base/ids.js';
 import type { Codec } from '../../base/ports/compressor.js';
@@ -16,15 +16,15 @@ export interface StreamConfig {
 
 /** What a stream of a topic with several shards stores about that topic. */
 export interface Sharding {
-  /** Tells the topic from an earlier one of the same name: the epoch that its first shard had when it got others. */
+  /** Distinguishes the topic from an earlier one of the same name: its first shard's epoch when it became sharded. */
   readonly topicId: number;
-  /** On the first shard it counts the changes, from 1. A further shard has the revision that it was last synced with. */
+  /** On the first shard, counts the changes from 1. Any other shard has the revision that it was last synced with. */
   readonly revision: number;
-  /** Shards that exist and may be used; it never shrinks. 0 on a further shard. */
+  /** Shards that exist and may be used; never decreases. 0 except on the first shard. */
   readonly shardCount: number;
-  /** Shards that may exist, at least `shardCount`; it never shrinks. 0 on a further shard. */
+  /** Shards that may exist, at least `shardCount`; never decreases. 0 except on the first shard. */
   readonly plannedShards: number;
-  /** The topic's deletion has begun, and cannot be taken back. False on a further shard. */
+  /** The topic's deletion has begun and cannot be undone. False except on the first shard. */
   readonly isDeleting: boolean;
 }
 
@@ -34,8 +34,8 @@ export interface StreamView extends StreamWithResets {
   readonly id: number;
   readonly name: string;
   /**
-   * Drawn at random by the leader that created it; another one after deletion and creation under the same name, and after
-   * a restore.
+   * Chosen at random by the leader that created the stream. It changes when the stream is deleted and re-created under
+   * the same name, and after a restore.
    */
   readonly epoch: number;
   /** Restores, oldest first. */
@@ -56,10 +56,10 @@ export interface StreamView extends StreamWithResets {
   readonly sharding?: Sharding | undefined;
 }
 
-/** What positions in a stream are judged by. */
+/** The fields needed to validate a position in a stream. */
 export type StreamBounds = Pick<StreamView, 'name' | 'epoch' | 'forks' | 'firstSeq' | 'nextSeq'>;
 
-/** Where a producer stands in a stream. */
+/** A producer's state in a stream. */
 export interface ProducerView {
   readonly epoch: number;
   readonly nextRecordNumber: number;
@@ -69,7 +69,7 @@ export interface ProducerView {
   readonly lastAppendMs: number;
 }
 
-/** Entries of a producer's checkpoint, and where the producer stood when they were read. */
+/** Entries of a producer's checkpoint, and the producer's state when they were read. */
 export interface CheckpointPage {
   readonly entries: readonly { readonly key: string; readonly value: Uint8Array }[];
   /** The key with which the next page begins; undefined after the last. */
@@ -86,7 +86,7 @@ export interface ProducerPosition {
   readonly firstRecordNumber: number;
 }
 
-/** What apply answers. A refused command has changed nothing. */
+/** The result of applying a command. A rejected command has changed nothing. */
 export type StreamsResult =
   | AppendedResult
   | { readonly type: 'stream-created'; readonly stream: StreamView; readonly created: boolean }
@@ -102,7 +102,7 @@ interface ProducerUpdatedResult {
   readonly streamEpoch: number;
   readonly lsn: Lsn;
   readonly timeMs: number;
-  /** The checkpoint has had this change before; nothing was changed. */
+  /** The checkpoint change was a duplicate, so nothing changed. */
   readonly repeated: boolean;
 }
 
@@ -111,11 +111,11 @@ export interface AppendedResult {
   readonly streamEpoch: number;
   readonly firstSeq: Seq;
   readonly lastSeq: Seq;
-  /** LSN under which the records are stored; of a repeat, the original's. */
+  /** The LSN under which the records are stored. For a duplicate, that of the original append. */
   readonly lsn: Lsn;
-  /** Of a repeat, the original's. */
+  /** For a duplicate, that of the original append. */
   readonly appendTimeMs: number;
-  /** The records were stored before; nothing was appended. */
+  /** The append was a duplicate, so nothing was appended. */
   readonly repeated: boolean;
 }
 
@@ -134,18 +134,18 @@ export type ReadStart =
   | { readonly type: 'edge' }
   /** After the newest record: only what is appended from now on. */
   | { readonly type: 'end' }
-  /** This record first. Forward, `nextSeq` answers an empty page; backward it stands for the newest record. */
+  /** Starts with this record. `nextSeq` gives an empty page forward, and means the newest record backward. */
   | { readonly type: 'seq'; readonly seq: number }
   /** Forward from the oldest record appended at or after this time; backward from the newest down to that one. */
   | { readonly type: 'since'; readonly timeMs: number }
-  /** The newest so many records. */
+  /** The newest `count` records. */
   | { readonly type: 'last'; readonly count: number }
   | { readonly type: 'token'; readonly token: string };
 
 /** A resolved position of a read; what a page token carries. */
 export interface ReadPosition {
   readonly direction: Direction;
-  /** Forward: the next record to be read. Backward: one above it. */
+  /** Forward: the next record to read. Backward: one above it. */
   readonly seq: Seq;
   /** Backward: the last record to be read, 0 for the oldest. Forward always 0. */
   readonly boundSeq: Seq;
@@ -164,10 +164,10 @@ export interface PageSlice {
   readonly uncompressedBytes: number;
   /** Without codec the encoded RecordSet, otherwise its compressed form. */
   readonly payload: Uint8Array;
-  /** The window of `payload` that belongs to the page; without codec always the whole. */
+  /** The records of `payload` that belong to the page. Without a codec, always all of them. */
   readonly windowOffset: number;
   readonly windowCount: number;
-  /** Of the first record in `payload`. */
+  /** The producer's position at the first record in `payload`. */
   readonly producer: ProducerPosition | undefined;
 }
 
@@ -176,11 +176,11 @@ export interface PageOptions {
   readonly limit?: number | undefined;
   /** 1 KiB to 64 MiB of encoded slices; 3 MiB when undefined. One record is always taken, however large. */
   readonly maxBytes?: number | undefined;
-  /** Codecs in which batches may come; others come uncompressed. */
+  /** Codecs that the client accepts. Batches in other codecs are sent uncompressed. */
   readonly acceptCodecs?: readonly number[] | undefined;
-  /** Batches that need no conversion are not opened: they come whole, and one is always taken, however large. */
+  /** Batches that need no conversion are sent whole, without parsing. One is always taken, however large. */
   readonly wholeBatches?: boolean | undefined;
-  /** This replica may be behind others: forward, a position that it has not reached yet answers an empty page. */
+  /** This replica may lag. A forward read at a position that it has not reached returns an empty page. */
   readonly mayLag?: boolean | undefined;
 }
 
@@ -191,7 +191,10 @@ export interface Page {
   /** Where the next page begins. */
   readonly next: ReadPosition;
   readonly nextPageToken: string;
-  /** `limit`: of records or bytes, there is more. `stream`: the newest record; backward the oldest or the bound. */
+  /**
+   * `limit`: the record or byte limit was hit. `stream`: the read reached the newest record, or backward the oldest
+   * record or the bound.
+   */
   readonly end: 'limit' | 'stream';
   /** The stream when the page was read. */
   readonly stream: StreamView;

@@ -16,7 +16,7 @@ export interface ParsedChange {
 const nothing = new Uint8Array(0);
 
 /**
- * @param entriesMax it stops reading once it has more entries than this
+ * @param entriesMax parsing stops once there are more entries than this
  * @throws ProtobufError
  */
 export function parseCheckpointChange(bytes: Uint8Array, entriesMax = Infinity): ParsedChange {

@@ -6,24 +6,24 @@ import type { StreamFork } from '../common/fork.js';
 import type { Sharding, StreamConfig } from '../common/types.js';
 
 const version = 1;
-/** Of a stream that was restored. */
+/** For a stream that was restored. */
 const forkedVersion = 2;
-/** Of a stream whose topic has several shards; since feature level 2. */
+/** For a stream whose topic has several shards; since feature level 2. */
 const shardedVersion = 3;
-/** Of a stream without a search index; since feature level 2. It says whether a sharding follows. */
+/** For a stream without a search index; since feature level 2. A flag says whether sharding fields follow. */
 const unindexedVersion = 4;
-/** Of a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
+/** For a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
 
-/** What the batch index says of a stored batch. */
+/** A batch's entry in the batch index. */
 export interface BatchValue {
   readonly lsn: number;
   readonly recordCount: number;
   /** Payload bytes, as stored. */
   readonly storedBytes: number;
   readonly appendTimeMs: number;
-  /** Stored bytes of all batches that the stream ever had, up to and with this one. */
+  /** Cumulative stored bytes of all batches that the stream ever had, including this one. */
   readonly bytesThrough: number;
   readonly producer: { readonly lsn: number; readonly firstNumber: number } | undefined;
 }
@@ -57,14 +57,14 @@ export function decodeBatchValue(bytes: Uint8Array): BatchValue {
   return value;
 }
 
-/** What a producer's value says of its checkpoint. */
+/** The summary of a checkpoint, stored in its producer's value. */
 export interface CheckpointHead {
   /** Counts the changes. */
   readonly version: number;
-  /** CRC-32 of the latest change, which tells its repeat from another change of that version. */
+  /** CRC-32 of the latest change, to distinguish a duplicate from a different change with the same version. */
   readonly changeCrc: number;
   readonly entryCount: number;
-  /** Of keys and values. */
+  /** Total size of keys and values. */
   readonly bytes: number;
   /** Entry time of the latest change or fence. */
   readonly activeMs: number;
@@ -72,10 +72,10 @@ export interface CheckpointHead {
 
 /** A producer of a stream. */
 export interface ProducerValue {
-  /** LSN of the entry that made this state: the key of the producer's batches and of its checkpoint. */
+  /** LSN of the entry that created this state. The producer's batches and checkpoint are keyed by it. */
   readonly lsn: number;
   readonly epoch: number;
-  /** While it is 0 there is no last record, and the next two are 0. */
+  /** While this is 0 the producer has no records, and `lastSeq` and `lastAppendMs` are 0. */
   readonly nextNumber: number;
   readonly lastSeq: number;
   readonly lastAppendMs: number;
@@ -124,7 +124,7 @@ function decodeCheckpointHead(reader: LayoutReader): CheckpointHead {
 
 /** A piece of the value of a checkpoint's entry. */
 export interface PieceValue {
-  /** Of all pieces together. */
+  /** The size of the whole value. */
   readonly valueBytes: number;
   readonly piece: Uint8Array;
 }
@@ -138,7 +138,7 @@ export function decodePieceValue(bytes: Uint8Array): PieceValue {
   return { valueBytes: reader.uint32(), piece: reader.rest() };
 }
 
-/** A stored batch seen from its producer. */
+/** A batch's entry in its producer's index. */
 export interface ProducerBatchValue {
   readonly firstSeq: number;
   readonly recordCount: number;
@@ -174,9 +174,9 @@ export function decodeProducerBatchValue(bytes: Uint8Array): ProducerBatchValue 
 }
 
 /**
- * A stream. Written when it is created, when its configuration, first seq or number of producers changes, and not with
- * every append: `nextSeq`, `bytesThrough` and `lastAppendMs` are those of that moment, and the newest batch index entry,
- * when it is newer, overrides them on load.
+ * A stream's stored value. It is written at creation and when the configuration, first seq or producer count changes,
+ * but not on every append. So `nextSeq`, `bytesThrough` and `lastAppendMs` may be outdated. On load, the newest batch
+ * index entry overrides them if it is newer.
  */
 export interface StreamValue {
   readonly name: string;

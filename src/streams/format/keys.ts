@@ -1,6 +1,6 @@
 /**
- * Keys of the index database. First byte at or above 0x10 (below are the store's own); integers big-endian, so that the
- * order of keys is the order of numbers. docs/formats/streams.md has the drawings.
+ * Keys of the index database. The first byte is at least 0x10, because lower ones belong to the store itself. Integers
+ * are big-endian, so that keys sort in numeric order. docs/formats/streams.md has the drawings.
  *
  *     0x10                                                             entry time of the partition
  *     0x11 | stream id u64                                             stream
@@ -13,8 +13,8 @@
  *     0x18 | stream id u64 | producer LSN u64 | key length u16 | key | piece u16      piece of a checkpoint's entry
  *     0x19 | stream id u64 | producer LSN u64                          checkpoint of a dropped producer, to be cleared
  *
- * Stream ids, and producer LSNs (the LSN that made the producer's state), are never used twice. So a physical deletion,
- * which runs beside apply, never meets a key that apply may write again.
+ * Stream ids and producer LSNs (the LSN that created the producer's state) are never reused. So physical deletion,
+ * which runs concurrently with apply, never deletes a key that apply may write again.
  */
 import { decodeUtf8, encodeUtf8, readUint64, writeUint64 } from '../../base/bytes.js';
 
@@ -61,7 +61,7 @@ export function producerKey(streamId: number, producerId: string): Uint8Array {
 export const droppedCheckpointKey = (streamId: number, producerLsn: number): Uint8Array =>
   integerKey(Keyspace.droppedCheckpoint, streamId, producerLsn);
 
-/** The length keeps the pieces of an entry together, also where its key is the beginning of another. */
+/** The length prefix keeps an entry's pieces together, even if its key is a prefix of another key. */
 export function checkpointPieceKey(
   streamId: number,
   producerLsn: number,
@@ -114,7 +114,7 @@ export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);
 export const keyFirstNumber = (key: Uint8Array): number => readUint64(key, 17);
 /** Producer LSN of a checkpoint's piece, or of a dropped checkpoint. */
 export const keyProducerLsn = (key: Uint8Array): number => readUint64(key, 9);
-/** The entry's own key, of a checkpoint's piece. */
+/** The checkpoint entry's key, extracted from the key of one of its pieces. */
 export const keyCheckpointEntry = (key: Uint8Array): Uint8Array => key.subarray(19, -2);
 /** Producer id of a producer key. */
 export const keyProducerId = (key: Uint8Array): string => decodeUtf8(key.subarray(9));

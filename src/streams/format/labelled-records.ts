@@ -1,23 +1,25 @@
 /**
- * Cuts windows out of a checked RecordSet with label sets (record-walk.ts has the grammar). Sizes are known before anything
- * is written, so that a window costs what it holds, however much the whole batch would be with its labels repeated.
+ * Cuts windows out of a verified RecordSet with label sets (record-walk.ts has the grammar). Sizes are computed before
+ * anything is written, so a window's cost depends on its own size, not on that of the whole batch with labels expanded.
  */
 import { labelSetNumberTag, labelSetTag, recordTag } from '../../base/records/tags.js';
 import { LogboomError } from '../../base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
 import { requireRecordCount } from './record-walk.js';
 
-/** Tag and value of `Record.label_set`, at most: a batch has no more label sets than it may have records. */
+/**
+ * Maximum size of the tag and value of `Record.label_set`. A batch has at most as many label sets as the record limit.
+ */
 const numberBytesMax = 4;
 
 export class LabelledRecords {
   readonly #bytes: Uint8Array;
   /** The fields of each LabelSet, by its number; none at 0. */
   readonly #sets: Uint8Array[] = [new Uint8Array(0)];
-  /** Four a record: where its fields begin, where its `label_set` begins and ends, and where its fields end. */
+  /** Four offsets per record: start of its fields, start and end of its `label_set`, and end of its fields. */
   readonly #bounds: Uint32Array;
   readonly #setOfRecord: Uint32Array;
-  /** Sums over the records before an index. They may exceed 32 bits. */
+  /** Prefix sums of the record sizes. They may exceed 32 bits. */
   readonly #expandedBefore: Float64Array;
   readonly #labelledBefore: Float64Array;
 
@@ -41,7 +43,7 @@ export class LabelledRecords {
     requireRecordCount(count, recordCount);
   }
 
-  /** Exactly what `expanded` answers. */
+  /** The exact size of the result of `expanded`. */
   expandedBytes(from: number, to: number): number {
     return (this.#expandedBefore[to] ?? 0) - (this.#expandedBefore[from] ?? 0);
   }
@@ -59,14 +61,16 @@ export class LabelledRecords {
     return out;
   }
 
-  /** At least what `labelled` answers: a label set is counted each time that the records change to it. */
+  /**
+   * An upper bound on the size of the result of `labelled`. It counts a label set each time the records switch to it.
+   */
   labelledBytesMax(from: number, to: number): number {
     if (to <= from) return 0;
     const first = this.#changesSet(from) ? 0 : this.#setBytes(from);
     return first + (this.#labelledBefore[to] ?? 0) - (this.#labelledBefore[from] ?? 0);
   }
 
-  /** The records `[from, to)` with only those label sets that they use, numbered anew. */
+  /** The records `[from, to)` with only the label sets that they use, renumbered. */
   labelled(from: number, to: number): Uint8Array {
     const out = new Uint8Array(this.labelledBytesMax(from, to));
     const numbers = new Map<number, number>([[0, 0]]);
@@ -127,7 +131,7 @@ export class LabelledRecords {
     return this.#bounds[4 * index + which] ?? 0;
   }
 
-  /** Of a record's fields other than `label_set`. */
+  /** The size of a record's fields other than `label_set`. */
   #ownBytes(index: number): number {
     return this.#bound(index, 1) - this.#bound(index, 0) + this.#bound(index, 3) - this.#bound(index, 2);
   }
@@ -144,7 +148,7 @@ export class LabelledRecords {
   }
 }
 
-/** Of a tag of one byte and a varint. */
+/** The size of a one-byte tag plus a varint. */
 const headBytes = (value: number): number => 1 + Math.max(1, Math.ceil((32 - Math.clz32(value)) / 7));
 
 const fieldBytes = (length: number): number => headBytes(length) + length;

@@ -19,19 +19,22 @@ export interface RecordBatch {
   readonly payload: Uint8Array;
 }
 
-/** A batch whose every byte was checked: what may be proposed. */
+/** A fully validated batch, which may be proposed. */
 export interface VerifiedBatch {
   readonly codec: Codec;
   readonly recordCount: number;
   readonly uncompressedBytes: number;
-  /** CRC-32 of the uncompressed RecordSet. With `uncompressedBytes` it tells a repeat from a conflict, whatever the codec. */
+  /**
+   * CRC-32 of the uncompressed RecordSet. With `uncompressedBytes`, it distinguishes a duplicate from a conflict in any
+   * codec.
+   */
   readonly contentCrc: number;
   readonly payload: Uint8Array;
 }
 
 /**
- * Reads an encoded RecordBatch message in place. Strict where decoders differ: a field that occurs twice is refused (some
- * merge a second `records`, some take the last), and the payload must fit the codec.
+ * Reads an encoded RecordBatch message in place. It is strict where decoders differ: a field that occurs twice is
+ * rejected (some decoders merge a second `records`, others take the last), and the payload must match the codec.
  *
  * @throws LogboomError BATCH_MALFORMED, BATCH_EMPTY, CODEC_NOT_SUPPORTED
  */
@@ -94,7 +97,7 @@ function readFields(bytes: Uint8Array): BatchFields {
   return fields;
 }
 
-/** What verification needs from outside. */
+/** The dependencies of batch verification. */
 export interface BatchTools {
   readonly compressor: Compressor;
   readonly crc32: Crc32;
@@ -116,8 +119,8 @@ export async function verifyBatch(batch: RecordBatch, tools: BatchTools): Promis
   if (batch.uncompressedBytes === 0) throw malformed('a compressed batch must declare its uncompressed_bytes');
   requireBytes(batch.uncompressedBytes, limits);
   if (batch.recordCount > limits.batchRecordsMax) throw tooManyRecords(batch.recordCount, limits);
-  // Many encoders leave out the content size or ask for a huge window, and many decoders refuse either, those of 0.1.0
-  // among them. So the header is completed first, and what is checked is what is stored.
+  // Many encoders omit the content size or declare a huge window. Many decoders reject either, including those of
+  // 0.1.0. So the frame header is fixed first, and the bytes that are verified are the bytes that are stored.
   const { payload, uncompressedBytes } = batch;
   const stored = { ...batch, payload: limitWindow(declareContentBytes(payload, uncompressedBytes), uncompressedBytes) };
   return verifyRecordSet(stored, await decompress(stored, tools.compressor), tools);

@@ -1,13 +1,13 @@
 /**
- * Walks the encoded bytes of a RecordSet (proto/logboom/v1/streams.proto) without making records: checks them as strictly
- * as decoding would, counts them, finds where each begins, and cuts windows out.
+ * Walks the encoded bytes of a RecordSet (proto/logboom/v1/streams.proto) without creating record objects. It validates
+ * the records as strictly as decoding would, counts them, finds their offsets, and cuts out windows.
  *
  *     RecordSet  = *( 0x0a length Record / unknown field )
  *     Record     = *( 0x0a length value / 0x10 timestamp / 0x1a length Attribute / unknown field )
  *     Attribute  = *( 0x0a length key / 0x12 length value / unknown field )
  *
- * Lengths and tags are varints; the byte values above are their shortest form, longer ones are taken too. Unknown fields
- * that are well-formed are kept where they are: one between two records belongs to the window of the record before it.
+ * Lengths and tags are varints. The byte values above are their shortest form, and longer forms are accepted too.
+ * Well-formed unknown fields stay in place: one between two records belongs to the window of the record before it.
  *
  * With the codec `zstdLabels`, and only there:
  *
@@ -23,12 +23,12 @@ import type { StreamsLimits } from '../common/limits.js';
 
 const lengthDelimited = WireType.lengthDelimited as number;
 
-/** Reads tags and lengths; what was read last is in the fields, so that the hot loop allocates nothing. */
+/** Reads tags and lengths into its own fields, so that the hot loop allocates nothing. */
 class FieldCursor {
   readonly bytes: Uint8Array;
   field = 0;
   wireType = 0;
-  /** Behind the tag, or behind the length. */
+  /** The offset after the tag or length that was read last. */
   position = 0;
   length = 0;
 
@@ -50,7 +50,7 @@ class FieldCursor {
     if (this.field === 0) throw new ProtobufError(`field number 0 at byte ${at}`);
   }
 
-  /** Reads the length at `position` and checks that so many bytes follow. */
+  /** Reads the length at `position` and checks that this many bytes follow. */
   readLength(end: number): void {
     const bytes = this.bytes;
     const at = this.position;
@@ -85,16 +85,16 @@ class FieldCursor {
   }
 }
 
-/** What the attributes of a record are held to. */
+/** The limits on a record's attributes. */
 interface RecordRules extends Pick<StreamsLimits, 'attributesPerRecordMax' | 'attributeBytesPerRecordMax'> {
-  /** How many came before the record; undefined where `label_set` is an unknown field. */
+  /** The number of label sets before the record; undefined if the codec treats `label_set` as an unknown field. */
   labelSets?: number;
 }
 
 type WalkLimits = RecordRules & Pick<StreamsLimits, 'recordBytesMax' | 'batchRecordsMax'>;
 
 /**
- * Checks an encoded RecordSet in full and answers its number of records, which may be 0.
+ * Checks an encoded RecordSet in full and returns its number of records, which may be 0.
  *
  * @throws LogboomError BATCH_MALFORMED, BATCH_TOO_LARGE (too many records), RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE; the
  * facts name the index of the record in the batch
@@ -103,7 +103,7 @@ export function checkRecordSet(bytes: Uint8Array, limits: WalkLimits): number {
   const cursor = new FieldCursor(bytes);
   const end = bytes.length;
   let count = 0;
-  // With unknown fields around it, which are read along with it.
+  // Includes adjacent unknown fields, because reads return them with the record.
   let recordBytes = 0;
   try {
     for (let at = 0; at < end;) {
@@ -214,7 +214,7 @@ function checkLabelSetNumber(cursor: FieldCursor, end: number, labelSets: number
   }
 }
 
-/** More than the tags and lengths of a label take. What it has beyond that, unknown fields for one, counts as its text. */
+/** More than a label's tags and lengths need. Any further bytes, such as unknown fields, count as its text. */
 const labelFramingBytes = 16;
 
 function checkLabelSet(cursor: FieldCursor, start: number, end: number, number: number, limits: StreamsLimits): void {
@@ -245,7 +245,7 @@ function checkLabelSet(cursor: FieldCursor, start: number, end: number, number: 
   }
 }
 
-/** Checks an Attribute and answers the bytes of its key and value. */
+/** Checks an Attribute and returns the size of its key and value. */
 function checkAttribute(cursor: FieldCursor, start: number, end: number): number {
   let textBytes = 0;
   for (let at = start; at < end;) {

@@ -36,10 +36,10 @@ export interface StoredRecords {
   readonly payload: Uint8Array;
 }
 
-/** Of the whole value, without the producer id. */
+/** The size of the whole value, without the producer id. */
 export const storedRecordsBytes = (payloadBytes: number): number => headerBytes + payloadBytes;
 
-/** What comes before the payload. */
+/** Encodes the part of the value before the payload. */
 export function encodeStoredHead(
   records: Omit<StoredRecords, 'firstSeq' | 'appendTimeMs' | 'payload'>,
   firstSeq: number,

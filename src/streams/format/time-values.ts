@@ -3,7 +3,7 @@ import { LayoutReader, LayoutWriter } from '../../base/fixed-layout.js';
 import type { TimeReset } from '../common/time-reset.js';
 
 const version = 1;
-/** A build of feature level 1 refuses it, and with it a state that it would go on with under the wrong rule. */
+/** A build of feature level 1 rejects this version, so it cannot continue such a state with the wrong time rule. */
 const perStreamVersion = 2;
 
 export interface EntryTimeValue {

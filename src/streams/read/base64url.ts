@@ -1,4 +1,4 @@
-/** Base64url (RFC 4648, section 5) without padding, for lengths that are multiples of three: one text for one value. */
+/** Base64url (RFC 4648, section 5) without padding. Lengths are multiples of three, so each value has one encoding. */
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 const values = new Map([...alphabet].map((letter, value) => [letter, value]));
 

@@ -1,6 +1,6 @@
 /**
- * Walks the stored batches of a stream, or of one producer, in either direction, many index entries a scan. How many is
- * learned on the way from their average size.
+ * Iterates over the stored batches of a stream or of one producer, in either direction. Each scan reads many index
+ * entries, and their number adapts to the average batch size seen so far.
  */
 import type { Lsn } from '../../base/ids.js';
 import { asLsn } from '../../base/ids.js';
@@ -15,11 +15,11 @@ export interface BatchRef {
   readonly lsn: Lsn;
   readonly firstSeq: number;
   readonly recordCount: number;
-  /** Bytes that its value has, at most or roughly. */
+  /** An estimate or upper bound of the batch's size. */
   readonly bytes: number;
 }
 
-/** The index or the records do not have what they should at `seq`: retention was there, or the data is damaged. */
+/** The index entry or the records at `seq` are missing: retention has deleted them, or the data is corrupt. */
 export class RecordsGone extends Error {
   override readonly name = 'RecordsGone';
   readonly seq: number;
@@ -46,7 +46,8 @@ export abstract class BatchCursor {
   protected abstract scan(limit: number): Promise<readonly BatchRef[]>;
 
   /**
-   * The next batches: as few as reach so many records, bytes or batches, at least one, none at the end.
+   * The next batches, up to the one that reaches any of the three limits. At least one, unless the cursor is at the
+   * end.
    *
    * @throws RecordsGone
    */
@@ -102,7 +103,7 @@ const refOf = (entry: BatchEntry): BatchRef => ({
   bytes: entry.storedBytes,
 });
 
-/** Batches from the one that holds `from` on, up to the end of `stream`. Checks that no position is left out. */
+/** Batches from the one that holds `from` to the end of `stream`. Checks for gaps. */
 export class ForwardCursor extends BatchCursor {
   readonly #reader: StateReader;
   readonly #stream: StreamView;
@@ -138,7 +139,7 @@ export class ForwardCursor extends BatchCursor {
   }
 }
 
-/** Batches from the one that holds `upTo - 1` down to the one that holds `downTo`. Checks that no position is left out. */
+/** Batches from the one that holds `upTo - 1` down to the one that holds `downTo`. Checks for gaps. */
 export class BackwardCursor extends BatchCursor {
   readonly #reader: StateReader;
   readonly #streamId: number;
@@ -174,7 +175,7 @@ export class ProducerCursor extends BatchCursor {
   readonly #stream: StreamView;
   readonly #producerLsn: number;
   readonly #isReverse: boolean;
-  /** Upward: the next first number, or one below. Downward: one above the next first number, or more. */
+  /** The scan's bound. Upward: at most the next batch's first record number. Downward: above it. */
   #number: number;
 
   /** Upward batches that begin at `number` or above, downward those that begin below it. */

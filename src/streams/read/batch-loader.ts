@@ -27,12 +27,12 @@ export async function loadBatches(
   });
 }
 
-/** Batches that are read at a time, at most: decoding their headers keeps the thread for a few milliseconds. */
+/** The most batches read at a time. Decoding this many headers blocks the thread for a few milliseconds. */
 const batchesMax = 2048;
 
 /**
- * Whole batches as they are stored, from the one that holds `fromSeq`: up to the one that holds `toSeq - 1`, or fewer that have
- * about `storedBytesMax`; one at least.
+ * Reads whole stored batches, from the one that holds `fromSeq` to the one that holds `toSeq - 1`. Stops earlier at
+ * about `storedBytesMax`, but returns at least one.
  *
  * @throws LogboomError STREAM_NOT_FOUND, RECORD_TRIMMED, SEQ_BEYOND_END, DATA_CORRUPT
  */
@@ -52,14 +52,16 @@ export async function readBatches(
   try {
     const cursor = new ForwardCursor(reader, stream, fromSeq);
     const refs = await cursor.take(toSeq - fromSeq, storedBytesMax, batchesMax);
-    // The cursor counts the first batch whole, also when `fromSeq` lies inside it. So it may stop early, and never late.
+    // The cursor counts the whole first batch even if `fromSeq` is inside it, so it may stop early but never late.
     return (await loadBatches(reader, stream, refs)).map(({ records }) => records);
   } catch (error) {
     throw error instanceof RecordsGone ? goneError(streams, streamId, error.seq) : error;
   }
 }
 
-/** For records that the index or the store did not have: deleted meanwhile, or damage. */
+/**
+ * The error for records that are missing from the index or the store: they were deleted meanwhile, or it is corrupt.
+ */
 export function goneError(streams: StreamLookup, streamId: number, seq: number): LogboomError {
   const stream = requireStreamById(streams, streamId);
   if (seq < stream.firstSeq) return trimmed(seq, stream);

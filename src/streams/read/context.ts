@@ -1,8 +1,9 @@
 /**
- * The records around one record, in the stream or in its producer's own numbering. By position: batches are walked
- * outward from the record, however many there are in between.
+ * Reads the records around one record, in stream order or in its producer's numbering. Batches are read outward from
+ * the record by position, regardless of how many other batches lie in between.
  *
- * Bytes are shared between the sides: each may use half of what the record itself leaves, and what the other does not need.
+ * The two sides share the bytes that remain after the record itself. Each gets half, plus any that the other does not
+ * need.
  */
 import { LogboomError } from '../../base/errors.js';
 import type { StateReader } from '../../base/state-machine.js';
@@ -24,11 +25,11 @@ export interface ContextSource {
   readonly cutter: SliceCutter;
 }
 
-/** What lies on one side of the record's batch. */
+/** The batches on one side of the record's batch. */
 interface Side {
   /** Outward from the record. */
   readonly batches: readonly { readonly batch: LoadedBatch; readonly window: Window }[];
-  /** Bytes that they take; exact, because a side gets no more than it needs when the other could use it. */
+  /** Their size. It must be exact, so that a side gets no more than it needs while the other could use the rest. */
   readonly bytes: number;
   /** There are more than were asked for. */
   readonly hasMore: boolean;
@@ -126,7 +127,7 @@ async function gather(
       const window = isDown ? { from: recordCount - taken, to: recordCount } : { from: 0, to: taken };
       batches.push({ batch, window });
       recordsLeft -= taken;
-      // A side that wants more than a page gets the same share, however much more it is.
+      // Stop counting at a full page, because a side's share does not grow beyond that.
       if (bytes < bytesMax) bytes += await neededBytes(source.cutter, batch, window, bytesMax);
     }
   }
@@ -141,14 +142,14 @@ async function neededBytes(cutter: SliceCutter, batch: LoadedBatch, window: Wind
   const overhead = sliceOverheadBytes(batch);
   if (cutter.staysCompressed(batch) && overhead + payload.length <= bytesMax) return overhead + payload.length;
   if (isWholeRecordSet(batch, window)) return overhead + uncompressedBytes;
-  // The outermost batch of a side, whose records may be of any size, or one with labels.
+  // Must be opened to be measured: a side's outermost batch, whose records may be of any size, or a batch with labels.
   return overhead + (await cutter.open(batch)).bytesOf(window);
 }
 
 interface OwnSlice {
   readonly slice: PageSlice;
   readonly window: Window;
-  /** What is left for the batches on either side. */
+  /** The bytes left for the batches on either side. */
   readonly bytesBefore: number;
   readonly bytesAfter: number;
 }
@@ -175,7 +176,7 @@ async function cutTarget(
   const bytesLeft = Math.max(0, bytesMax - sliceOverheadBytes(batch) - bytesOf({ from: at, to: at + 1 }));
   const [shareDown, shareUp] = share(bytesLeft, wanted.before + bytesOf(down), wanted.after + bytesOf(up));
   const fitDown = fit(open, down, shareDown, true, 0);
-  // A side that its own batch has cut short leaves what it could not use to the other.
+  // If one side is already cut short within the record's batch, the other side gets its unused bytes.
   const isDownCut = fitDown.from > down.from;
   const forUp = isDownCut ? bytesLeft - bytesOf(fitDown) : shareUp;
   const fitUp = fit(open, up, forUp, false, 0);
@@ -189,7 +190,7 @@ async function cutTarget(
   };
 }
 
-/** Half for each, and what one does not want for the other. */
+/** Each side gets half, plus any bytes that the other does not need. */
 function share(bytes: number, before: number, after: number): [number, number] {
   const half = Math.floor(bytes / 2);
   const forBefore = Math.min(before, Math.max(half, bytes - after));
@@ -200,13 +201,13 @@ interface TakenSlices {
   readonly slices: readonly PageSlice[];
   readonly records: number;
   readonly bytes: number;
-  /** Some of what was wanted did not fit. */
+  /** Some of the requested records did not fit. */
   readonly isCut: boolean;
 }
 
 const noSlices: TakenSlices = { slices: [], records: 0, bytes: 0, isCut: true };
 
-/** Slices outward as far as the bytes reach. */
+/** Takes slices outward until the side's bytes are used up. */
 async function take(
   cutter: SliceCutter,
   side: Side,
@@ -218,7 +219,7 @@ async function take(
   let bytesLeft = bytesShare;
   let records = 0;
   for (const { batch, window } of side.batches) {
-    // Never the whole of an empty page: the record itself is there already.
+    // Keep `bytesMax` above `bytesLeft`, so the cutter does not treat the page as empty: it has the record itself.
     const slice = await cutter.cut(batch, window, { bytesLeft, bytesMax: Math.max(bytesMax, bytesLeft + 1), fromEnd });
     if (slice === undefined) return { slices, records, bytes: bytesShare - bytesLeft, isCut: true };
     slices.push(slice);

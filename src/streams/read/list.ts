@@ -1,7 +1,7 @@
 /** Lists streams of one partition by name. */
 import type { StreamView } from '../common/types.js';
 
-/** What `listStreams` reads; the state machine is one. */
+/** The input of `listStreams`. The state machine implements it. */
 export interface StreamCatalog {
   streamByName(name: string): StreamView | undefined;
   /** Ascending by UTF-16 code units. */
@@ -17,8 +17,8 @@ export interface ListStreamsRequest {
 }
 
 /**
- * Streams ascending by name (UTF-16 code units, the order of `<`); `more` when there are others above the last. Merge the
- * answers of several partitions, cut at the limit, and go on after the last name.
+ * Lists streams ascending by name (UTF-16 code units, the order of `<`). `more` is true if others follow. To list
+ * several partitions, merge their results, cut at the limit, and continue after the last name.
  */
 export function listStreams(
   catalog: StreamCatalog,

@@ -1,5 +1,5 @@
 /**
- * Page tokens: where a read stands, in a form that clients keep and send back, for as long as they like. Base64url of
+ * A page token encodes a read position. Clients may keep it and send it back at any later time. It is the base64url of
  *
  *      0         1           2                      6               8
  *      | version | direction | CRC-32 of name, u32  | name bytes u16|
@@ -8,9 +8,9 @@
  *     24  | bound u64
  *     32  | CRC-32 of bytes 0 to 31, u32            | 36
  *
- * The stream is told by its name and epoch, which survive a move to another partition. A token of an epoch before a restore is
- * good up to the fork, and not beyond it: what comes next there are other records than those that it stood before. The checksum guards against
- * truncation and accident, not against forgery: a forged token only reads what its maker may read anyway.
+ * The stream is identified by its name and epoch, which survive a move to another partition. A token from before a
+ * restore is valid only up to the fork, because later seqs now hold different records. The checksum guards against
+ * truncation and accidents, not forgery: a forged token reads only records that its sender may read anyway.
  */
 import { LogboomError } from '../../base/errors.js';
 import { asSeq } from '../../base/ids.js';
@@ -60,7 +60,7 @@ export function decodePageToken(token: string, stream: StreamBounds, direction: 
 }
 
 /**
- * What a token says, whatever has become of its stream.
+ * Decodes a token without checking it against the stream's current state.
  *
  * @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM
  */
@@ -98,15 +98,15 @@ export function requireDirection(made: Direction | undefined, wanted: Direction)
 }
 
 /**
- * @param mayLag the stream may be longer elsewhere: a position ahead of it is one to wait at, forward
- * @throws LogboomError RECORD_TRIMMED when the records that would come next are not retained, SEQ_BEYOND_END when the
- * stream does not reach so far
+ * @param mayLag this replica may lag, so a forward position beyond its end is accepted, and the reader waits there
+ * @throws LogboomError RECORD_TRIMMED if the next records are not retained, SEQ_BEYOND_END if the position is beyond
+ * the end of the stream
  */
 export function requireReadable(position: ReadPosition, stream: StreamBounds, mayLag = false): void {
   const isAhead = position.seq > stream.nextSeq;
   if (isAhead && mayLag && position.direction === 'forward') return;
   if (isAhead) throw beyondEnd(position.seq, stream);
-  // A backward read that has reached its bound wants nothing that could be missing.
+  // A backward read that has reached its bound needs no more records, so none can be missing.
   if (position.direction === 'backward' && position.seq <= position.boundSeq) return;
   if (position.seq < stream.firstSeq) throw trimmed(position.seq, stream);
 }

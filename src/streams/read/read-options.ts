@@ -1,4 +1,4 @@
-/** Bounds of read requests. Out of range is refused by name, not bent. */
+/** Bounds of read requests. A value out of range is not clamped, but rejected with the field's name. */
 import { LogboomError } from '../../base/errors.js';
 import { readLimits } from '../common/limits.js';
 

@@ -30,7 +30,7 @@ import type {
 } from '../common/types.js';
 
 export interface PageReaderOptions {
-  /** The state machine, or whatever knows its published streams. */
+  /** The state machine, or any other source of its published streams. */
   readonly machine: StreamLookup;
   readonly compressor: Compressor;
   readonly crc32: Crc32;
@@ -39,18 +39,18 @@ export interface PageReaderOptions {
 export interface ReadPageRequest extends PageOptions {
   readonly start: ReadStart;
   readonly direction: Direction;
-  /** Only when this is the stream's epoch. */
+  /** Read only if this is the stream's epoch. */
   readonly expectedEpoch?: number | undefined;
 }
 
-/** Values read at a time when they have to be decompressed: what they grow to is not known beforehand. */
+/** Stored bytes read at a time if batches must be decompressed, because their decompressed size is not yet known. */
 const decompressedReadBytes = 256 * 1024;
-/** How often a read begins anew because retention was faster. */
+/** How often a read restarts because retention deleted its start position. */
 const restartsMax = 3;
 
 /**
- * Reads streams of one partition; any number of calls at a time. It keeps no state between calls and makes no records:
- * slices are views of stored values. A call holds values of about `maxBytes` and one batch at most.
+ * Reads the streams of one partition, with any number of concurrent calls. It keeps no state between calls and creates
+ * no record objects: slices are views of stored values. A call holds at most about `maxBytes` plus one batch.
  */
 export class PageReader {
   readonly #machine: StreamLookup;
@@ -64,11 +64,11 @@ export class PageReader {
   }
 
   /**
-   * One page from where a read begins. A tail calls it once, and then `readPageAt` from `page.next` on. Retention that is faster is
-   * followed, unless the read is to begin with a certain record.
+   * Reads the first page. A tail calls it once, and then `readPageAt` from `page.next` on. If retention deletes the
+   * start position meanwhile, the read restarts, unless it asked for a specific record.
    *
    * @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM,
-   * PAGE_TOKEN_WRONG_DIRECTION, and as `readPageAt`
+   * PAGE_TOKEN_WRONG_DIRECTION, and the errors of `readPageAt`
    */
   async readPage(reader: StateReader, name: string, request: ReadPageRequest): Promise<Page> {
     const { start, direction, expectedEpoch } = request;
@@ -88,7 +88,7 @@ export class PageReader {
   }
 
   /**
-   * The page at a position; an empty one, with a token that goes on from there, when there is nothing (yet).
+   * Reads the page at a position. If there are no records (yet), the page is empty and its token continues from there.
    *
    * @throws LogboomError STREAM_NOT_FOUND, RECORD_TRIMMED, SEQ_BEYOND_END, INVALID_ARGUMENT, DATA_CORRUPT
    */
@@ -103,7 +103,7 @@ export class PageReader {
       await this.#fill(page, reader, cutter, options);
     } catch (error) {
       if (!(error instanceof RecordsGone)) throw error;
-      // What was read before is complete; the next page meets the gap again.
+      // The slices read so far are valid, so return them. The next page hits the gap again.
       if (page.slices.length === 0) throw goneError(this.#machine, streamId, error.seq);
     }
     const next = { ...position, seq: page.seq };

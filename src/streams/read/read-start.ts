@@ -1,11 +1,11 @@
-/** From what a client asked for to a position. */
+/** Resolves a client's requested start to a read position. */
 import { asSeq } from '../../base/ids.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import { beyondEnd, decodePageToken, trimmed } from './page-token.js';
 import { inRange } from './read-options.js';
 import type { Direction, ReadPosition, ReadStart, StreamBounds } from '../common/types.js';
 
-/** @param seqAtTime of the oldest record that was appended at or after a time; the end when there is none */
+/** @param seqAtTime finds the oldest record appended at or after a time, or the end of the stream if there is none */
 export async function resolveReadStart(
   seqAtTime: (timeMs: number) => Promise<number>,
   stream: StreamBounds,
@@ -25,7 +25,7 @@ export async function resolveReadStart(
     case 'last':
       inRange('last', start.count, 0, Number.MAX_SAFE_INTEGER);
       return newestOr(stream, direction, Math.max(stream.firstSeq, stream.nextSeq - start.count), true);
-    // Whether the stream has the position is seen when it is read.
+    // Whether the position is within the stream is checked when it is read.
     case 'token':
       return decodePageToken(start.token, stream, direction, crc32);
   }

@@ -25,27 +25,27 @@ export interface Window {
 
 /** A batch whose records can be cut apart. */
 export interface OpenBatch {
-  /** Payload bytes of the slice of a window: exact, or for one that is compressed again at most. */
+  /** The payload size of a window's slice: exact, or an upper bound if the slice is recompressed. */
   bytesOf(window: Window): number;
   slice(window: Window): PageSlice | Promise<PageSlice>;
 }
 
-/** What a page has left. */
+/** The bytes that a page has left. */
 export interface PageBudget {
   readonly bytesLeft: number;
   readonly bytesMax: number;
   readonly fromEnd: boolean;
 }
 
-/** The most bytes that the fields of an encoded BatchSlice take beside payload and producer id: tags, lengths, varints. */
+/** Upper bound on an encoded BatchSlice's size apart from payload and producer id: tags, lengths, varints. */
 const sliceFieldsBytes = 96;
 
-/** Bytes of a slice beside its payload, at most. */
+/** Upper bound on a slice's size apart from its payload. */
 export function sliceOverheadBytes({ records }: LoadedBatch): number {
   return sliceFieldsBytes + (records.producer === undefined ? 0 : encodeUtf8(records.producer.id).length);
 }
 
-/** Bytes of a slice when it is sent, at most. */
+/** Upper bound on a slice's size on the wire. */
 export const sliceBytes = (batch: LoadedBatch, slice: PageSlice): number =>
   sliceOverheadBytes(batch) + slice.payload.length;
 
@@ -64,10 +64,10 @@ export class SliceCutter {
   }
 
   /**
-   * As many records of the window as fit into `bytesLeft`, from its beginning or, `fromEnd`, from its end. A compressed
-   * batch is sent whole with its window when an empty page could take it; undefined when it has to wait for the next
-   * page, or when not one record fits. Into an empty page (`bytesLeft` is `bytesMax`) goes at least one record.
-   * A promise only when there is something to decompress: a page has many batches, and most of them have nothing.
+   * Returns as many records of the window as fit into `bytesLeft`, from its start or, with `fromEnd`, from its end. A
+   * compressed batch is sent whole, with its window, if it would fit an empty page. Returns undefined if the batch must
+   * wait for the next page, or if no record fits. An empty page (`bytesLeft` is `bytesMax`) gets at least one record.
+   * Returns a promise only if it must decompress, because a page has many batches and most need no decompression.
    *
    * @param isWhole an uncompressed batch is sent whole too, and an empty page takes a batch of any size
    */
@@ -125,7 +125,7 @@ export class SliceCutter {
         slice: (window) => windowSlice(batch, records.expanded(window.from, window.to), window),
       };
     }
-    // Whether labels come as labels must not depend on the size of a page.
+    // Recompress the window, so that the page size does not decide whether labels arrive as labels or as attributes.
     return {
       bytesOf: ({ from, to }) => (to > from ? zstdBytesMax(records.labelledBytesMax(from, to)) : 0),
       slice: async (window) => {
@@ -169,7 +169,7 @@ export function storedSlice({ lsn, records }: LoadedBatch, window: Window): Page
     codec: records.codec,
     recordCount: records.recordCount,
     uncompressedBytes: records.uncompressedBytes,
-    // Version 0.1.0 stored frames with any window.
+    // Version 0.1.0 stored zstd frames without limiting their window size.
     payload: records.codec === Codec.none ? records.payload : limitWindow(records.payload, records.uncompressedBytes),
     windowOffset: window.from,
     windowCount: window.to - window.from,

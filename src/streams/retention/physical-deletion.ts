@@ -1,6 +1,7 @@
 /**
- * Gives back the space of what no reader can see any more: batches below the first seq of a stream, everything of deleted
- * streams, and the checkpoints of dropped producers. Local to a replica, outside of the replicated state and its hash, in bounded steps:
+ * Reclaims the space of data that no reader can see any more: batches below a stream's first seq, deleted streams, and
+ * the checkpoints of dropped producers. It is local to a replica, and outside the replicated state and its hash. It
+ * runs in bounded steps:
  *
  *     for (;;) {
  *       const step = await nextPhysicalDeletion(machine, store, { persistedLsn: store.persistedLsn });
@@ -9,8 +10,9 @@
  *       step.done();
  *     }
  *
- * One loop at a time for a replica. What a step deletes it finds by scanning, and how far a stream is cleared is stored
- * with the deletions, so that an interrupted run, or a crash that undoes the last steps, is simply continued.
+ * Run only one loop per replica at a time. Each step finds its keys by scanning, and a stream's progress is stored
+ * together with the deletions. So the loop simply resumes after an interruption, or after a crash that undid its last
+ * steps.
  */
 import type { Lsn } from '../../base/ids.js';
 import { asLsn } from '../../base/ids.js';
@@ -33,12 +35,12 @@ import {
 export interface PhysicalDeletionStep {
   readonly deletion: PhysicalDeletion;
   readonly streamId: number;
-  /** To be called when the deletion was done, before the next step is asked for. */
+  /** Call it after the deletion has completed, and before asking for the next step. */
   done(): void;
 }
 
 export interface PhysicalDeletionBudget {
-  /** Only what is garbage since this LSN or longer; the store's persisted LSN. */
+  /** The store's persisted LSN. Only data that became garbage at or below it is deleted. */
   readonly persistedLsn: Lsn;
   /** Batches of one step; 1,000 when not set. */
   readonly batchesMax?: number;
@@ -46,7 +48,9 @@ export interface PhysicalDeletionBudget {
 
 const batchesMaxDefault = 1000;
 
-/** The next step; undefined when there is nothing to delete (yet). After a failure the next call goes on with another stream. */
+/**
+ * The next step; undefined if there is nothing to delete (yet). After a failure, the next call tries another stream.
+ */
 export async function nextPhysicalDeletion(
   machine: { readonly clearing: ClearingWork },
   reader: StateReader,
@@ -87,7 +91,7 @@ async function retentionStep(
   };
 }
 
-/** First the batches, then the checkpoints and the producers, at last the note that there was such a stream. */
+/** Deletes the batches first, then the checkpoints and producers, and the stream's tombstone last. */
 async function deletedStreamStep(
   clearing: ClearingWork,
   reader: StateReader,
@@ -121,7 +125,7 @@ async function deletedStreamStep(
   };
 }
 
-/** First the pieces, at last the note that they are nobody's. */
+/** Deletes the pieces first, and the checkpoint's tombstone last. */
 async function droppedCheckpointStep(
   clearing: ClearingWork,
   reader: StateReader,

@@ -1,4 +1,4 @@
-/** What the leader proposes in the background: where streams begin from now on, and which producers are forgotten. */
+/** The leader's background proposals: advancing the first seq of streams, and dropping expired producers. */
 import type { StateReader } from '../../base/state-machine.js';
 import { findBatch, scanBatches, seqAtTime } from '../state/batch-index.js';
 import type { BatchEntry } from '../state/batch-index.js';
@@ -10,13 +10,14 @@ import { appendTimeOf } from '../common/time-reset.js';
 import type { StreamsLimits } from '../common/limits.js';
 import type { StreamView } from '../common/types.js';
 
-/** The oldest batch of streams, as it was found last: until it is too old there is nothing to look for. */
+/** Caches each stream's oldest batch. Retention by age needs no scan until that batch expires. */
 export type OldestBatches = Map<number, { readonly firstSeq: number; readonly appendTimeMs: number }>;
 
 /**
- * The command that retention asks for at this time; undefined when nothing is to be deleted. Whole batches only: by age a
- * batch goes when its append time is more than `retentionAgeMs` ago; by bytes the oldest go until the stored bytes of the
- * rest are at or below `retentionBytes` (a stream whose newest batch alone is larger keeps nothing).
+ * The retention command that is due now; undefined if there is nothing to delete. Only whole batches are deleted. By
+ * age, a batch is deleted when its append time is more than `retentionAgeMs` ago. By size, the oldest batches are
+ * deleted until the rest has at most `retentionBytes` stored bytes. A stream whose newest batch alone is larger keeps
+ * nothing.
  *
  * @param nowMs the leader's wall time; do not call while it cannot be trusted
  */
@@ -48,7 +49,7 @@ export async function retentionCommand(
 const timeOf = (stream: StreamView, batch: Pick<BatchEntry, 'firstSeq' | 'appendTimeMs'>): number =>
   appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs);
 
-/** Looks at the oldest batch first: in most rounds it is not old enough. */
+/** Checks the oldest batch first, because it usually has not expired. */
 async function firstSeqByAge(
   reader: StateReader,
   stream: StreamView,
@@ -58,7 +59,7 @@ async function firstSeqByAge(
   return timeOf(stream, oldest) >= fromMs ? stream.firstSeq : seqAtTime(reader, stream, fromMs);
 }
 
-/** Keeps the records from `seq` on, and of those the newest `bytes` at most. */
+/** Keeps the records from `seq` on, but at most the newest `bytes` of them. */
 export interface Hold {
   readonly seq: number;
   readonly bytes: number;
@@ -86,19 +87,19 @@ async function firstSeqByBytes(
 }
 
 export interface ExpiredProducers {
-  /** What to propose; undefined when none of those looked at has expired. */
+  /** The command to propose; undefined if none of the checked producers has expired. */
   readonly command: DropProducersCommand | undefined;
-  /** Where the next call goes on; undefined when all producers of the stream were looked at. */
+  /** Where the next call continues; undefined if all producers of the stream were checked. */
   readonly next: string | undefined;
 }
 
 const producersPerRound = 500;
 
 /**
- * Looks at the next producers of a stream, at most 500, for those that have no retained record and have been idle for
- * `producerIdleMs`. Apply checks again.
+ * Checks the next 500 producers of a stream for those that have no retained record and have been idle for
+ * `producerIdleMs`. Apply checks them again.
  *
- * @param after `next` of the call before, undefined to begin
+ * @param after `next` of the previous call, or undefined to start
  */
 export async function expiredProducers(
   reader: StateReader,
@@ -119,7 +120,7 @@ export async function expiredProducers(
   };
 }
 
-/** How many producers of a stream have appended nothing after `sinceMs`, whether records of them are retained or not. */
+/** Counts a stream's producers that have been idle since `sinceMs`, whether or not their records are retained. */
 export async function countIdleProducers(reader: StateReader, stream: StreamView, sinceMs: number): Promise<number> {
   let count = 0;
   let after: string | undefined;

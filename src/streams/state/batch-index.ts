@@ -1,4 +1,4 @@
-/** Scans of the batch index, and searches in it: both append time and stored bytes only grow along a stream. */
+/** Scans and binary searches of the batch index. Append time and cumulative bytes never decrease along a stream. */
 import type { IndexEntry, StateReader } from '../../base/state-machine.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import type { BatchValue } from '../format/index-values.js';
@@ -20,7 +20,7 @@ export async function scanBatches(
   to: number,
   limit: number,
 ): Promise<BatchEntry[]> {
-  // Each batch begins where the one before ends, so whoever follows a stream finds the newest ones by their keys, without a scan.
+  // Each batch begins where the previous one ends, so a tailing reader finds the newest ones by key, without a scan.
   const recent: BatchEntry[] = [];
   for (let next = from; next < to && recent.length < limit;) {
     const key = batchKey(streamId, next);
@@ -74,7 +74,7 @@ function batchEntry({ key, value }: IndexEntry): BatchEntry {
   };
 }
 
-/** Positions that one last scan covers in place of more halving. */
+/** The binary search stops at a range of this many positions, which one final scan covers. */
 const scanWidth = 64;
 
 /**
@@ -87,7 +87,7 @@ export async function findBatch(
   stream: Pick<StreamView, 'id' | 'firstSeq' | 'nextSeq'>,
   holds: (batch: BatchEntry) => boolean,
 ): Promise<number> {
-  /** Every batch below `low` does not hold; `found` holds, or is the end; batches from `high` on are not below `found`. */
+  /** Invariant: `holds` is false below `low`. `found` is a match or the end. No batch starts in `[high, found)`. */
   let low: number = stream.firstSeq;
   let high: number = stream.nextSeq;
   let found: number = stream.nextSeq;

@@ -1,6 +1,6 @@
 /**
- * The entries of producers' checkpoints, which only the store has. A value is stored in pieces, because whoever scans the index
- * (snapshots, verification, physical deletion) bounds a step by its number of keys.
+ * The entries of producer checkpoints, which are kept only in the store. A value is stored in pieces, because index
+ * scans (snapshots, verification, physical deletion) bound each step by its number of keys.
  */
 import { assert } from '../../base/assert.js';
 import { allocateBytes, decodeUtf8 } from '../../base/bytes.js';
@@ -15,7 +15,7 @@ import { checkpointPieceKey, checkpointRange, keyCheckpointEntry, producerKey } 
 const pieceBytes = 8 * 1024;
 /** The rest of a piece's key and value, and what the store adds. */
 const pieceOverheadBytes = 100;
-/** More than the largest entry has. */
+/** More pieces than the largest entry has. */
 const pagePieces = 1000;
 /** Well below the 4 MiB that gRPC clients take by default. A page holds at least one entry, however large. */
 export const checkpointPageBytesMax = 1024 * 1024;
@@ -23,7 +23,7 @@ export const checkpointPageBytesMax = 1024 * 1024;
 const pieceCount = (valueBytes: number | undefined): number =>
   valueBytes === undefined ? 0 : Math.max(1, Math.ceil(valueBytes / pieceBytes));
 
-/** Whose entries they are. */
+/** Identifies the producer that owns the entries. */
 export interface CheckpointOwner {
   readonly streamId: number;
   readonly producerLsn: number;
@@ -45,7 +45,7 @@ export function writtenBytes({ key, value }: EntryChange, bytesBefore: number | 
   return pieces * (key.length + pieceOverheadBytes) + (value?.length ?? 0);
 }
 
-/** @param bytesBefore what {@link storedValueBytes} answered */
+/** @param bytesBefore the result of {@link storedValueBytes} */
 export function writeEntry(
   { streamId, producerLsn }: CheckpointOwner,
   { key, value }: EntryChange,
@@ -64,9 +64,9 @@ export function writeEntry(
 }
 
 /**
- * One page, and the producer, as of one moment; undefined when the stream does not know the producer.
+ * Reads one page and the producer's state, both as of the same moment; undefined if the producer is unknown.
  *
- * @param from `next` of the page before; empty to begin
+ * @param from `next` of the previous page, or empty to start
  * @throws LogboomError PAGE_TOKEN_INVALID
  */
 export async function readCheckpointPage(

@@ -1,23 +1,23 @@
 /**
- * What physical deletion has still to do: batches below the first seq of a stream, everything of deleted streams, and the
- * checkpoints of dropped producers.
+ * The pending work of physical deletion: batches below a stream's first seq, deleted streams, and the checkpoints of
+ * dropped producers.
  *
- * Not part of the replicated state. Invariant: a stretch is offered only after the entry that made it garbage survives
- * power loss here (its LSN is at or below the persisted LSN). So after any crash the replayed state never points to
- * something that is physically gone.
+ * Not part of the replicated state. Invariant: data is offered for deletion only after the entry that made it garbage
+ * is persisted here (its LSN is at or below the persisted LSN). So after any crash, the replayed state never points to
+ * physically deleted data.
  */
 interface Retained {
   /** Batches below this are physically gone. */
   clearedBelow: number;
   /**
-   * First seqs that were set, ascending: at most the oldest that is not persisted yet and the newest. The oldest is not
-   * replaced, so that work goes on however often first seq moves.
+   * First seqs to clear up to, ascending. At most two: the oldest pending one and the newest. The oldest is never
+   * replaced, so deletion makes progress however often the first seq moves.
    */
   targets: { lsn: number; firstSeq: number }[];
 }
 
 export type ClearingTask = {
-  /** Of the load after which it was offered. */
+  /** The load generation in which the task was offered. */
   readonly generation: number;
   readonly streamId: number;
 } & (
@@ -34,10 +34,10 @@ export class ClearingWork {
   /** By producer LSN. */
   readonly #dropped = new Map<number, { lsn: number; streamId: number }>();
 
-  /** Streams that could not be looked at, until there is nothing else to do. */
+  /** Streams whose last step failed. They are skipped until there is no other work. */
   readonly #postponed = new Set<number>();
 
-  /** Counts loads: a report from before one is about a store that is gone, and may be undone. */
+  /** Counts loads. A report from before a load is ignored, because reopening the store may have undone its deletion. */
   #generation = 0;
 
   clear(): void {
@@ -49,7 +49,7 @@ export class ClearingWork {
     this.#postponed.clear();
   }
 
-  /** On load, before `firstSeqSet`: how far an earlier run came. */
+  /** Restores the progress of an earlier run. Call it on load, before `firstSeqSet`. */
   clearedBelow(streamId: number, seq: number): void {
     this.#retainedOf(streamId).clearedBelow = seq;
   }
@@ -72,12 +72,12 @@ export class ClearingWork {
     this.#dropped.set(producerLsn, { lsn, streamId });
   }
 
-  /** A damaged stream must not keep the space of all others. */
+  /** A corrupt stream must not block the reclaiming of all other streams' space. */
   postpone({ streamId }: Pick<ClearingTask, 'streamId'>): void {
     this.#postponed.add(streamId);
   }
 
-  /** Something to clear whose cause is at or below `persistedLsn`; undefined when there is nothing, or only what was postponed. */
+  /** A task for data that became garbage at or below `persistedLsn`; undefined if there are none but postponed ones. */
   next(persistedLsn: number): ClearingTask | undefined {
     const task = this.#find(persistedLsn);
     if (task === undefined) this.#postponed.clear();
@@ -104,7 +104,7 @@ export class ClearingWork {
     return undefined;
   }
 
-  /** All of it is physically gone. */
+  /** The whole checkpoint is physically gone. */
   checkpointCleared({ generation, producerLsn }: { readonly generation: number; readonly producerLsn: number }): void {
     if (generation === this.#generation) this.#dropped.delete(producerLsn);
   }
@@ -112,7 +112,7 @@ export class ClearingWork {
   /** Batches below `seq` are physically gone. */
   retentionCleared({ generation, streamId }: Pick<ClearingTask, 'generation' | 'streamId'>, seq: number): void {
     const retained = this.#retained.get(streamId);
-    // Deleted, or loaded anew, meanwhile.
+    // The stream was deleted, or the store reloaded, meanwhile.
     if (retained === undefined || generation !== this.#generation) return;
     retained.clearedBelow = Math.max(retained.clearedBelow, seq);
     retained.targets = retained.targets.filter((target) => target.firstSeq > retained.clearedBelow);

@@ -1,4 +1,4 @@
-/** Builds what is kept in memory from the stored state. */
+/** Loads the in-memory tables from the state store. */
 import type { IndexEntry, StateReader, StateScan } from '../../base/state-machine.js';
 import type { ClearingWork } from './clearing-work.js';
 import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
@@ -11,7 +11,7 @@ const scanLimit = 1000;
 /** Streams whose newest batch is looked up at the same time. */
 const concurrency = 64;
 
-/** Fills the tables and answers the time of the latest append. */
+/** Fills the tables and returns the time of the latest append. */
 export async function loadStreams(reader: StateReader, streams: StreamTable, clearing: ClearingWork): Promise<number> {
   let lastAppendMs = 0;
   const resets = new Map<number, TimeReset[]>();

@@ -1,4 +1,4 @@
-/** Which stored entries are part of a partition's state, and which only wait to be cleared or are local to a replica. */
+/** Separates a partition's logical state from stored entries that await deletion or are local to a replica. */
 import type { Lsn } from '../../base/ids.js';
 import { asLsn } from '../../base/ids.js';
 import type { LogicalView, StateScan } from '../../base/state-machine.js';
@@ -13,7 +13,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   await forEachEntry(state, Keyspace.stream, async (entries) => {
     for (const { key, value } of entries) firstSeqs.set(keyStreamId(key), decodeStreamValue(value).firstSeq);
   });
-  // Physical deletion removes the note of a dropped checkpoint after its last piece.
+  // Physical deletion removes a dropped checkpoint's tombstone only after its last piece.
   const dropped = new Set<number>();
   await forEachEntry(state, Keyspace.droppedCheckpoint, async (entries) => {
     for (const { key } of entries) dropped.add(keyProducerLsn(key));
@@ -35,7 +35,7 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
           return firstSeqOf(key) !== undefined && !dropped.has(keyProducerLsn(key));
         case Keyspace.producerBatch:
           return decodeProducerBatchValue(value).firstSeq >= (firstSeqOf(key) ?? Infinity);
-        // What is left to clear is known where it is stored; a copy of the live entries has nothing to clear.
+        // Deletion bookkeeping is local to a store. A copy of the live entries has nothing to clear.
         default:
           return false;
       }

@@ -1,4 +1,4 @@
-/** Producer states: the store has them all, memory the most recently used. */
+/** Producer states: all are in the store, and the most recently used are cached in memory. */
 import type { StateReader, StateTransaction } from '../../base/state-machine.js';
 import { asSeq } from '../../base/ids.js';
 import { decodeProducerValue, encodeProducerValue } from '../format/index-values.js';
@@ -8,8 +8,8 @@ import { appendTimeOf } from '../common/time-reset.js';
 import type { ProducerView, StreamView } from '../common/types.js';
 
 /**
- * Apply's view. A state that was evicted is read back from the transaction, which sees the writes before it: what is
- * cached never changes what apply does.
+ * The producers as apply sees them. An evicted state is read back through the transaction, which sees all earlier
+ * writes. So the cache's contents never affect the result of apply.
  */
 export class ProducerTable {
   readonly #cachedMax: number;
@@ -64,7 +64,7 @@ export class ProducerTable {
 
 const cacheName = (streamId: number, producerId: string): string => `${streamId}/${producerId}`;
 
-/** Where a producer stands; undefined when the stream does not know it. What a restarted producer asks before it goes on. */
+/** A producer's state; undefined if the stream does not know it. A restarted producer asks for it before it resumes. */
 export function getProducer(reader: StateReader, stream: StreamView, producerId: string): ProducerView | undefined {
   const bytes = reader.getIndex(producerKey(stream.id, producerId));
   if (bytes === undefined) return undefined;

@@ -1,6 +1,6 @@
 /**
- * The streams of a partition in memory, twice: as apply has left them, and as readers may see them. Readers see a stream
- * only as of the last `publish`, because before it the effects are not in the store.
+ * A partition's streams in memory, in two versions: as applied, and as published to readers. Readers see a stream only
+ * as of the last `publish`, because until then the effects are not in the store.
  */
 import { LogboomError } from '../../base/errors.js';
 import { asSeq } from '../../base/ids.js';
@@ -23,7 +23,7 @@ export class StreamTable {
   readonly #changed = new Set<number>();
   readonly #publishedById = new Map<number, StreamView>();
   readonly #publishedByName = new Map<string, StreamView>();
-  /** Published names, ascending by UTF-16 code units; undefined: to be sorted anew. */
+  /** Published names, ascending by UTF-16 code units; undefined if they must be sorted again. */
   #sortedNames: string[] | undefined = [];
 
   // Apply's side.
@@ -52,7 +52,7 @@ export class StreamTable {
     this.#changed.add(state.id);
   }
 
-  /** Notes a change that readers are to see after the next `publish`. */
+  /** Marks a change that readers will see after the next `publish`. */
   changed(state: StreamState): void {
     this.#changed.add(state.id);
   }
@@ -65,14 +65,14 @@ export class StreamTable {
 
   // Readers' side.
 
-  /** Shows readers what apply has done; answers the ids of the streams that changed. */
+  /** Makes applied changes visible to readers, and returns the ids of the changed streams. */
   publish(): number[] {
     const ids = this.#show();
     this.#changed.clear();
     return ids;
   }
 
-  /** After a load: shows what was loaded at once, and leaves it to the next `publish` to tell who waits for news. */
+  /** After a load: readers see the loaded streams at once, and the next `publish` notifies the watchers. */
   publishLoaded(): void {
     this.#show();
   }
@@ -103,7 +103,7 @@ export class StreamTable {
     return this.#publishedById.values();
   }
 
-  /** Sorted by UTF-16 code units, the order of `<`. Sorted at the first call after streams came or went. */
+  /** Ascending by UTF-16 code units, the order of `<`. Sorted lazily after streams were added or removed. */
   sortedNames(): readonly string[] {
     this.#sortedNames ??= [...this.#publishedByName.keys()].sort();
     return this.#sortedNames;
@@ -112,7 +112,7 @@ export class StreamTable {
   clear(): void {
     this.#applyingById.clear();
     this.#applyingByName.clear();
-    // Readers hear of streams that a reopened store does not have (yet).
+    // Mark all published streams as changed, so that readers learn of those that a reopened store lacks (for now).
     for (const id of this.#publishedById.keys()) this.#changed.add(id);
   }
 
@@ -127,7 +127,7 @@ export class StreamTable {
     const view = this.#publishedById.get(id);
     if (view === undefined) return;
     this.#publishedById.delete(id);
-    // A stream created under the same name since is another one, in whatever order the two are shown.
+    // The name may already belong to a re-created stream, if that one was published first.
     if (this.#publishedByName.get(view.name) !== view) return;
     this.#publishedByName.delete(view.name);
     this.#sortedNames = undefined;
@@ -153,13 +153,13 @@ export function viewOf(state: StreamState): StreamView {
   };
 }
 
-/** Where streams are looked up; the state machine is one. */
+/** Looks up published streams. The state machine implements it. */
 export interface StreamLookup {
   streamByName(name: string): StreamView | undefined;
   streamById(id: number): StreamView | undefined;
 }
 
-/** The first shard of a topic whose deletion has begun. It takes no more records, which would be deleted with it. */
+/** The error for the first shard of a topic that is being deleted. It accepts no more records, which would be lost. */
 export function beingDeleted({ name, epoch }: StreamView): LogboomError {
   return new LogboomError(
     'STREAM_NOT_FOUND',
@@ -184,7 +184,7 @@ export function requireEpoch(stream: StreamBounds, expectedEpoch: number | undef
   throw otherEpoch(stream, `not the expected ${expectedEpoch}`, expectedEpoch);
 }
 
-/** The caller has seen another stream of this name, or this one before it was restored. */
+/** The error for a caller that saw another stream of this name, or this one before it was restored. */
 export function otherEpoch(stream: StreamBounds, problem: string, epoch: number): LogboomError {
   const forkSeq = forkSeqOf(stream, epoch);
   const restored =
