@@ -12,9 +12,9 @@ import type { Move, MoveReason } from './move.js';
 import { zonePenalty } from './zones.js';
 
 /**
- * Returns the most urgent move; undefined if there is none, or if `moves-max` partitions are already moving. Stuck
- * moves do not count, or they would block the rebuilding of lost replicas in all other partitions. Call it again once
- * the move is applied.
+ * Returns the most urgent move, or undefined if there is none. While `moves-max` partitions are moving, it returns only
+ * metadata moves, redirects and changes of preferred leaders. Stuck moves do not count toward that limit, or they would
+ * block the rebuilding of lost replicas in all other partitions. Call it again once the move is applied.
  *
  * Termination, while the nodes do not change: each move lowers this tuple in lexicographic order: surplus voters;
  * replicas on dead or draining nodes; missing voters; the sum of zone penalties; the sum of the squared replica counts
