@@ -7,6 +7,11 @@ export class SnapshotSchedule {
   /** Applied bytes at the newest checkpoints, by LSN. */
   readonly #bytesAt = new Map<Lsn, number>();
   #archivedBytes = 0;
+  /**
+   * Whether `unarchivedBytes` counts every entry after the newest snapshot. It does only if this process applied that
+   * snapshot's checkpoint, because the count starts at zero with each process.
+   */
+  #isCountComplete = false;
   #lastArchivedMs: number;
   #isWanted = false;
 
@@ -17,6 +22,7 @@ export class SnapshotSchedule {
     committed.watch((archivedLsn) => {
       this.#lastArchivedMs = environment.clock.monotonicMs();
       this.#archivedBytes = this.#bytesAt.get(archivedLsn) ?? replica.appliedBytes;
+      this.#isCountComplete = this.#bytesAt.has(archivedLsn);
     });
   }
 
@@ -59,7 +65,7 @@ export class SnapshotSchedule {
     const bytes = this.unarchivedBytes;
     if (bytes >= options.logBytes * jitter) return true;
     const isAged = nowMs - this.#lastArchivedMs >= options.ageMs * jitter;
-    // Before the first snapshot, entries applied by an earlier process count too: they were never archived.
-    return isAged && (bytes > 0 || committed.state.archivedLsn === 0) && replica.raftStatus.applied > 0;
+    // One snapshot too many costs little. One too few leaves an idle partition's last records out of every backup.
+    return isAged && (bytes > 0 || !this.#isCountComplete) && replica.raftStatus.applied > 0;
   }
 }

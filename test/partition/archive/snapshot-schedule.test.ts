@@ -1,0 +1,42 @@
+/** Snapshots by age, of records that the leader's process did not count as it applied them. */
+import { describe, expect, it } from 'vitest';
+import { appendMany, archived, three } from '../support/archived-groups.js';
+import { sharedObjects } from '../support/nodes.js';
+
+const ageMs = 20_000;
+const byAge = () => archived(sharedObjects(), { automatic: true, logBytes: 1 << 30, ageMs });
+
+describe('an idle partition', () => {
+  it('archives the records from before a restart of all nodes, and then takes no more snapshots', async () => {
+    await three(1, byAge(), async (group, before) => {
+      await appendMany(group, 3);
+      await before.replica.snapshot();
+      const { lsn } = await before.replica.propose(Buffer.from('after the snapshot'));
+      // A restart does not replay an entry that the state store has persisted.
+      await group.until(() => group.nodes.every(({ replica }) => replica.status.persistedLsn >= lsn));
+      for (const node of group.nodes) await node.stop();
+      await group.startAll();
+
+      const { replica } = await group.leader();
+      expect(replica.status.archivedLsn).toBeLessThan(lsn);
+      await group.world.sleep(2 * ageMs);
+      const { archivedLsn } = replica.status;
+      expect(archivedLsn).toBeGreaterThanOrEqual(lsn);
+
+      await group.world.sleep(5 * ageMs);
+      expect(replica.status.archivedLsn).toBe(archivedLsn);
+    });
+  });
+
+  it('takes no snapshot on a new leader that has seen all records archived', async () => {
+    await three(2, byAge(), async (group, before) => {
+      await appendMany(group, 3);
+      const { archivedLsn } = await before.replica.snapshot();
+      await before.stop();
+
+      const { replica } = await group.leader();
+      await group.world.sleep(5 * ageMs);
+      expect(replica.status.archivedLsn).toBe(archivedLsn);
+    });
+  });
+});
