@@ -174,8 +174,8 @@ class Plan {
 
   /**
    * Retires the id of a replica that was abandoned before it joined. Removing it only raises `highestReplicaId`, so
-   * that no leader can add it later. Desired replicas with lower ids must be added first, or their ids would be retired
-   * too.
+   * that no leader can add it later. Must run after `bringIn`, or the lower ids of desired replicas that are not added
+   * yet would be retired too.
    */
   spend(): ReconcileStep | undefined {
     const [never] = ascending(
@@ -206,8 +206,8 @@ class Plan {
   }
 
   /**
-   * Promotes a learner. If a voter must leave, the two are swapped in a joint change, which keeps the number of voters.
-   * The new voter is healthy, so if the old voters have a healthy majority, the new ones have one too.
+   * Promotes a learner. If a voter other than the leader must leave, the two are swapped in a joint change, which keeps
+   * the number of voters. The new voter is healthy, so if the old voters have a healthy majority, so do the new ones.
    */
   #promote(replicaId: ReplicaId): ReconcileStep {
     const surplus = this.#surplusVoters();

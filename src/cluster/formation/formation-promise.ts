@@ -34,7 +34,8 @@ export function judgePromise({ id, promisedTo, isFounding }: PromiseState, found
 }
 
 /**
- * Whether a founder has yielded, and so will never form a cluster. One that has lost its promise does not count. Pure.
+ * Whether a founder has yielded to a node with a lower id, and so will never found a cluster itself. One that has
+ * forgotten its promise does not count. Pure.
  */
 export function hasGivenWay({ self, record, promisedTo }: FormationState): boolean {
   return record === undefined && promisedTo !== undefined && promisedTo < self.id;

@@ -6,7 +6,7 @@ export interface ArchivingOptions {
   readonly automatic: boolean;
   /** A snapshot is due when this many bytes of entries were applied since the last one ... */
   readonly logBytes: number;
-  /** ... or when the last one is this old and anything was applied since. */
+  /** ... or when the last one is this old and anything may have been applied since. A restart resets that age. */
   readonly ageMs: number;
   /** Exponential backoff after a failure. */
   readonly retryMsMin: number;

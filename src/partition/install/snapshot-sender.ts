@@ -23,8 +23,9 @@ export interface SnapshotSenderParts {
   readonly facts: Pick<SnapshotFacts, 'replicaId' | 'nodeId' | 'softwareVersion'>;
   readonly isLeader: () => boolean;
   /**
-   * Pins a state that the group has checked. @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED,
-   * ...
+   * Pins a state that the group has checked.
+   *
+   * @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED, ...
    */
   readonly pin: (signal: AbortSignal) => Promise<Checkpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;

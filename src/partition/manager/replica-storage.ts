@@ -70,8 +70,9 @@ export class ReplicaStorage {
   }
 
   /**
-   * Opens or creates the replica's log, and completes an interrupted snapshot installation. @throws LogboomError
-   * WAL_CORRUPT
+   * Opens or creates the replica's log, and completes an interrupted snapshot installation.
+   *
+   * @throws LogboomError WAL_CORRUPT
    */
   async openLog(placement: ReplicaPlacement): Promise<PartitionLog> {
     const { disk, logger } = this.#environment;

@@ -108,8 +108,8 @@ export class RecordsStore {
   }
 
   /**
-   * Durable when it resolves. Blob space is reclaimed later in the background; the space of other values by {@link
-   * compact}.
+   * Durable when it resolves. Blob space is reclaimed later in the background; the space of other values by
+   * {@link compact}.
    */
   async delete(lsns: readonly Lsn[]): Promise<void> {
     const blobs = this.#blobs;

@@ -96,7 +96,7 @@ export interface ExpiredProducers {
 const producersPerRound = 500;
 
 /**
- * Checks the next 500 producers of a stream for those that have no retained record and have been idle for
+ * Checks the next producers of a stream, at most 500, for those that have no retained record and have been idle for
  * `producerIdleMs`. Apply checks them again.
  *
  * @param after `next` of the previous call, or undefined to start
