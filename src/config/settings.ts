@@ -431,7 +431,7 @@ export const settings = {
       min: secondMs,
       max: 30 * dayMs,
       description:
-        "A partition's next snapshot is due when its last one reaches this age, if anything was appended since.",
+        "A partition's next snapshot is due when its last one reaches this age, if anything was appended since or its leader's node has restarted.",
     }),
     keep: integer({ default: 3, min: 1, max: 1000, description: 'Number of snapshots to keep per partition.' }),
     concurrent: integer({

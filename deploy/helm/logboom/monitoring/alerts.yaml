@@ -28,7 +28,7 @@ groups:
           summary: 'Partitions on {{ $labels.instance }} whose log is not trimmed: {{ $value }}.'
           runbook: docs/alerts.md#logboomtrimmingheld
       - alert: LogboomSnapshotTooOld
-        # An idle partition takes no snapshots, and needs none.
+        # An idle partition needs no new snapshots.
         expr: |
           max by (cluster, namespace, job, partition) (logboom_partition_unarchived_bytes) > 0
           unless on (cluster, namespace, job, partition) changes(logboom_partition_lsn{kind="archived"}[10m]) > 0
