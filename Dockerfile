@@ -1,4 +1,4 @@
-# The server and the command line in one image: docs/deploy.md.
+# The server and the command line in one image: docs/operate/deploy.md.
 #
 #   docker build -t logboom .
 

@@ -1,10 +1,10 @@
-# Over docker-compose.yml: TLS and tokens for clients, mutual TLS between nodes. docs/deploy.md.
+# Over docker-compose.yml: TLS and tokens for clients, mutual TLS between nodes. docs/operate/deploy.md.
 #
 #   docker/make-secrets.sh secrets
 #   docker compose -f docker-compose.yml -f compose.secure.yml up --build --detach --wait
 x-settings: &settings
   LOGBOOM_SECURITY_ALLOW_INSECURE_LISTEN: 'false'
-  # Their senders show no token, so they would need client certificates: docs/ingest.md.
+  # Their senders show no token, so they would need client certificates: docs/send/ingest.md.
   LOGBOOM_SYSLOG_ENABLED: 'false'
   LOGBOOM_LUMBERJACK_ENABLED: 'false'
   LOGBOOM_SECURITY_TOKENS_FILE: /secrets/tokens.yaml

@@ -1,4 +1,4 @@
-# Three nodes that form a cluster, to try it out on one machine: docs/deploy.md.
+# Three nodes that form a cluster, to try it out on one machine: docs/operate/deploy.md.
 #
 #   docker compose up --build --detach --wait
 #   docker compose run --rm client status
@@ -35,7 +35,7 @@ x-settings: &settings
   LOGBOOM_SYSLOG_ENABLED: 'true'
   LOGBOOM_LUMBERJACK_ENABLED: 'true'
   LOGBOOM_CLUSTER_NODES: 1@n1:7402,2@n2:7402,3@n3:7402
-  # A volume that all nodes see. Or s3://bucket/prefix?region=..., with credentials: see docs/deploy.md.
+  # A volume that all nodes see. Or s3://bucket/prefix?region=..., with credentials: see docs/operate/deploy.md.
   LOGBOOM_SNAPSHOTS_REPOSITORY: /snapshots
 
 services:

@@ -1,6 +1,6 @@
 /**
  * What a replica's state costs by its layout: bytes that reach the disk and processor time for each byte appended, and
- * how long writes take while flushes run. Its figures are in docs/benchmarks.md.
+ * how long writes take while flushes run. Its figures are in docs/overview/benchmarks.md.
  *
  *     npx tsx bench/state-store-layout.ts [megabytes] [value kilobytes] [directory]
  */

@@ -13,7 +13,7 @@ if (!isAgent && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE 
 
 // Record bytes live outside V8's heap but count towards its limits: with a live heap of about 25 MB, V8 runs a full
 // collection for every 20 MB of them, ten a second at 50 MB/s, which took a third of the main thread. At four times the
-// live heap it takes 64 MB (docs/performance.md).
+// live heap it takes 64 MB (docs/internals/performance.md).
 // An agent is to stay small instead: it reuses its buffers, and keeps the young generation, which would grow to 32 MB, as it starts.
 require('node:v8').setFlagsFromString(isAgent ? '--semi-space-growth-factor=1' : '--heap-growing-percent=300');
 

@@ -1,4 +1,4 @@
-/** The command line of the simulator: `npm run sim -- COMMAND`. docs/simulator.md explains each. */
+/** The command line of the simulator: `npm run sim -- COMMAND`. docs/internals/simulator.md explains each. */
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -111,7 +111,7 @@ export interface SnapshotPlan {
 
 /**
  * What operators configure of a node, and may configure otherwise on the next one. The period of grace before chunks are collected is
- * not among them, nor the sizes of chunks: the one has to be the same on all nodes (docs/configuration.md), the others no operator sets.
+ * not among them, nor the sizes of chunks: the one has to be the same on all nodes (docs/reference/configuration.md), the others no operator sets.
  */
 export interface NodeSettings {
   /** The highest that its build supports. */

@@ -1,4 +1,4 @@
-# The agent of docker-compose.yml: docs/agent-containers.md.
+# The agent of docker-compose.yml: docs/send/agent-containers.md.
 name: compose
 stateDir: /state
 # Where the image's health check asks.

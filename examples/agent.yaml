@@ -1,5 +1,5 @@
 # logboom agent --config examples/agent.yaml
-# docs/agent.md explains every key.
+# docs/send/agent.md explains every key.
 address: 127.0.0.1:7400
 stateDir: /var/lib/logboom-agent
 labels:

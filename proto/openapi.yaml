@@ -901,7 +901,7 @@ components:
       type: object
       required: [reason, message, retryable, facts]
       properties:
-        reason: { type: string, description: One of docs/errors.md. }
+        reason: { type: string, description: One of docs/reference/errors.md. }
         message: { type: string }
         retryable: { type: boolean }
         facts: { type: object, additionalProperties: { type: string } }

@@ -1,4 +1,4 @@
-/** docs/errors.md, from the registry of errors. */
+/** docs/reference/errors.md, from the registry of errors. */
 import { GrpcStatus, errorRegistry } from '../src/base/errors.js';
 
 const introduction = `# Errors

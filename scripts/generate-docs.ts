@@ -15,13 +15,14 @@ const root = path.resolve(import.meta.dirname, '..');
 /** Path, from the root of the checkout, to content. */
 export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
   const pages = new Map([
-    ['docs/configuration.md', configurationPage()],
-    ['docs/errors.md', errorsPage()],
-    ['docs/metrics.md', await metricsPage(path.join(root, 'src'))],
+    ['docs/reference/configuration.md', configurationPage()],
+    ['docs/reference/errors.md', errorsPage()],
+    ['docs/reference/metrics.md', await metricsPage(path.join(root, 'src'))],
   ]);
   const read = (file: string): Promise<string> => readFile(path.join(root, file), 'utf8');
   const results = JSON.parse(await read('bench/peers/results.json')) as Results;
-  for (const file of ['README.md', 'docs/benchmarks.md']) pages.set(file, withTables(await read(file), results));
+  for (const file of ['README.md', 'docs/overview/benchmarks.md'])
+    pages.set(file, withTables(await read(file), results));
   for (const [file, text] of pages) {
     const options = await resolveConfig(path.join(root, file));
     pages.set(file, await format(text, { ...options, filepath: file }));

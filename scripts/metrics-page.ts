@@ -1,4 +1,4 @@
-// docs/metrics.md, from the names and help texts in the sources.
+// docs/reference/metrics.md, from the names and help texts in the sources.
 import { readFile, readdir } from 'node:fs/promises';
 import path from 'node:path';
 
@@ -60,8 +60,8 @@ on \`httpPort\` (by default the gRPC port + 1).
 The same port serves health checks. \`/healthz\` reports liveness: it returns 503 if a partition has entries to apply and has
 applied none for 30 s. \`/readyz\` reports readiness, with reasons. \`grpc.health.v1.Health\` follows \`/readyz\`.
 
-Those of the section "Agent" come from [an agent](agent.md#status-and-metrics), and those of "Operator" from
-[the operator](kubernetes-pipelines.md#the-operator), not from a node. [alerts.md](alerts.md) has alert rules and a dashboard.
+Those of the section "Agent" come from [an agent](../send/agent.md#status-and-metrics), and those of "Operator" from
+[the operator](../operate/kubernetes-pipelines.md#the-operator), not from a node. [alerts.md](../operate/alerts.md) has alert rules and a dashboard.
 `;
 
 export async function metricsPage(sourceDirectory: string): Promise<string> {

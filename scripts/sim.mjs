@@ -1,4 +1,4 @@
-// `npm run sim -- ARGUMENTS`: bundles the simulator and runs it (docs/simulator.md).
+// `npm run sim -- ARGUMENTS`: bundles the simulator and runs it (docs/internals/simulator.md).
 import { spawn } from 'node:child_process';
 import { parseArgs } from 'node:util';
 import { tsImport } from 'tsx/esm/api';

@@ -1,4 +1,4 @@
-/** The agent beside the OpenTelemetry Collector's filelog receiver: docs/benchmarks.md has the method. */
+/** The agent beside the OpenTelemetry Collector's filelog receiver: docs/overview/benchmarks.md has the method. */
 import { once } from 'node:events';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-/** Ingest beside VictoriaLogs, and a cluster under the same load: docs/benchmarks.md has the method. */
+/** Ingest beside VictoriaLogs, and a cluster under the same load: docs/overview/benchmarks.md has the method. */
 import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';

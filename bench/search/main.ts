@@ -1,4 +1,4 @@
-/** Search beside VictoriaLogs, and at a multiple of the data: docs/benchmarks.md has the method. */
+/** Search beside VictoriaLogs, and at a multiple of the data: docs/overview/benchmarks.md has the method. */
 import { deepStrictEqual } from 'node:assert';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';

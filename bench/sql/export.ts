@@ -1,4 +1,4 @@
-/** Export beside DuckDB's bare appender, and at a multiple of the data: docs/benchmarks.md has the method. */
+/** Export beside DuckDB's bare appender, and at a multiple of the data: docs/overview/benchmarks.md has the method. */
 import { strictEqual } from 'node:assert';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

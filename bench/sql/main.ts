@@ -1,4 +1,4 @@
-/** SQL beside search and beside DuckDB's bare appender, and at a multiple of the data: docs/benchmarks.md has the method. */
+/** SQL beside search and beside DuckDB's bare appender, and at a multiple of the data: docs/overview/benchmarks.md has the method. */
 import { deepStrictEqual, ok } from 'node:assert';
 import { readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -137,7 +137,7 @@ class Partition {
 
 /** Write all, append 10 MiB, write again, restore: everything on one disk, the repository too. */
 async function snapshots({ node, payloads, seconds }: WorkloadContext): Promise<Figures> {
-  // As the launcher of a node does (docs/performance.md): this runs in the process of the benchmark.
+  // As the launcher of a node does (docs/internals/performance.md): this runs in the process of the benchmark.
   setFlagsFromString('--heap-growing-percent=300');
   const parent = path.dirname(node.dataDirectory);
   const directory = await mkdtemp(path.join(parent, 'snapshots-'));

@@ -1,4 +1,4 @@
-/** The invariants that the simulator checks, by name. docs/simulator.md has the same list. */
+/** The invariants that the simulator checks, by name. docs/internals/simulator.md has the same list. */
 export const invariants = {
   'archived-is-restorable':
     "An archived snapshot is complete and intact in the repository, and matches the replicas' state and records at its LSN. Such a snapshot covers every trim.",

@@ -1,6 +1,6 @@
 /**
  * The only writer of its stream, so it knows the right answer to every call. Between its appends it makes the mistakes that
- * docs/api.md names, and requires the refusal that is promised for each.
+ * docs/reference/api.md names, and requires the refusal that is promised for each.
  */
 import { isLogboomError, type Reason } from '../../src/base/errors.js';
 import type { AppendConditions, ReadStart } from '../../src/streams/index.js';

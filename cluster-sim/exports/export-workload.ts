@@ -14,7 +14,7 @@ const name = 'archive';
 const recordBytes = 100;
 /** More than any run writes. */
 const holdBytes = 64 * 1024 * 1024;
-/** As docs/groups.md promises. */
+/** As docs/read/groups.md promises. */
 const holdTakesMs = 1000;
 const idempotent = { idempotent: true };
 /** What the store's faults, a pause and a topic that is created again are answered with. */

@@ -10,7 +10,7 @@ import { groupName as group, recordBytes, topicName as topic } from './group-boo
 
 /** More than any run writes. */
 const holdBytes = 64 * 1024 * 1024;
-/** As docs/groups.md promises. */
+/** As docs/read/groups.md promises. */
 const holdTakesMs = 1000;
 const lookEveryMs = 400;
 const growEveryMs = 10_000;

@@ -1,4 +1,4 @@
-# Logboom as a Loki data source. Put this file into Grafana's provisioning/datasources folder; docs/grafana.md explains it.
+# Logboom as a Loki data source. Put this file into Grafana's provisioning/datasources folder; docs/read/grafana.md explains it.
 # Grafana fills in LOGBOOM_URL and LOGBOOM_TOKEN from its environment.
 apiVersion: 1
 datasources:

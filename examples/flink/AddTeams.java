@@ -8,7 +8,7 @@ import org.apache.flink.table.api.TableEnvironment;
 
 /**
  * Reads JSON records from the topic `events`, joins each with the team that owns its service, and writes the topic
- * `team-events`. Started again, it goes on from its last checkpoint. docs/kafka.md shows how to run it.
+ * `team-events`. Started again, it goes on from its last checkpoint. docs/send/kafka.md shows how to run it.
  *
  * <p>Arguments: BROKERS SERVICES_CSV CHECKPOINT_DIRECTORY
  */

@@ -1,6 +1,6 @@
 """A client of Logboom on the code that grpcio-tools generates from proto/: all that it takes where there is no library.
 
-See docs/clients.md. Read it from the top: errors, calls, batches, appends, reads.
+See docs/reference/clients.md. Read it from the top: errors, calls, batches, appends, reads.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from logboom.v1 import streams_pb2_grpc
 
 @dataclass
 class LogboomError(Exception):
-    """A refusal, as the server explains it. Programs decide by `reason` (docs/errors.md)."""
+    """A refusal, as the server explains it. Programs decide by `reason` (docs/reference/errors.md)."""
 
     reason: str
     message: str

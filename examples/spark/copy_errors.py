@@ -1,6 +1,6 @@
 """Copies the records of the topic `events` that contain "error" to the topic `errors`.
 
-Started again, it goes on from its last checkpoint. docs/kafka.md shows how to run it.
+Started again, it goes on from its last checkpoint. docs/send/kafka.md shows how to run it.
 
 Arguments: BROKERS CHECKPOINT_DIRECTORY
 """

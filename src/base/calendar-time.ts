@@ -1,4 +1,4 @@
-/** Dates with or without a time of day, as standards and common programs write them (docs/values.md). */
+/** Dates with or without a time of day, as standards and common programs write them (docs/reference/values.md). */
 import type { Quantity } from './units.js';
 
 const minuteMs = 60_000;

@@ -6,7 +6,7 @@ export { GrpcStatus };
 
 /**
  * Every reason that a client, an operator or a log line can meet. Reasons are part of the API: they are never renamed
- * and never change their meaning. docs/errors.md is made from this table.
+ * and never change their meaning. docs/reference/errors.md is made from this table.
  */
 export const errorRegistry = { ...logReasons, ...serviceReasons } as const;
 

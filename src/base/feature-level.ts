@@ -6,7 +6,7 @@ import { LogboomError } from './errors.js';
 
 export const firstFeatureLevel = 1;
 
-/** What the release after 0.1.0 added to the log and to the stored state; docs/compatibility.md has the list. */
+/** What the release after 0.1.0 added to the log and to the stored state; docs/reference/compatibility.md has the list. */
 export const secondFeatureLevel = 2;
 
 /**

@@ -1,4 +1,4 @@
-/** Sizes, durations and booleans as people write them, the same in flags, variables and files (docs/values.md). */
+/** Sizes, durations and booleans as people write them, the same in flags, variables and files (docs/reference/values.md). */
 
 /** A number, or why the text is none: the rest of a sentence that begins with the text, such as "is not a size". */
 export type Quantity = number | { readonly problem: string };

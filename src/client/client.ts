@@ -126,7 +126,7 @@ const epochStepMax = 1000;
 
 /**
  * A client of a Logboom cluster. Connects when it is first used. All calls take an `AbortSignal` and a deadline, and retry
- * what is safe to retry; see docs/client.md. `close()` it at the end: open connections keep the process alive.
+ * what is safe to retry; see docs/reference/client.md. `close()` it at the end: open connections keep the process alive.
  */
 export class LogboomClient {
   readonly streams: Streams;
@@ -386,7 +386,7 @@ export class LogboomClient {
 
   /**
    * A member of a consumer group, to loop over: it gets the records of its share of the topics' shards, in order per shard and
-   * at least once. See docs/groups.md.
+   * at least once. See docs/read/groups.md.
    */
   consume(topics: string | readonly string[], options: ConsumeOptions): Consumer {
     const parts = {

@@ -1,4 +1,4 @@
-/** The TypeScript client of Logboom. Start at {@link LogboomClient}; docs/client.md is its guide. */
+/** The TypeScript client of Logboom. Start at {@link LogboomClient}; docs/reference/client.md is its guide. */
 export { LogboomClient } from './client.js';
 export type { AppenderOptions, ClientOptions, ProducerState, TopicAppenderOptions } from './client.js';
 export type { AppendBatchOptions, AppendBatchResult } from './append/append.js';

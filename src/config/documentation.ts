@@ -1,4 +1,4 @@
-/** docs/configuration.md, from the table of settings. */
+/** docs/reference/configuration.md, from the table of settings. */
 import { settingEntries } from './settings.js';
 import type { SettingEntry } from './settings.js';
 

@@ -21,7 +21,7 @@ export const logSettings = {
     }),
     file: file({
       description:
-        "File that gets the node's own log as JSON lines, in addition to standard error (docs/own-logs.md). {name} in the path stands for nodeName, so that nodes can share a volume. Missing directories are created.",
+        "File that gets the node's own log as JSON lines, in addition to standard error (docs/operate/own-logs.md). {name} in the path stands for nodeName, so that nodes can share a volume. Missing directories are created.",
     }),
     fileBytes: bytes({
       ...logFileLimits.fileBytes,

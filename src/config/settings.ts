@@ -1,5 +1,5 @@
 /**
- * Every setting of a node, once. The configuration file, the flags, the environment variables, docs/configuration.md and
+ * Every setting of a node, once. The configuration file, the flags, the environment variables, docs/reference/configuration.md and
  * the type {@link Configuration} all come from this table.
  */
 import { defaultFlushSchedulerOptions } from '../state-store/flush/flush-decision.js';
@@ -98,7 +98,7 @@ export const settings = {
     max: 64 * tib,
     defaultText: 'no limit',
     description:
-      "Memory that the node may use, such as its container's limit. It lowers the defaults of the memory budgets to fit (docs/operations.md). Settings that you give are not changed.",
+      "Memory that the node may use, such as its container's limit. It lowers the defaults of the memory budgets to fit (docs/operate/operations.md). Settings that you give are not changed.",
   }),
   cluster: {
     nodes: listedNodes({
@@ -168,13 +168,13 @@ export const settings = {
       max: 4,
       defaultText: 'none: a quorum confirms every read',
       description:
-        'Enables leader leases, so that a leader answers reads without contacting a quorum. The value is the maximum ratio between the rates of the fastest and the slowest clock in the cluster. If clocks drift more, a read may miss an acknowledged append (docs/cluster.md). Use the same value on every node.',
+        'Enables leader leases, so that a leader answers reads without contacting a quorum. The value is the maximum ratio between the rates of the fastest and the slowest clock in the cluster. If clocks drift more, a read may miss an acknowledged append (docs/operate/cluster.md). Use the same value on every node.',
     }),
   },
   security: {
     tokensFile: file({
       description:
-        'File that lists the tokens and their permissions (docs/security.md). Setting it makes gRPC, the HTTP API and the Kafka and PostgreSQL listeners require a token. Changes take effect within a second or two.',
+        'File that lists the tokens and their permissions (docs/operate/security.md). Setting it makes gRPC, the HTTP API and the Kafka and PostgreSQL listeners require a token. Changes take effect within a second or two.',
     }),
     allowInsecureListen: someOf(['grpc', 'http', 'links', 'api', 'kafka', 'postgres', 'syslog', 'lumberjack'], {
       default: [],

@@ -1,4 +1,4 @@
-/** A group has no rights of its own: those on its topics decide. docs/security.md */
+/** A group has no rights of its own: those on its topics decide. docs/operate/security.md */
 import type { Caller } from '../auth/authenticator.js';
 import type { StreamPermission } from '../auth/permissions.js';
 import { LogboomError } from '../base/errors.js';

@@ -36,7 +36,7 @@ export function connectRepository(
     // A warning must not keep the repository from being used. The next check looks again.
     others = await clustersBefore(repository, clusterId, signal).catch(() => undefined);
     if (others === undefined || others.length === 0) return;
-    logger.warn(`${besideOthers}; if you meant to restore one, see "All nodes are lost" in docs/recovery.md`, {
+    logger.warn(`${besideOthers}; if you meant to restore one, see "All nodes are lost" in docs/operate/recovery.md`, {
       clusters: others,
     });
   };

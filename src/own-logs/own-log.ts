@@ -1,4 +1,4 @@
-/** The log of a node or an agent: standard error, and optionally a file and a topic (docs/own-logs.md). */
+/** The log of a node or an agent: standard error, and optionally a file and a topic (docs/operate/own-logs.md). */
 import path from 'node:path';
 import { makeLogger } from '../platform/pino-logger.js';
 import { lineBytesMax, logFileLimits } from './limits.js';

@@ -1,4 +1,4 @@
-/** The written form of pipelines (docs/agent.md): from plain data to `Pipeline`. */
+/** The written form of pipelines (docs/send/agent.md): from plain data to `Pipeline`. */
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
 import type { EventTime, Multiline, Parser, Pipeline } from './pipeline.js';

@@ -377,7 +377,7 @@ async function checkClaim(repository: SnapshotRepository, held: Held, signal: Ab
   throw new LogboomError(
     'CLUSTER_MISMATCH',
     `node ${nodeId} of cluster ${plan.clusterId} was restored before, into another directory: its votes and writes since then ` +
-      'are not in the repository. Start it with that directory. If the directory is lost, treat the node as lost: see docs/recovery.md',
+      'are not in the repository. Start it with that directory. If the directory is lost, treat the node as lost: see docs/operate/recovery.md',
     { facts: { node: nodeId, cluster: plan.clusterId } },
   );
 }

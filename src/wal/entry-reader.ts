@@ -187,7 +187,7 @@ function damaged(
   return new LogboomError(
     'DATA_CORRUPT',
     `${segment.path}: entry ${lsn} of partition ${partition} at offset ${offset}: ${what}. It is not served. See ` +
-      '"A damaged data directory" in docs/recovery.md for how to rebuild this replica.',
+      '"A damaged data directory" in docs/operate/recovery.md for how to rebuild this replica.',
     { facts: { file: segment.path, offset, partition, lsn }, ...(cause === undefined ? {} : { cause }) },
   );
 }

@@ -35,7 +35,7 @@ export interface GroupCommitHost {
 
 /**
  * Groups of at least this size bypass the page cache, where the copy costs more than it gains. Smaller groups are
- * written and synced in one call; see docs/performance.md.
+ * written and synced in one call; see docs/internals/performance.md.
  */
 const uncachedBytesMin = 256 * 1024;
 const uncached = { uncached: true } as const;

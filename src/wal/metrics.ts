@@ -1,4 +1,4 @@
-/** Every metric of the write-ahead log; docs/metrics.md is made from the names and help texts. */
+/** Every metric of the write-ahead log; docs/reference/metrics.md is made from the names and help texts. */
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram, type Metrics } from '../base/ports/metrics.js';
 
 export interface WalMetrics {

@@ -1,4 +1,4 @@
-/** The grammar of docs/values.md. */
+/** The grammar of docs/reference/values.md. */
 import { describe, expect, test, vi } from 'vitest';
 import { parseBytes, parseDurationMs } from '../../src/base/units.js';
 import { parseTime } from '../../src/cli/common/time.js';

@@ -206,7 +206,7 @@ test.each([
   [['--topic', 'a', 'a.log', '--label', 'file=x'], /--label file: is set by the agent/],
   [['--topic', 'a', 'a.log', '--encoding', 'x'], /--encoding: "x" is not a known/],
   [['--topic', 'a', 'a.log', '--state-dir', 'package.json/state'], /state directory .* cannot be used/],
-  [['--config', 'missing.yaml'], /missing.yaml cannot be read.*\nSee docs\/agent.md/],
+  [['--config', 'missing.yaml'], /missing.yaml cannot be read.*\nSee docs\/send\/agent.md/],
 ])('logboom agent %j is wrong usage', async (args, message) => {
   expect(await runHere(['agent', ...args])).toMatchObject({
     code: 2,

@@ -1,10 +1,10 @@
-/** docs/cli.md and the help texts name the same commands. */
+/** docs/reference/cli.md and the help texts name the same commands. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { runHere } from './command-runner.js';
 
-const page = readFileSync(path.resolve(import.meta.dirname, '../../docs/cli.md'), 'utf8');
+const page = readFileSync(path.resolve(import.meta.dirname, '../../docs/reference/cli.md'), 'utf8');
 
 /** Every command that help texts lead to and that has none below it, as `cluster local kill`. */
 async function commandsInHelp(above: readonly string[] = []): Promise<string[]> {
@@ -29,7 +29,7 @@ function commandsOf(span: string): string[] {
     );
 }
 
-test('every command is in docs/cli.md, and every command there exists', async () => {
+test('every command is in docs/reference/cli.md, and every command there exists', async () => {
   const cells = (text: string): string[] =>
     [...text.matchAll(/^\| (`.*?`.*?) +\| /gm)].flatMap(([, cell = '']) =>
       [...cell.matchAll(/`([^`]+)`/g)].map(([, span = '']) => span),

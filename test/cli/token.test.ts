@@ -129,7 +129,7 @@ test('commands talk to a secured node with --tls-ca and a token of a file or of 
   const plain = await run(['status']);
   expect(plain.code).toBe(1);
   const untrusted = await run(['status', '--tls'], { LOGBOOM_TOKEN: owner });
-  expect(untrusted.errors).toContain('docs/security.md');
+  expect(untrusted.errors).toContain('docs/operate/security.md');
   const missing = await run(['status', ...tls]);
   expect(missing.errors).toContain('TOKEN_MISSING');
   expect(missing.errors).toContain('--token-file');

@@ -10,8 +10,8 @@ import { timeLinePage } from '../../cluster-sim/report/time-line-page.js';
 import type { Outcome } from '../../cluster-sim/simulation.js';
 import { mutatedRunPlan } from '../support/mutated.js';
 
-test('docs/simulator.md explains every invariant', () => {
-  const page = readFileSync('docs/simulator.md', 'utf8');
+test('docs/internals/simulator.md explains every invariant', () => {
+  const page = readFileSync('docs/internals/simulator.md', 'utf8');
   for (const name of Object.keys(invariants)) expect(page).toContain(`\`${name}\``);
 });
 

@@ -63,7 +63,7 @@ test('the longest names of Kubernetes give valid and different pipelines', () =>
 });
 
 test('the resources in the docs are valid', () => {
-  const page = readFileSync(path.resolve(import.meta.dirname, '../../docs/kubernetes-pipelines.md'), 'utf8');
+  const page = readFileSync(path.resolve(import.meta.dirname, '../../docs/operate/kubernetes-pipelines.md'), 'utf8');
   const examples = [...page.matchAll(/```yaml\n(apiVersion: logboom[^`]*)```/g)].map(
     ([, text]) => parse(text!) as Resource,
   );

@@ -14,7 +14,7 @@ test('the reference pages and the benchmark tables are up to date (npm run gener
 });
 
 test('every metric that a page names is one that a node has', async () => {
-  const page = await readFile(path.join(root, 'docs/metrics.md'), 'utf8');
+  const page = await readFile(path.join(root, 'docs/reference/metrics.md'), 'utf8');
   const known = new Set(page.match(/^\| `logboom_\w+/gm)?.map((row) => row.slice(3)));
   expect(known.size).toBeGreaterThan(50);
   for (const file of await readdir(path.join(root, 'docs'), { recursive: true })) {
@@ -26,8 +26,8 @@ test('every metric that a page names is one that a node has', async () => {
   }
 });
 
-test('the table of rights in docs/security.md has every call, with the right that it takes', async () => {
-  const page = await readFile(path.join(root, 'docs/security.md'), 'utf8');
+test('the table of rights in docs/operate/security.md has every call, with the right that it takes', async () => {
+  const page = await readFile(path.join(root, 'docs/operate/security.md'), 'utf8');
   const methods = Object.keys(methodTable);
   const table = page.slice(page.search(/^\| right +\| allows/m), page.search(/^\| no token/m));
   const rows = [...table.matchAll(/^\| (.*?) +\|(.*)$/gm)].slice(2);

@@ -1,4 +1,4 @@
-/** The tables of README.md and docs/benchmarks.md, made from one results file: no I/O. */
+/** The tables of README.md and docs/overview/benchmarks.md, made from one results file: no I/O. */
 import { systems } from '../systems/catalogue.js';
 import type { System, SystemName } from '../systems/system.js';
 import { workloads } from '../workloads.js';

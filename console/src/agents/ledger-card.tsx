@@ -1,4 +1,4 @@
-/** The loss ledger (docs/agent-guarantees.md): an ordinary topic, which is read with queries. */
+/** The loss ledger (docs/send/agent-guarantees.md): an ordinary topic, which is read with queries. */
 import type { JSX } from 'preact';
 import { api, asApiError } from '../lib/api.js';
 import { counted, formatBytes, formatCount, formatTime } from '../lib/format.js';

@@ -1,4 +1,4 @@
-/** All that Explore shows is decided by the URL. docs/console.md lists its parameters. */
+/** All that Explore shows is decided by the URL. docs/read/console.md lists its parameters. */
 import { hrefOf, navigate, useRoute } from '../lib/router.js';
 import { filterText, parseFilter, toggled, type Filter, type Search } from './logql.js';
 import { isValidRange, type TimeRange } from './time-range.js';

@@ -1,4 +1,4 @@
-/** Calls the node's public HTTP API (docs/http-api.md). Nothing else in the console touches the network. */
+/** Calls the node's public HTTP API (docs/reference/http-api.md). Nothing else in the console touches the network. */
 import { searchParamsOf, type Params } from './router.js';
 import { session } from './session.js';
 import { Store } from './store.js';
@@ -13,7 +13,7 @@ export interface ErrorJson {
 export class ApiError extends Error {
   /** 0 when there was no answer. */
   readonly status: number;
-  /** One of docs/errors.md; empty when the error is not the API's. */
+  /** One of docs/reference/errors.md; empty when the error is not the API's. */
   readonly reason: string;
   readonly retryable: boolean;
   readonly facts: Readonly<Record<string, string>>;

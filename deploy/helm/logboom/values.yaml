@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values. values.schema.json refuses those that are unknown or malformed.
+# docs/operate/kubernetes.md explains these values. values.schema.json refuses those that are unknown or malformed.
 
 image:
   # No image is published. Build the Dockerfile, and push it to a registry of yours.
@@ -47,7 +47,7 @@ snapshots:
 server:
   # 1, or 3 to 16. Change it with `helm upgrade`, which drains the nodes that leave. `kubectl scale` does not.
   replicas: 3
-  # Settings of docs/configuration.md. They win over the chart's own.
+  # Settings of docs/reference/configuration.md. They win over the chart's own.
   config:
     cluster:
       # Pods share their processors with others. With the server's default, a pause of half a second costs a leader its place.
@@ -107,7 +107,7 @@ agent:
   enabled: true
   # Gets the output of all pods that no other pipeline selects. Empty: they are not collected.
   topic: pods
-  # Pipelines of docs/agent.md.
+  # Pipelines of docs/send/agent.md.
   pipelines: []
   # The agents also run the central pipelines of this group.
   group: kubernetes
@@ -137,7 +137,7 @@ agent:
   extraVolumes: []
   extraVolumeMounts: []
 
-# Turns LogPipeline resources into topics and central pipelines: docs/kubernetes-pipelines.md.
+# Turns LogPipeline resources into topics and central pipelines: docs/operate/kubernetes-pipelines.md.
 operator:
   enabled: false
   # Of new topics whose LogPipeline names none; '0' is no limit.
@@ -155,7 +155,7 @@ operator:
   nodeSelector: {}
   tolerations: []
 
-# docs/alerts.md. podMonitor and rules need the Prometheus Operator.
+# docs/operate/alerts.md. podMonitor and rules need the Prometheus Operator.
 monitoring:
   podMonitor: false
   # The rules cover all releases that a Prometheus scrapes, so enable them in one.

@@ -1,4 +1,4 @@
-/** The agent's settings (docs/agent.md). A file and the flags both give them as plain data. */
+/** The agent's settings (docs/send/agent.md). A file and the flags both give them as plain data. */
 import { formatBytes } from '../../base/units.js';
 import { filesInTotalMin, logFileLimits, rotationInterval, rotationIntervalRule } from '../../own-logs/limits.js';
 import type { Field } from '../../pipelines/field.js';

@@ -40,7 +40,7 @@ export interface DeliveryPorts {
 /** So long `saved` waits for the server when the local copy can answer. */
 const savedMsMax = 2000;
 
-/** Takes the records of all sources to their topics, each once and in order. docs/agent-guarantees.md says how. */
+/** Takes the records of all sources to their topics, each once and in order. docs/send/agent-guarantees.md says how. */
 export class Delivery implements SourceRegistry {
   readonly #clock: ClientClock;
   readonly #positions: Positions;

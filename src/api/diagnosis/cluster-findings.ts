@@ -74,7 +74,7 @@ function unreachableAction(node: Node, { details }: Cause): string {
   if (details['failure'] !== 'CERTIFICATE') {
     return (
       `Start the node if it is down. Otherwise check that the other nodes can reach ${address}, and see its log. ` +
-      'If its disk is lost, see "A node is lost" in docs/recovery.md.'
+      'If its disk is lost, see "A node is lost" in docs/operate/recovery.md.'
     );
   }
   const check = `Check that its certificate is valid for ${address} and allows serverAuth, and that tls.nodeCaFile on every other node has the CA that signed it.`;

@@ -1,4 +1,4 @@
-/** One thing that keeps a cluster from working as it should. docs/api.md describes every code. */
+/** One thing that keeps a cluster from working as it should. docs/reference/api.md describes every code. */
 import type * as messages from '../../proto/generated/logboom/v1/cluster.js';
 
 export type FindingCode =

@@ -60,7 +60,7 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
         what: `${partitionsText(withoutQuorum, partitions)}: a majority of the replicas does not answer, ${waiting}`,
         action:
           `Start enough of ${silentNames(nodes, withoutQuorum)} for a majority of each partition; ` +
-          'if their data is permanently lost, see docs/recovery.md.',
+          'if their data is permanently lost, see docs/operate/recovery.md.',
         nodes: silentVoters(nodes, withoutQuorum),
         partitions: idsOf(withoutQuorum),
       }),

@@ -32,7 +32,7 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
       code: 'REPLICA_FAULT',
       severity: replica === leader ? 'blocked' : 'degraded',
       what: `: ${fault}`,
-      action: `See the log of ${node}, and look up the error in docs/recovery.md.`,
+      action: `See the log of ${node}, and look up the error in docs/operate/recovery.md.`,
       details: { cause: fault },
     };
   }
@@ -81,5 +81,6 @@ const bootstrapActions = (partition: number): Record<BootstrapProblemCode, strin
   NO_MAJORITY: 'Bring back nodes until that partition has a quorum. Its leader then sends its state.',
   NO_REPOSITORY: 'Set snapshots.repository on that node to the location that the other nodes use, and restart it.',
   NO_SNAPSHOT: `Take a snapshot with \`logboom snapshot create ${partition}\`, and check that all nodes use the same repository.`,
-  OTHER: 'The install is retried automatically. If this persists, see docs/recovery.md and the log of that node.',
+  OTHER:
+    'The install is retried automatically. If this persists, see docs/operate/recovery.md and the log of that node.',
 });

@@ -21,7 +21,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'degraded',
         what: `${reporters.map(({ name }) => name).join(', ')} cannot use the snapshot repository: ${message}`,
         action:
-          'Fix the cause; see docs/object-storage.md. Nodes retry automatically. Snapshots and trimming wait until then.',
+          'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Snapshots and trimming wait until then.',
         nodes,
         details: { cause: message },
       });
@@ -31,7 +31,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'note',
         what: `${message}: ${details['clusters'] ?? ''}`,
         action:
-          'If you meant to restore one, stop the nodes and see "All nodes are lost" in docs/recovery.md. ' +
+          'If you meant to restore one, stop the nodes and see "All nodes are lost" in docs/operate/recovery.md. ' +
           'Otherwise do nothing: clusters can share a repository.',
         nodes,
         details,

@@ -18,7 +18,7 @@ const actions: ReadonlyMap<string, string> = new Map(
   Object.entries({
     NO_REPOSITORY:
       'Set snapshots.repository on every node to one location that all nodes can access, such as s3://BUCKET/PREFIX or a shared ' +
-      'directory, and restart them one after another; see docs/snapshots.md.',
+      'directory, and restart them one after another; see docs/operate/snapshots.md.',
     NO_SNAPSHOT:
       'Take a snapshot with `logboom snapshot create --all`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
     SNAPSHOT_UNDER_WAY: 'Nothing to do: trimming resumes when the snapshot is archived.',
@@ -41,9 +41,9 @@ const actions: ReadonlyMap<string, string> = new Map(
     MODE_NONE: 'Trimming is turned off. Set trim.mode to auto to turn it on.',
     SECOND_NODE:
       'A cluster needs a snapshot repository to trim. Set snapshots.repository on every node to one location that all nodes can access, leave ' +
-      'trim.mode out, and restart them one after another; see docs/snapshots.md.',
+      'trim.mode out, and restart them one after another; see docs/operate/snapshots.md.',
     REPOSITORY_PROBLEM:
-      'See docs/object-storage.md for the repository’s requirements. The node retries automatically, and logs ' +
+      'See docs/operate/object-storage.md for the repository’s requirements. The node retries automatically, and logs ' +
       `when it succeeds. ${untilThen}`,
   } satisfies Record<TrimHoldCode, string>),
 );
@@ -55,7 +55,7 @@ const lacksCodes = (holds: readonly Cause[], text: string): boolean => holds.len
 export function explainHolds(holds: readonly Cause[], text: string): HeldReason[] {
   if (lacksCodes(holds, text)) {
     const action =
-      'The contacted node or the leader runs an older release, which sends no code for this cause; see docs/snapshots.md.';
+      'The contacted node or the leader runs an older release, which sends no code for this cause; see docs/operate/snapshots.md.';
     return [{ kind: 'OTHER', reason: text, action, details: {} }];
   }
   return holds.map(({ code, message, details }) => ({
@@ -92,6 +92,6 @@ export function naming(held: HeldReason, node: string | undefined): HeldReason {
   return {
     ...held,
     reason: `no snapshot repository is configured on ${node}, which leads`,
-    action: `Set snapshots.repository on ${node} to the location that the other nodes use, and restart it; see docs/snapshots.md.`,
+    action: `Set snapshots.repository on ${node} to the location that the other nodes use, and restart it; see docs/operate/snapshots.md.`,
   };
 }

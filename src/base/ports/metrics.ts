@@ -1,4 +1,4 @@
-/** Where components report what they measure. Names are `logboom_<component>_<what>_<unit>`; see docs/metrics.md. */
+/** Where components report what they measure. Names are `logboom_<component>_<what>_<unit>`; see docs/reference/metrics.md. */
 export interface Metrics {
   counter(name: string, help: string): Counter;
   gauge(name: string, help: string): Gauge;

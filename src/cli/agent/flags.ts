@@ -171,7 +171,8 @@ export async function withAgentHint<Result>(action: () => Promise<Result>): Prom
   try {
     return await action();
   } catch (error) {
-    if (isLogboomError(error, 'CONFIGURATION_INVALID')) setHint(error, 'See docs/agent.md and `logboom agent --help`.');
+    if (isLogboomError(error, 'CONFIGURATION_INVALID'))
+      setHint(error, 'See docs/send/agent.md and `logboom agent --help`.');
     throw error;
   }
 }

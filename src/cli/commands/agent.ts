@@ -12,7 +12,7 @@ quotes, so that files that appear later are found too.
 
 Pipelines come from the command line, from --config, and from the server with
 --group. The file is read again when it changes, and on SIGHUP. See
-docs/agent.md.
+docs/send/agent.md.
 
 With --dry-run and --config, the arguments are samples (- for standard input)
 that are read in the place of a pipeline's source.

@@ -13,7 +13,7 @@ const waitPollMs = 500;
 
 const addExamples = `
 A new node is admitted automatically if peer connections use no TLS, or use
-certificates with the shared name cluster.linkServerName (docs/cluster.md).
+certificates with the shared name cluster.linkServerName (docs/operate/cluster.md).
 Otherwise it waits for this command. Start it first, with an empty data
 directory:
 
@@ -55,7 +55,7 @@ Examples:
 
 const setExamples = `
 Without a value, shows the setting. Without a name, shows all settings.
-docs/cluster.md describes them.
+docs/operate/cluster.md describes them.
 
 Examples:
   logboom cluster set

@@ -114,7 +114,7 @@ const apply: Action<string, { group?: string[] }> = async (client, context, file
       await print(context, change, changeText(change, dryRun === true));
   } catch (error) {
     if (isLogboomError(error, 'CONFIGURATION_INVALID'))
-      setHint(error, 'See docs/agent-central.md and `logboom pipeline apply --help`.');
+      setHint(error, 'See docs/send/agent-central.md and `logboom pipeline apply --help`.');
     throw error;
   }
 };

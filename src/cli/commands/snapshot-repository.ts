@@ -121,7 +121,7 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
       throw new CommandError(
         'SNAPSHOT_CORRUPT',
         [`verification failed for partition ${bad.join(', ')}`, ...refused].join('; '),
-        'See "A snapshot is damaged" in docs/recovery.md.',
+        'See "A snapshot is damaged" in docs/operate/recovery.md.',
       );
     }
     const [first] = refusals;
@@ -132,7 +132,10 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
 /** These commands open the repository themselves: no node tries again, and no node's log says more. */
 function rethrowWithoutNodeAdvice(error: unknown): never {
   if (isLogboomError(error) && error.reason === 'REPOSITORY_UNAVAILABLE')
-    setHint(error, 'Check the path or URL of the repository, and run the command again. See docs/object-storage.md.');
+    setHint(
+      error,
+      'Check the path or URL of the repository, and run the command again. See docs/operate/object-storage.md.',
+    );
   throw error;
 }
 
@@ -314,7 +317,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   await work.catch((error: unknown) => {
     // The usual advice is that for a cluster that runs.
     const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_');
-    const hint = 'See "All nodes are lost" in docs/recovery.md.';
+    const hint = 'See "All nodes are lost" in docs/operate/recovery.md.';
     if (isOfSnapshots) throw new CommandError(error.reason, error.message, hint);
     if (isLogboomError(error, 'INVALID_ARGUMENT') && 'clusters' in error.facts)
       setHint(error, 'Compare times and sizes with --cluster ID --dry-run: the newest cluster may be an empty one.');

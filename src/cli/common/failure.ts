@@ -81,12 +81,12 @@ const hints: Readonly<Record<string, string>> = {
   EXPORT_NOT_FOUND: 'See `logboom export list`.',
   EXPORT_ALREADY_EXISTS: 'See `logboom export describe NAME`, or choose another name.',
   EXPORT_LIMIT_REACHED: 'See `logboom export list`, and `logboom export delete NAME`.',
-  EXPORT_LOCATION_NOT_ALLOWED: 'Add the location to export.allowedLocations on every node; see docs/export.md.',
+  EXPORT_LOCATION_NOT_ALLOWED: 'Add the location to export.allowedLocations on every node; see docs/read/export.md.',
   EXPORT_LOCATION_UNUSABLE:
     'Choose an empty location that all nodes can access, or give --adopt to continue the files of an earlier export.',
   EXPORT_FAILED: 'See `logboom export describe NAME`. The export retries automatically unless it is paused.',
   ARCHIVE_INCOMPLETE: 'See `logboom export describe NAME` for its gaps, and continue after the gap with --from.',
-  SQL_UNAVAILABLE: 'Install Logboom on the node with its optional dependencies; see docs/sql.md.',
+  SQL_UNAVAILABLE: 'Install Logboom on the node with its optional dependencies; see docs/read/sql.md.',
   NODE_NOT_FOUND: 'See `logboom cluster status` for the members, and for nodes that are waiting to join.',
   NODE_HAS_REPLICAS: 'Drain the node first: `logboom cluster drain NODE --wait`.',
   REPLICATION_FACTOR_TOO_HIGH: 'Add a node first, or lower the factor: `logboom cluster set replication-factor N`.',
@@ -95,24 +95,26 @@ const hints: Readonly<Record<string, string>> = {
   PLACEMENT_INVALID: 'See `logboom cluster status` for the active nodes and the current replicas of each partition.',
   PLACEMENT_IN_PROGRESS:
     'Only one replica of a partition can move at a time. See `logboom cluster status`, and try again when the move is done.',
-  CLUSTER_NOT_FORMED: 'This needs a node that belongs to a cluster; see docs/cluster.md.',
+  CLUSTER_NOT_FORMED: 'This needs a node that belongs to a cluster; see docs/operate/cluster.md.',
   PARTITION_NOT_FOUND: 'See `logboom partition list`.',
   REPOSITORY_NOT_CONFIGURED:
-    'Set snapshots.repository on every node, to one location that all nodes can access; see docs/snapshots.md.',
+    'Set snapshots.repository on every node, to one location that all nodes can access; see docs/operate/snapshots.md.',
   REPOSITORY_UNAVAILABLE:
-    'Fix the cause, unless it passes by itself; the node keeps retrying. See docs/object-storage.md.',
-  REPOSITORY_REFUSED: 'See docs/object-storage.md for the permissions and features that the object store must provide.',
+    'Fix the cause, unless it passes by itself; the node keeps retrying. See docs/operate/object-storage.md.',
+  REPOSITORY_REFUSED:
+    'See docs/operate/object-storage.md for the permissions and features that the object store must provide.',
   SNAPSHOT_NOT_CONFIRMED:
     'A majority of the replicas must have applied the LSN of the snapshot: see `logboom cluster status`, and try again.',
   SNAPSHOT_EXPIRED:
     'Run the command again; data that was already uploaded is reused. See snapshots.bytesPerSecond and snapshots.collectGraceMs.',
   SNAPSHOT_NOT_FOUND: 'See `logboom snapshot list`, or take one with `logboom snapshot create --all`.',
-  SNAPSHOT_CORRUPT: 'Take a new snapshot with `logboom snapshot create --all`; see docs/recovery.md.',
+  SNAPSHOT_CORRUPT: 'Take a new snapshot with `logboom snapshot create --all`; see docs/operate/recovery.md.',
   STATE_DIVERGED:
-    'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/recovery.md for possible causes.',
-  STATE_DISPUTED: 'Keep all data directories, and see docs/recovery.md.',
+    'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/operate/recovery.md for possible causes.',
+  STATE_DISPUTED: 'Keep all data directories, and see docs/operate/recovery.md.',
   TOKEN_MISSING: 'Give a token with --token-file FILE or LOGBOOM_TOKEN; `logboom token create` creates one.',
-  TOKEN_INVALID: 'Check that the token is correct and is in the tokens file of every node. See docs/security.md.',
+  TOKEN_INVALID:
+    'Check that the token is correct and is in the tokens file of every node. See docs/operate/security.md.',
   TOKEN_EXPIRED: 'Ask for a new token; `logboom token create` creates one.',
   PERMISSION_DENIED: 'Use another token, or grant this token the missing right in the tokens file of every node.',
   DEADLINE_EXCEEDED: 'The server is slow or stuck: see `logboom status`, or raise --deadline.',
@@ -120,7 +122,7 @@ const hints: Readonly<Record<string, string>> = {
     'Start a node with `logboom dev`, or name another one with --address HOST:PORT or LOGBOOM_ADDRESS. A node with TLS needs ' +
     '--tls-ca FILE. A node that is starting, or waiting for its cluster, does not answer yet: see its log.',
   CERTIFICATE:
-    'Check --tls-ca FILE, and that the certificate covers the host of --address. If the server does not use TLS, leave out the --tls options. See docs/security.md.',
+    'Check --tls-ca FILE, and that the certificate covers the host of --address. If the server does not use TLS, leave out the --tls options. See docs/operate/security.md.',
   CONNECTION_LOST: 'Run the command again; an append with --producer resumes where it stopped.',
   PROTOCOL:
     'Check that the address is a Logboom gRPC port (7400 by default). The ports just above it serve metrics, peer connections and other protocols.',
@@ -131,8 +133,8 @@ const hints: Readonly<Record<string, string>> = {
     'Another node may be running already: see `logboom status`, or choose another --port (by default, the other listeners use up to seven ports above it).',
   DATA_DIRECTORY_LOCKED: 'Another node is using this directory: stop it, or choose another with --data-dir.',
   STATE_DIRECTORY_LOCKED: 'See `logboom agent status`; stop that agent, or give this one another --state-dir.',
-  WAL_CORRUPT: 'Back up the data directory before you do anything else; see docs/recovery.md.',
-  STATE_STORE_CORRUPT: 'Back up the data directory before you do anything else; see docs/recovery.md.',
+  WAL_CORRUPT: 'Back up the data directory before you do anything else; see docs/operate/recovery.md.',
+  STATE_STORE_CORRUPT: 'Back up the data directory before you do anything else; see docs/operate/recovery.md.',
   CONFIGURATION_INVALID:
     'See `logboom server --help` for the settings of a node, `logboom cluster set` for cluster-wide settings.',
 };
@@ -161,12 +163,12 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
     return `An export has those records: read them with \`logboom read --archive ${escapeControls(String(facts['archive']))}\` and the same --from or --page-token.`;
   // A file of a data directory, which no running node could look at.
   if (reason === 'DATA_CORRUPT' && facts['file'] !== undefined)
-    return 'Back up the data directory before you do anything else; see docs/recovery.md.';
+    return 'Back up the data directory before you do anything else; see docs/operate/recovery.md.';
   // A start or a restore has failed, so there is no node to resume or to ask.
   if (reason === 'DISK_FULL' && facts['directory'] !== undefined)
     return 'Enlarge the volume or free space on it, then run the command again. Do not delete files in the data directory.';
   if (reason === 'CONFIGURATION_INVALID' && facts['setting'] === 'security.tokensFile')
-    return 'See docs/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
+    return 'See docs/operate/security.md for the format of the tokens file; `logboom token list FILE` checks it.';
   return hints[reason];
 }
 

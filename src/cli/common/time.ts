@@ -1,4 +1,4 @@
-/** Points in time as people give them to commands (docs/values.md). */
+/** Points in time as people give them to commands (docs/reference/values.md). */
 import { parseCalendarTime, parseTimeOfDay } from '../../base/calendar-time.js';
 import type { LocalZone } from '../../base/calendar-time.js';
 import { parseDurationMs } from '../../base/units.js';

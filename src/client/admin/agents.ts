@@ -8,7 +8,7 @@ import { ClientError, isUnknownMethod } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { bounds } from './streams.js';
 
-/** A pipeline as it is written in a file (docs/agent.md), with the groups whose agents are to run it. */
+/** A pipeline as it is written in a file (docs/send/agent.md), with the groups whose agents are to run it. */
 export interface PipelineDefinition {
   readonly name: string;
   readonly groups: readonly string[];

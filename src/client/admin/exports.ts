@@ -9,7 +9,7 @@ import type { CallOptions, Connection } from '../routing/connection.js';
 import { wholeAnswer } from '../search/calls.js';
 import { bounds } from './streams.js';
 
-/** docs/export.md explains the fields. */
+/** docs/read/export.md explains the fields. */
 export type ExportDefinition = messages.ExportDefinition;
 export type ExportShard = messages.ExportShard;
 export type ExportGap = messages.ExportGap;

@@ -1,4 +1,4 @@
-/** What `logboom status` says about exports. docs/api.md describes the codes. */
+/** What `logboom status` says about exports. docs/reference/api.md describes the codes. */
 import { finding, type Finding } from '../../api/diagnosis/finding.js';
 import { plural } from '../../base/format.js';
 import type { Description } from './survey.js';

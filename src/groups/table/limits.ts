@@ -1,4 +1,4 @@
-/** The limits of consumer groups, and the checks of what a request names. docs/groups.md lists them. */
+/** The limits of consumer groups, and the checks of what a request names. docs/read/groups.md lists them. */
 import { LogboomError } from '../../base/errors.js';
 import { validateTopicName } from '../../streams/index.js';
 

@@ -122,7 +122,7 @@ function encodeStart({ lsn, term, confState }: ImportedStart): Uint8Array {
 
 function decodeStart(path: string, bytes: Uint8Array): ImportedStart {
   const corrupt = (problem: string): LogboomError =>
-    new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/recovery.md`, {
+    new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/operate/recovery.md`, {
       facts: { file: path },
     });
   let value: { readonly format?: unknown; readonly lsn?: unknown; readonly term?: unknown; configuration?: unknown };

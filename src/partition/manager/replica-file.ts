@@ -26,7 +26,7 @@ const format = 1;
  */
 export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
   const corrupt = (problem: string): LogboomError =>
-    new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/recovery.md`, {
+    new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/operate/recovery.md`, {
       facts: { file: path },
     });
   const value = await readJsonFile(disk, path, () => corrupt('is not JSON'));

@@ -1,5 +1,5 @@
 /**
- * An ExportLogsServiceRequest as records; docs/ingest.md has the mapping. The bytes are walked and ranges of them copied, because
+ * An ExportLogsServiceRequest as records; docs/send/ingest.md has the mapping. The bytes are walked and ranges of them copied, because
  * generated code makes an object of every value first.
  */
 import { LogboomError } from '../../base/errors.js';

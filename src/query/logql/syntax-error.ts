@@ -70,5 +70,5 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
   if (found?.kind === 'word' && at(-1) === '}') return `To search for text, write |= ${excerpt(at(0))}.`;
   const count = (text: string): number => before.filter((each) => each === text).length;
   if (!found && count('(') > count(')')) return 'A ")" is missing.';
-  return 'See docs/logql.md for the syntax.';
+  return 'See docs/read/logql.md for the syntax.';
 }

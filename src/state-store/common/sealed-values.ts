@@ -100,7 +100,8 @@ export function unsealed(crc32: Crc32, key: Uint8Array, sealed: Uint8Array): Uin
 }
 
 /** Advice to the operator for a corrupt state store. */
-export const replaceAdvice = 'See "A damaged data directory" in docs/recovery.md for how to rebuild this replica.';
+export const replaceAdvice =
+  'See "A damaged data directory" in docs/operate/recovery.md for how to rebuild this replica.';
 
 export function corruptValue(database: DatabaseName, directory: string, key: Uint8Array): LogboomError {
   const keyHex = Buffer.from(key.buffer, key.byteOffset, key.length).toString('hex');

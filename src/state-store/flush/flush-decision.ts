@@ -7,7 +7,7 @@ export interface FlushSchedulerOptions {
   readonly budgetBytes: number;
   /**
    * Unflushed bytes of one store at which it is flushed, at the latest. LevelDB syncs them all at once, which delays
-   * the WAL's commit groups; see docs/performance.md.
+   * the WAL's commit groups; see docs/internals/performance.md.
    */
   readonly storeBytes: number;
   /**

@@ -17,7 +17,7 @@ const markerName = 'UNCLOSED';
 const defaultWaitMsMax = 1000;
 const readBytes = 1 << 20;
 const progressEveryMs = 10_000;
-const advice = 'See "The process ends with SIGBUS" in docs/recovery.md';
+const advice = 'See "The process ends with SIGBUS" in docs/operate/recovery.md';
 
 interface Surroundings {
   readonly disk: Disk;

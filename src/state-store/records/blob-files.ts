@@ -36,7 +36,7 @@ interface Parts {
   readonly sizes: BlobSizes;
 }
 
-/** The same threshold as in the WAL; see docs/performance.md. */
+/** The same threshold as in the WAL; see docs/internals/performance.md. */
 const uncachedBytesMin = 256 * 1024;
 const copyStepBytes = 1 << 20;
 /**

@@ -1,4 +1,4 @@
-/** Every metric of the links between nodes; docs/metrics.md is made from the names and help texts. */
+/** Every metric of the links between nodes; docs/reference/metrics.md is made from the names and help texts. */
 import {
   latencyBoundsSeconds,
   type Counter,

@@ -33,9 +33,9 @@ test('the example loads, however it was saved', async () => {
 });
 
 test.each(['agent', 'agent-files', 'agent-containers', 'agent-listeners'])(
-  'the configurations in docs/%s.md load',
+  'the configurations in docs/send/%s.md load',
   async (page) => {
-    const text = await readFile(path.join(root, 'docs', `${page}.md`), 'utf8');
+    const text = await readFile(path.join(root, 'docs/send', `${page}.md`), 'utf8');
     const blocks = [...text.matchAll(/```yaml\n(.*?)```/gs)]
       .map(([, block = '']) => block)
       .filter((block) => /^pipelines:/m.test(block));

@@ -71,7 +71,7 @@ describe('what a cluster lacks', () => {
         severity: 'note',
         what: 'partition 2: the Raft log is not trimmed: no snapshot repository is configured on node 4 (n4), which leads',
         action:
-          'Set snapshots.repository on node 4 (n4) to the location that the other nodes use, and restart it; see docs/snapshots.md.',
+          'Set snapshots.repository on node 4 (n4) to the location that the other nodes use, and restart it; see docs/operate/snapshots.md.',
       },
     ]);
     const all = [1, 2].map((id) => partition(id, replica(id, 'leader', heldBy(trimHolds.noRepository))));
@@ -170,7 +170,7 @@ describe('what a cluster lacks', () => {
     const lost = partition(2, replica(1, 'pre-candidate'), silent(2), silent(3));
     expect(findingsText(diagnose([], [whole, lost]), makePalette(false))).toBe(
       'blocked: partition 2: a majority of the replicas does not answer, so appends and reads wait\n' +
-        '  Start enough of node 2, node 3 for a majority of each partition; if their data is permanently lost, see docs/recovery.md.\n',
+        '  Start enough of node 2, node 3 for a majority of each partition; if their data is permanently lost, see docs/operate/recovery.md.\n',
     );
   });
 
@@ -185,7 +185,7 @@ describe('what a cluster lacks', () => {
       details: {},
       severity: 'blocked',
       what: 'partition 0 (metadata): a majority of the replicas does not answer, so nodes cannot join or leave, and replicas cannot move',
-      action: expect.stringMatching(/^Start enough of n2, n3 for a majority.*docs\/recovery\.md/) as string,
+      action: expect.stringMatching(/^Start enough of n2, n3 for a majority.*docs\/operate\/recovery\.md/) as string,
     });
     expect(diagnose(nodes, [metadata, whole])[0]).toEqual(block);
     expect(metadataBlock(nodes, [partition(0, replica(1, 'leader')), whole])).toBeUndefined();
@@ -290,7 +290,8 @@ describe('snapshots and trimming', () => {
     expect(actionFor('DISK_FULL')).toMatch(/^Free space/);
     expect(actionFor('NO_MAJORITY')).toMatch(/^Bring back nodes/);
     expect(actionFor('LEADER_DAMAGED')).toMatch(/^The leader’s data is corrupt/);
-    for (const code of ['OTHER', '', 'OF_A_LATER_RELEASE']) expect(actionFor(code)).toMatch(/docs\/recovery\.md/);
+    for (const code of ['OTHER', '', 'OF_A_LATER_RELEASE'])
+      expect(actionFor(code)).toMatch(/docs\/operate\/recovery\.md/);
     expect(diagnose(nodes, [fetching({ ...plain, neededLsn: 80, progress: undefined, problem: 'x' })])[0]!.what).toBe(
       'partition 4 on n3 needs a snapshot of LSN 80 or a later one; the last attempt failed: x',
     );

@@ -164,7 +164,7 @@ test('a table cut short under the running node ends it with SIGBUS, and the next
   host.spawn();
   expect(await host.process.exited).toMatchObject({ code: 1 });
   expect(host.process.log).toContain(`the table ${file} has 100 of its`);
-  expect(host.process.log).toContain('"The process ends with SIGBUS" in docs/recovery.md');
+  expect(host.process.log).toContain('"The process ends with SIGBUS" in docs/operate/recovery.md');
   expect(host.process.log).toContain('STATE_STORE_CORRUPT');
 
   // The way out that the docs give to a node alone.

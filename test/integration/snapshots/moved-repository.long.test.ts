@@ -1,5 +1,5 @@
 /**
- * A repository that moves to another place while a cluster writes to it, as docs/recovery.md says, and as it says not to: with its
+ * A repository that moves to another place while a cluster writes to it, as docs/operate/recovery.md says, and as it says not to: with its
  * identity. Where nodes see two places, no log is trimmed by a snapshot that is in one of them alone.
  */
 import { cpSync, existsSync, readFileSync, renameSync } from 'node:fs';

@@ -1,4 +1,4 @@
-/** What docs/kubernetes.md promises, step by step. Each step but the last begins and ends with three settled servers. */
+/** What docs/operate/kubernetes.md promises, step by step. Each step but the last begins and ends with three settled servers. */
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { step } from '../../containers/commands.js';

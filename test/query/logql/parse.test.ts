@@ -328,8 +328,8 @@ describe('refusals', () => {
   });
 });
 
-test('the examples of docs/logql.md are valid', async () => {
-  const page = await readFile(new URL('../../../docs/logql.md', import.meta.url), 'utf8');
+test('the examples of docs/read/logql.md are valid', async () => {
+  const page = await readFile(new URL('../../../docs/read/logql.md', import.meta.url), 'utf8');
   const queries = [...page.matchAll(/```logql\n(.*?)```/gs)].map(([, query = '']) => query);
   const stages = [...page.matchAll(/^\| `\\(\|.*?)`/gm)].map(([, stage = '']) => `{} ${stage}`);
   expect(Math.min(queries.length, stages.length)).toBeGreaterThan(3);

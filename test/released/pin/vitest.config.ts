@@ -1,4 +1,4 @@
-// Pinning runs under vitest because the helpers that start nodes clean up with its hooks. See docs/compatibility.md.
+// Pinning runs under vitest because the helpers that start nodes clean up with its hooks. See docs/reference/compatibility.md.
 import { defineConfig } from 'vitest/config';
 
 export default defineConfig({

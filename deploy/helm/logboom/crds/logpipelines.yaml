@@ -1,4 +1,4 @@
-# The LogPipeline resource (docs/kubernetes-pipelines.md). The operator checks a spec again, and does not rely on this schema.
+# The LogPipeline resource (docs/operate/kubernetes-pipelines.md). The operator checks a spec again, and does not rely on this schema.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

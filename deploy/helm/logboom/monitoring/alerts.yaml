@@ -1,5 +1,5 @@
 # Prometheus alert rules for Logboom. Name this file under rule_files, or let the chart make a PrometheusRule of it.
-# docs/alerts.md has a runbook entry for each. The labels cluster, namespace and job tell one Logboom cluster from another.
+# docs/operate/alerts.md has a runbook entry for each. The labels cluster, namespace and job tell one Logboom cluster from another.
 #
 # A counter appears with its first count, which increase() cannot see. So a rule on a rare event also asks for new series.
 groups:
@@ -11,14 +11,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Node {{ $labels.instance }} does not answer.'
-          runbook: docs/alerts.md#logboomnodedown
+          runbook: docs/operate/alerts.md#logboomnodedown
       - alert: LogboomNoLeader
         expr: count by (cluster, namespace, job) (max by (cluster, namespace, job, partition) (logboom_partition_leader) == 0)
         for: 2m
         labels: { severity: critical }
         annotations:
           summary: 'Partitions without a leader: {{ $value }}.'
-          runbook: docs/alerts.md#logboomnoleader
+          runbook: docs/operate/alerts.md#logboomnoleader
       - alert: LogboomTrimmingHeld
         # Longer than a new partition waits for its first snapshot.
         expr: sum without (partition) (logboom_partition_trim_held) > 0
@@ -26,7 +26,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Partitions on {{ $labels.instance }} whose log is not trimmed: {{ $value }}.'
-          runbook: docs/alerts.md#logboomtrimmingheld
+          runbook: docs/operate/alerts.md#logboomtrimmingheld
       - alert: LogboomSnapshotTooOld
         # An idle partition needs no new snapshots.
         expr: |
@@ -36,7 +36,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Partition {{ $labels.partition }} has new records, and has had no snapshot for three hours.'
-          runbook: docs/alerts.md#logboomsnapshottooold
+          runbook: docs/operate/alerts.md#logboomsnapshottooold
       - alert: LogboomDiskFilling
         # The WAL grows and shrinks with every snapshot, so the trend is taken over several.
         expr: predict_linear(logboom_disk_free_bytes[6h], 24 * 3600) < 0
@@ -44,20 +44,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'At this rate the disk of {{ $labels.instance }} is full within a day.'
-          runbook: docs/alerts.md#logboomdiskfilling
+          runbook: docs/operate/alerts.md#logboomdiskfilling
       - alert: LogboomDiskFull
         expr: max_over_time(logboom_disk_full[5m]) == 1
         labels: { severity: critical }
         annotations:
           summary: 'Node {{ $labels.instance }} rejects appends, because its disk is full.'
-          runbook: docs/alerts.md#logboomdiskfull
+          runbook: docs/operate/alerts.md#logboomdiskfull
       - alert: LogboomCertificateExpiring
         expr: min without (listener) (logboom_security_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'A certificate of {{ $labels.instance }} expires in less than 14 days.'
-          runbook: docs/alerts.md#logboomcertificateexpiring
+          runbook: docs/operate/alerts.md#logboomcertificateexpiring
       - alert: LogboomOwnLogDropped
         expr: |
           increase(logboom_log_dropped_lines_total[30m]) > 0
@@ -67,7 +67,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} has dropped lines of its own log {{ $labels.destination }}.'
-          runbook: docs/alerts.md#logboomownlogdropped
+          runbook: docs/operate/alerts.md#logboomownlogdropped
 
   # These series move from node to node with the coordinator of groups, so the rules leave the instance out.
   - name: logboom-consumers
@@ -78,21 +78,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}.'
-          runbook: docs/alerts.md#logboomgrouplagging
+          runbook: docs/operate/alerts.md#logboomgrouplagging
       - alert: LogboomGroupLostRecords
         # The gauge returns to 0 as soon as the group goes on.
         expr: max by (cluster, namespace, job, group, topic) (max_over_time(logboom_group_lost_records[30m])) > 0
         labels: { severity: warning }
         annotations:
           summary: 'Retention has deleted records of {{ $labels.topic }} that group {{ $labels.group }} had not read.'
-          runbook: docs/alerts.md#logboomgrouplostrecords
+          runbook: docs/operate/alerts.md#logboomgrouplostrecords
       - alert: LogboomGroupLagUnknown
         expr: max by (cluster, namespace, job) (logboom_group_unreported_topics) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
           summary: 'Pairs of a group and a topic whose lag is not known: {{ $value }}.'
-          runbook: docs/alerts.md#logboomgrouplagunknown
+          runbook: docs/operate/alerts.md#logboomgrouplagunknown
       - alert: LogboomExportLagging
         expr: |
           max by (cluster, namespace, job, export, topic) (logboom_export_lag_seconds) > 3600
@@ -101,14 +101,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Export {{ $labels.export }} is {{ $value | humanizeDuration }} behind in {{ $labels.topic }}.'
-          runbook: docs/alerts.md#logboomexportlagging
+          runbook: docs/operate/alerts.md#logboomexportlagging
       - alert: LogboomExportFailing
         expr: max by (cluster, namespace, job, export, topic) (logboom_export_failing_shards) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'Shards of export {{ $labels.export }} that fail: {{ $value }}.'
-          runbook: docs/alerts.md#logboomexportfailing
+          runbook: docs/operate/alerts.md#logboomexportfailing
       - alert: LogboomExportLostRecords
         # The gauge is the sum of all gaps so far.
         expr: |
@@ -117,7 +117,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Retention has deleted records of {{ $labels.topic }} that export {{ $labels.export }} had not written.'
-          runbook: docs/alerts.md#logboomexportlostrecords
+          runbook: docs/operate/alerts.md#logboomexportlostrecords
 
   - name: logboom-agents
     rules:
@@ -127,21 +127,21 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Agent {{ $labels.instance }} does not answer.'
-          runbook: docs/alerts.md#logboomagentdown
+          runbook: docs/operate/alerts.md#logboomagentdown
       - alert: LogboomAgentLagging
         expr: logboom_agent_lag_bytes > 8 * 1024 * 1024
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'Agent {{ $labels.instance }} is {{ $value | humanize1024 }}B behind in pipeline {{ $labels.pipeline }}.'
-          runbook: docs/alerts.md#logboomagentlagging
+          runbook: docs/operate/alerts.md#logboomagentlagging
       - alert: LogboomAgentCannotStore
         expr: count by (cluster, namespace, job, topic) (logboom_agent_topic_failing == 1)
         for: 10m
         labels: { severity: critical }
         annotations:
           summary: 'Agents that can store nothing in {{ $labels.topic }}: {{ $value }}.'
-          runbook: docs/alerts.md#logboomagentcannotstore
+          runbook: docs/operate/alerts.md#logboomagentcannotstore
       - alert: LogboomLinesLost
         # Records that were cut or did not parse are stored.
         expr: |
@@ -150,11 +150,11 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Agent {{ $labels.instance }} has lost lines: {{ $labels.cause }}.'
-          runbook: docs/alerts.md#logboomlineslost
+          runbook: docs/operate/alerts.md#logboomlineslost
       - alert: LogboomOperatorFailing
         expr: logboom_operator_failing == 1
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: 'Operator {{ $labels.instance }} cannot apply LogPipelines.'
-          runbook: docs/alerts.md#logboomoperatorfailing
+          runbook: docs/operate/alerts.md#logboomoperatorfailing

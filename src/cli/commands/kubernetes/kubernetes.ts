@@ -5,7 +5,7 @@ import { durationArgument, positiveArgument, withCommonOptions } from '../../com
 import type { CommandIo } from '../../common/io.js';
 
 const examples = `
-The Helm chart runs these in its pods. See docs/kubernetes.md.
+The Helm chart runs these in its pods. See docs/operate/kubernetes.md.
 
 Examples:
   logboom kubernetes zone --node worker-1 --from shared.yaml --to own.yaml

@@ -8,7 +8,7 @@ import { withJsonOption } from '../pipeline.js';
 const examples = `
 Turns each LogPipeline resource into a topic and a central pipeline for the
 agents of the group, and writes what they report into its status. The Helm chart
-runs it. See docs/kubernetes-pipelines.md.
+runs it. See docs/operate/kubernetes-pipelines.md.
 
 Examples:
   logboom operator --group kubernetes

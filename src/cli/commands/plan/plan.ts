@@ -13,7 +13,7 @@ import type { Volume, Volumes, Workload } from './volumes.js';
 const examples = `
 The command contacts no node. It takes the settings of \`logboom server\` as
 flags, variables or a file, because some of them change the result. See
-docs/plan.md.
+docs/operate/plan.md.
 
 Examples:
   logboom plan --rate 5MB/s --retention 14d

@@ -1,4 +1,4 @@
-/** How large the volumes of a cluster must be. docs/plan.md explains each term. */
+/** How large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
 import type { Configuration } from '../../../config/index.js';
 
 export interface Workload {

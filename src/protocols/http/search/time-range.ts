@@ -20,7 +20,7 @@ export function asField(nanos: bigint): string {
 
 export const nanosOfMs = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n;
 
-/** Of RFC 3339 and the other dates of docs/values.md. */
+/** Of RFC 3339 and the other dates of docs/reference/values.md. */
 export function nanosOfDate(text: string): bigint | undefined {
   const parser = new TimeParser();
   return Number.isNaN(Number(text)) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;

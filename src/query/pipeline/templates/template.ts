@@ -342,7 +342,7 @@ class Compiler {
 
   #unsupported({ text, offset }: Token, what: string): Error {
     const label = what === 'function' ? ` For a label, write .${text} with the dot.` : '';
-    const problem = `The template ${what} ${text} is not supported. docs/logql.md lists what is.${label}`;
+    const problem = `The template ${what} ${text} is not supported. docs/read/logql.md lists what is.${label}`;
     return invalidQuery(this.#place.text, this.#positionOf(offset), problem, 'QUERY_NOT_SUPPORTED');
   }
 

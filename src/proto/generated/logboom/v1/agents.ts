@@ -1808,7 +1808,7 @@ export const ListAgentsResponse: MessageFns<ListAgentsResponse> = {
 };
 
 /**
- * Central configuration of agents (docs/agent-central.md). Pipelines are attached to groups, and an agent runs those of the
+ * Central configuration of agents (docs/send/agent-central.md). Pipelines are attached to groups, and an agent runs those of the
  * group that it names. Any node answers. Changes and heartbeats need feature level 2.
  */
 export type AgentServiceDefinition = typeof AgentServiceDefinition;

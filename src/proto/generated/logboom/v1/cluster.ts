@@ -4,7 +4,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-/** Why something is held up. docs/api.md lists the codes and their details. */
+/** Why something is held up. docs/reference/api.md lists the codes and their details. */
 export interface Cause {
   /** For programs. Codes are only added: expect unknown ones. */
   readonly code: string;
@@ -35,7 +35,7 @@ export interface DiagnoseResponse {
 }
 
 export interface Finding {
-  /** For programs; docs/api.md lists the codes and their details. Codes are only added: expect unknown ones. */
+  /** For programs; docs/reference/api.md lists the codes and their details. Codes are only added: expect unknown ones. */
   readonly code: string;
   /** blocked: requests fail or wait. degraded: everything works, but needs attention. note: for information. */
   readonly severity: string;

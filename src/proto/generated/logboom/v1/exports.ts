@@ -1622,7 +1622,7 @@ export const DeleteExportResponse: MessageFns<DeleteExportResponse> = {
 };
 
 /**
- * Exports copy the records of a topic into files in a directory or in S3 (docs/export.md). Any node answers. Changes need
+ * Exports copy the records of a topic into files in a directory or in S3 (docs/read/export.md). Any node answers. Changes need
  * feature level 2.
  */
 export type ExportServiceDefinition = typeof ExportServiceDefinition;

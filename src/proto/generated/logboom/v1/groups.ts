@@ -2533,7 +2533,7 @@ export const DeleteGroupResponse: MessageFns<DeleteGroupResponse> = {
 };
 
 /**
- * Consumer groups (docs/groups.md). The members of a group share the shards of its topics, and the group has one checkpoint for
+ * Consumer groups (docs/read/groups.md). The members of a group share the shards of its topics, and the group has one checkpoint for
  * each shard. Members read their shards with Tail. Any node answers. Changes need feature level 2.
  */
 export type GroupServiceDefinition = typeof GroupServiceDefinition;
