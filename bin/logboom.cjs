@@ -25,6 +25,10 @@ if (version[0] < 20 || (version[0] === 20 && version[1] < 15)) {
   process.exit(1);
 }
 
+// These flags, often set in NODE_OPTIONS, have sized the main thread's heap by now. V8 would also apply them to every worker
+// thread, in place of `workers.heapBytes` and `query.heapBytes`.
+require('node:v8').setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');
+
 var path = require('node:path');
 var main = path.join(__dirname, '..', 'dist', 'cli', 'main.js');
 if (!require('node:fs').existsSync(main)) {

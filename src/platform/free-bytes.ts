@@ -1,12 +1,18 @@
 /** Gives large buffers back at once. V8 lets each thread gather 64 MB of dead ones before it looks for them. */
-import { MessageChannel } from 'node:worker_threads';
+import * as threads from 'node:worker_threads';
 
-const { port1: nowhere } = new MessageChannel();
+const { port1: nowhere } = new threads.MessageChannel();
 nowhere.close();
+
+const { isMarkedAsUntransferable } = threads as { isMarkedAsUntransferable?: (value: object) => boolean };
+
+/** Node marks the pool of small Buffers. Node 20 copies a marked buffer that is transferred; later versions throw. */
+export const isTransferable = (buffer: ArrayBufferLike): boolean => isMarkedAsUntransferable?.(buffer) !== true;
 
 /** Whether no other Buffer shares the memory behind `bytes`, given that it was allocated for them: small ones come from a pool. */
 export function hasOwnMemory(bytes: Uint8Array): boolean {
-  return bytes.buffer.byteLength > Buffer.poolSize;
+  // The size alone does not tell, because Node 26 pads its pool.
+  return bytes.buffer.byteLength > Buffer.poolSize && isTransferable(bytes.buffer);
 }
 
 /** Every view of that memory is empty afterwards. (`ArrayBuffer.transfer` does this from Node 21 on.) */

@@ -5,6 +5,7 @@ import { orAborted } from '../base/abort.js';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
+import { isTransferable } from './free-bytes.js';
 
 /** Work for a worker. Input and output are copied between threads, so they are plain data; a Buffer arrives as a Uint8Array. */
 export interface Task<Input, Output> {
@@ -47,7 +48,8 @@ type Outcome =
 /** All that a worker's module does. A task that throws anything but a LogboomError ends the thread, whose state may be broken. */
 export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
-  const send = (outcome: Outcome, moved?: ArrayBuffer[]): void => parentPort?.postMessage(outcome, moved);
+  const send = (outcome: Outcome, moved?: ArrayBuffer[]): void =>
+    parentPort?.postMessage(outcome, moved?.filter(isTransferable));
   const serve = async ({ name, input }: Job): Promise<void> => {
     const task = byName.get(name);
     if (task === undefined) throw new Error(`the workers have no task ${name}`);
@@ -161,7 +163,7 @@ export class WorkerPool implements Workers {
     try {
       if (!isLoaded) await once(worker, 'message', { signal: over.signal });
       isLoaded = true;
-      worker.postMessage(job, moved);
+      worker.postMessage(job, moved.filter(isTransferable));
       const [outcome] = (await once(worker, 'message', { signal: over.signal })) as [Outcome];
       const { idleMs = idleMsDefault } = this.#options;
       this.#idle.push({ worker, timer: setTimeout(() => void this.#end(worker), idleMs).unref() });
