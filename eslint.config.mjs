@@ -9,6 +9,7 @@ const deterministic = ['src/raft/**/*.ts', 'src/streams/**/*.ts', 'src/metadata/
 /** Runs unchanged in the simulator: takes clock, random numbers, disk and network from the ports in src/base/ports. */
 const behindPorts = [
   'src/base/**/*.ts',
+  'src/zstd/frame.ts',
   'src/wal/**/*.ts',
   'src/state-store/**/*.ts',
   'src/object-store/**/*.ts',
@@ -25,7 +26,7 @@ const behindPorts = [
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   'src/protocols/grpc/handlers.ts',
   // And of the client, all but its own ports.
-  'src/client/**/!(credentials|ports|zstd).ts',
+  'src/client/**/!(credentials|ports).ts',
 ];
 
 /** The parts of the simulator that run while time is simulated: all but its command line and its engine room. */

@@ -24,8 +24,9 @@ const nodeChannels = ['client/common/channels.ts', 'client/common/never-sent.ts'
  */
 const layers = {
   base: [],
+  zstd: ['base'],
   raft: ['base'],
-  streams: ['base'],
+  streams: ['base', 'zstd/frame.ts'],
   metadata: ['base'],
   parsers: ['base'],
   wal: ['base', 'raft/types.ts'],
@@ -36,8 +37,8 @@ const layers = {
   retention: ['base', 'streams', 'state-store', 'partition'],
   transport: ['base', 'raft'],
   proto: ['base'],
-  client: ['base', 'proto'],
-  tailer: ['base', 'client'],
+  client: ['base', 'zstd/client-zstd.ts', 'zstd/frame.ts', 'proto'],
+  tailer: ['base', 'zstd', 'client'],
   platform: ['base'],
   'own-logs': ['base', 'platform'],
   config: [
@@ -55,10 +56,11 @@ const layers = {
   auth: ['base', 'transport', 'config'],
   cluster: [...core, 'transport', 'config', 'platform', 'auth'],
   api: [...core, 'proto', ...nodeChannels, 'config', 'auth', 'cluster', 'pipelines/central.ts'],
-  ingest: ['base', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
+  ingest: ['base', 'zstd', 'streams', 'transport/common/log-rate.ts', 'platform', 'auth', 'api'],
   groups: ['base', 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
   query: [
     'base',
+    'zstd',
     'streams',
     'transport/common/log-rate.ts',
     'parsers',
@@ -71,6 +73,7 @@ const layers = {
   ],
   export: [
     'base',
+    'zstd',
     'streams',
     'object-store',
     'proto',
@@ -85,6 +88,7 @@ const layers = {
   sql: ['base', 'streams', 'proto', 'config', 'platform', 'auth', 'cluster', 'api', 'query', 'export/archive/types.ts'],
   protocols: [
     'base',
+    'zstd',
     'proto',
     'client/common/pings.ts',
     'client/wire/records.ts',
@@ -100,7 +104,7 @@ const layers = {
     'parsers',
     'tailer/content',
   ],
-  restore: [...core, 'config', 'platform', 'cluster'],
+  restore: [...core, 'zstd', 'config', 'platform', 'cluster'],
   agent: [
     'base',
     'proto',
@@ -123,6 +127,7 @@ const layers = {
   ],
   node: [
     ...core,
+    'zstd',
     ...nodeChannels,
     'transport',
     'config',
@@ -152,6 +157,7 @@ const layers = {
   ],
   cli: [
     'base',
+    'zstd',
     'agent',
     'operator',
     'platform/pino-logger.ts',
@@ -214,7 +220,7 @@ const rooms = {
 const confinedPackages = [
   { name: 'leveldb', package: 'classic-level', importers: '^src/(state-store/leveldb|platform/node-disk)' },
   { name: 's3', package: '@aws-sdk/[^/]+', importers: '^src/object-store/s3' },
-  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/(platform|client|tailer/content)/' },
+  { name: 'zstd', package: '@cloudpss/zstd', importers: '^src/zstd/bindings[.]ts$' },
   {
     name: 'grpc',
     package: '(@grpc/[^/]+|grpc-health-check)',

@@ -1,5 +1,5 @@
 /** What it costs one thread to turn Kafka's batches into ours and back, and how much of that is zstd. */
-import { compressZstd, decompressZstd, decompressZstdInto } from '../../src/platform/worker-zstd.js';
+import { compressZstd, decompressZstd, decompressZstdInto } from '../../src/zstd/sync.js';
 import { fromKafka } from '../../src/protocols/kafka/records/from-kafka.js';
 import { toKafka } from '../../src/protocols/kafka/records/to-kafka.js';
 import { defaultStreamsLimits } from '../../src/streams/index.js';

@@ -10,7 +10,7 @@ import { ProtobufWriter } from '../../src/base/protobuf.js';
 import { FileObjectStore } from '../../src/object-store/file.js';
 import { nodeDisk } from '../../src/platform/node-disk.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
-import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
+import { ServerZstd } from '../../src/zstd/server-zstd.js';
 import {
   type PartitionArchive,
   restoreSnapshot,
@@ -141,7 +141,7 @@ async function snapshots({ node, payloads, seconds }: WorkloadContext): Promise<
   setFlagsFromString('--heap-growing-percent=300');
   const parent = path.dirname(node.dataDirectory);
   const directory = await mkdtemp(path.join(parent, 'snapshots-'));
-  const compressor = new ZstdCompressor();
+  const compressor = new ServerZstd();
   try {
     const store = await FileObjectStore.open({
       directory: path.join(directory, 'repository'),

@@ -1,7 +1,7 @@
 /** The compressions that senders put around a body, by their names in HTTP's Content-Encoding. */
 import { gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
 import { LogboomError } from '../base/errors.js';
-import { decompressZstd } from '../platform/worker-zstd.js';
+import { decompressZstd } from '../zstd/sync.js';
 import { bodyTooLarge } from './errors.js';
 
 /** Answers undefined when the content exceeds `bytesMax`, and never holds much more than that. */

@@ -1,6 +1,6 @@
 /** The label sets of one request: each is encoded once. */
 import { shardOfKey } from '../base/shards.js';
-import { ByteBuffer, utf8Bytes } from './byte-buffer.js';
+import { ByteBuffer, utf8Bytes } from '../base/byte-buffer.js';
 import { writeAttribute } from './record-fields.js';
 
 export type LabelPair = readonly [key: string, value: string];

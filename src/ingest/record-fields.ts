@@ -1,7 +1,7 @@
 /** The encoding of an attribute. */
 import { attributeKeyTag, attributeTag, attributeValueTag } from '../base/records/tags.js';
-import { fieldBytes, fieldHeadBytesMax } from './byte-buffer.js';
-import type { ByteBuffer } from './byte-buffer.js';
+import { fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
+import type { ByteBuffer } from '../base/byte-buffer.js';
 
 /** Makes room for an attribute and writes it up to its key. The key, the head of the value and the value are to follow. */
 export function beginAttribute(out: ByteBuffer, keyBytes: number, valueBytes: number): void {

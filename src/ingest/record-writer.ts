@@ -3,7 +3,7 @@ import { attributeValueTag, timestampTag, valueTag } from '../base/records/tags.
 import { LogboomError } from '../base/errors.js';
 import { isUtf8 } from '../base/protobuf.js';
 import { shardOfKey } from '../base/shards.js';
-import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from './byte-buffer.js';
+import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from '../base/byte-buffer.js';
 import { LabelSets } from './label-sets.js';
 import { beginAttribute, writeAttribute } from './record-fields.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';

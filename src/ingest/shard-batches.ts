@@ -1,8 +1,8 @@
 /** The records of one request for one shard, cut into compressed batches. */
 import { labelSetNumberTag, labelSetTag, recordTag } from '../base/records/tags.js';
 import { varintBytes } from '../base/varint.js';
-import { compressZstd } from '../platform/worker-zstd.js';
-import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from './byte-buffer.js';
+import { compressZstd } from '../zstd/sync.js';
+import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
 import type { StreamsLimits } from '../streams/index.js';
 import type { LabelSet } from './label-sets.js';
 

@@ -8,7 +8,7 @@ import { Links } from '../transport/index.js';
 import { makeLogger } from '../platform/pino-logger.js';
 import { nodeEnvironmentParts } from '../platform/node-environment.js';
 import { PromMetrics } from '../platform/prom-metrics.js';
-import { ZstdCompressor } from '../platform/zstd-compressor.js';
+import { ServerZstd } from '../zstd/server-zstd.js';
 import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { loadS3 } from '../object-store/index.js';
@@ -122,7 +122,7 @@ class NodeProcess implements RunningNode {
   readonly #options: StartOptions;
   readonly #environment: Environment;
   readonly #metrics: PromMetrics;
-  readonly #compressor = new ZstdCompressor();
+  readonly #compressor = new ServerZstd();
   readonly #replay: ReplayReporter;
   readonly #stops: StopSequence;
   readonly #queryWorkers: WorkerPool;

@@ -1,4 +1,5 @@
 /** One interface over the generated messages and the tables of hot-messages.ts. */
+import { asBuffer } from '../base/byte-buffer.js';
 import { ProtobufError } from '../base/protobuf.js';
 
 /** A message to encode: any field may be left out, at any depth. */
@@ -60,8 +61,6 @@ function requireSame(given: unknown, decoded: unknown, path: string): void {
 }
 
 /** As grpc-js wants its messages, without a copy. */
-export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-
 /** The library throws plain errors, which callers could not tell from bugs. */
 function checked<Result>(work: () => Result): Result {
   try {

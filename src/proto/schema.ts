@@ -1,6 +1,6 @@
 /** Protocol buffer messages described by tables. test/proto/hot-messages.test.ts checks the tables against proto/. */
 import { ProtobufError, ProtobufReader, ProtobufWriter, readVarint32, skipVarint, WireType } from '../base/protobuf.js';
-import { asBuffer } from './codec.js';
+import { asBuffer } from '../base/byte-buffer.js';
 
 /** Scalar and message types, by the names of the protocol buffer language; `enum` values are numbers. */
 export type Kind = 'string' | 'bytes' | 'bool' | 'uint32' | 'uint64' | 'int32' | 'int64' | 'enum' | 'message';

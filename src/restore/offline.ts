@@ -5,7 +5,7 @@ import type { Environment } from '../base/ports/environment.js';
 import { openObjectStore, parseObjectStoreLocation } from '../object-store/index.js';
 import { onObjectStore, SnapshotRepository } from '../snapshot/index.js';
 import { nodeEnvironmentParts } from '../platform/node-environment.js';
-import { ZstdCompressor } from '../platform/zstd-compressor.js';
+import { ServerZstd } from '../zstd/server-zstd.js';
 
 /**
  * Opens an existing repository, calls `use`, and closes the repository.
@@ -21,7 +21,7 @@ export async function withRepository<Result>(
   use: (repository: SnapshotRepository, environment: Environment) => Promise<Result>,
 ): Promise<Result> {
   const location = parseObjectStoreLocation('snapshots.repository', url, process.cwd());
-  const compressor = new ZstdCompressor();
+  const compressor = new ServerZstd();
   const environment: Environment = { ...nodeEnvironmentParts, compressor, logger: noLogger, metrics: noMetrics };
   try {
     const store = await onObjectStore(url, () =>

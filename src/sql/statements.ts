@@ -4,7 +4,7 @@ import type { CallContext } from '../api/common/context.js';
 import { orAborted } from '../base/abort.js';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../base/ports/metrics.js';
-import { asBuffer } from '../proto/codec.js';
+import { asBuffer } from '../base/byte-buffer.js';
 import { limitExceeded } from '../query/common/errors.js';
 import { withTimeLimit } from '../query/fan-out/time-limit.js';
 import { invalidStatement } from './common/errors.js';

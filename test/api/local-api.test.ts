@@ -7,7 +7,7 @@ import type { Api } from '../../src/api/api.js';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { ProtobufWriter } from '../../src/base/protobuf.js';
 import { loadConfiguration, startNode, type RunningNode } from '../../src/node/index.js';
-import { asBuffer } from '../../src/proto/codec.js';
+import { asBuffer } from '../../src/base/byte-buffer.js';
 import { RecordSet } from '../../src/proto/generated/logboom/v1/streams.js';
 import type { ResponseOf } from '../../src/proto/methods.js';
 import { freePorts } from '../integration/support/free-ports.js';

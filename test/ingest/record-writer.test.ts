@@ -6,7 +6,7 @@ import type { Compressor } from '../../src/base/ports/compressor.js';
 import { shardOfKey } from '../../src/base/shards.js';
 import type { Format } from '../../src/ingest/format.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
-import { compressZstd, decompressZstd } from '../../src/platform/worker-zstd.js';
+import { compressZstd, decompressZstd } from '../../src/zstd/sync.js';
 import { defaultStreamsLimits } from '../../src/streams/common/limits.js';
 import { verifyBatch } from '../../src/streams/format/record-batch.js';
 import { decodeRecords } from '../support/ingest.js';

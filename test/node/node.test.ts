@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Codec } from '../../src/base/ports/compressor.js';
-import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
+import { ServerZstd } from '../../src/zstd/server-zstd.js';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { startNode, loadConfiguration } from '../../src/node/index.js';
 import type { RunningNode } from '../../src/node/index.js';
@@ -304,7 +304,7 @@ describe('appends and reads', () => {
           return Buffer.concat([Buffer.from([0x0a]), outer, field]);
         }),
       );
-    const compressor = new ZstdCompressor();
+    const compressor = new ServerZstd();
     const slow = recordSet(Array.from({ length: 600 }, (_, index) => `slow ${index} `.padEnd(5000, 'abc')));
     const compressed = await compressor.compress(Codec.zstd, slow);
     await compressor.stop();

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { Codec } from '../../src/base/ports/compressor.js';
-import { storedZstdFrame } from '../../src/base/zstd-frame.js';
+import { storedZstdFrame } from '../../src/zstd/frame.js';
 import type { LogRecord } from '../../src/client/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { ServerHost } from '../integration/support/server-process.js';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { restoreSnapshot, type SnapshotProgress } from '../../src/snapshot/index.js';
 import { nodeDisk } from '../../src/platform/node-disk.js';
-import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
+import { ServerZstd } from '../../src/zstd/server-zstd.js';
 import { LevelDbProvider, openStateStore, type StateSnapshot } from '../../src/state-store/index.js';
 import { retentionCommand } from '../../src/streams/index.js';
 import { crc32, realClock, temporaryDirectory } from '../state-store/support.js';
@@ -174,7 +174,7 @@ describe('a snapshot', () => {
 
   test('restores on LevelDB and a real disk, with zstd', async () => {
     const { stored } = await filled(200);
-    const compressor = new ZstdCompressor();
+    const compressor = new ServerZstd();
     const archive = await new TestRepository().archive(1, { compressor });
     const { manifest } = await stored.write(archive);
     const directory = `${await temporaryDirectory()}/p`;

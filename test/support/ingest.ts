@@ -5,7 +5,7 @@ import type { Format } from '../../src/ingest/format.js';
 import type { IngestLimits } from '../../src/ingest/limits.js';
 import type { Routing, WrittenRecords } from '../../src/ingest/record-writer.js';
 import type { EncodedBatch } from '../../src/ingest/shard-batches.js';
-import { decompressZstd } from '../../src/platform/worker-zstd.js';
+import { decompressZstd } from '../../src/zstd/sync.js';
 import { defaultStreamsLimits } from '../../src/streams/common/limits.js';
 
 export const testLimits: IngestLimits = { bodyBytes: 64 * 2 ** 20, nesting: 64, records: defaultStreamsLimits };

@@ -1,8 +1,8 @@
 /** Records with everything that they can have, between a model, stored batches and pages. */
 import { Codec } from '../../src/base/ports/compressor.js';
 import { BatchRecords } from '../../src/client/wire/records.js';
-import { decompressZstd } from '../../src/platform/worker-zstd.js';
-import { asBuffer } from '../../src/proto/codec.js';
+import { decompressZstd } from '../../src/zstd/sync.js';
+import { asBuffer } from '../../src/base/byte-buffer.js';
 import { RecordSet } from '../../src/proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../src/proto/hot-messages.js';
 import type { Batch } from '../../src/query/common/records.js';

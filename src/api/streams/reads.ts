@@ -1,5 +1,6 @@
 /** Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
-import { asBuffer, type Init } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
+import type { Init } from '../../proto/codec.js';
 import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../proto/generated/logboom/v1/streams.js';
 import {
   checkpointPageBytesMax,

@@ -3,7 +3,7 @@ import path from 'node:path';
 import type { Command } from 'commander';
 import { runAgent } from '../../agent/agent.js';
 import { collectDeadBuffers } from '../../agent/dead-buffers.js';
-import { InlineZstdCompressor } from '../../client/common/inline-zstd.js';
+import { ClientZstd } from '../../zstd/client-zstd.js';
 import { nodePorts } from '../../client/common/ports.js';
 import { OwnLog } from '../../own-logs/own-log.js';
 import { completeAddresses } from '../common/address.js';
@@ -60,7 +60,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
         signal: io.interrupted,
         takeReloadRequest,
       };
-      const ports = { ...nodePorts, makeCompressor: () => new InlineZstdCompressor() };
+      const ports = { ...nodePorts, makeCompressor: () => new ClientZstd({ inline: true }) };
       await withClient(connection, (client) => runAgent({ ...parts, client }), { retry: {} }, ports);
     });
   } catch (error) {

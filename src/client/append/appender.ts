@@ -1,5 +1,5 @@
 import { Codec } from '../../base/ports/compressor.js';
-import { storedZstdFrame, zstdBytesMax } from '../../base/zstd-frame.js';
+import { storedZstdFrame, zstdBytesMax } from '../../zstd/frame.js';
 import { AppendSession } from './append-session.js';
 import { BatchBuffer } from './batch-buffer.js';
 import type { RecordInput } from './batch-buffer.js';

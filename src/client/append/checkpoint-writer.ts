@@ -1,5 +1,5 @@
 import { Codec } from '../../base/ports/compressor.js';
-import { storedZstdFrame } from '../../base/zstd-frame.js';
+import { storedZstdFrame } from '../../zstd/frame.js';
 import { sessionAppend } from '../../proto/hot-messages.js';
 import type { RecordBatchMessage } from '../../proto/hot-messages.js';
 import type { Limits } from '../admin/cluster.js';

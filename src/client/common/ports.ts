@@ -5,7 +5,7 @@ import type { Clock, Timer } from '../../base/ports/clock.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { makeGrpcClient } from './channels.js';
 import type { MakeGrpcClient } from './channels.js';
-import { ZstdCompressor } from './zstd.js';
+import { ClientZstd } from '../../zstd/client-zstd.js';
 
 export interface ClientClock extends Clock {
   /** As `setTimer`, for what somebody waits for: a pending one keeps the process alive. */
@@ -53,7 +53,7 @@ const nodeClock: ClientClock = {
 export const nodePorts: ClientPorts = {
   clock: nodeClock,
   makeGrpcClient,
-  makeCompressor: () => new ZstdCompressor(),
+  makeCompressor: () => new ClientZstd(),
   endTurn: (callback) => queueMicrotask(() => process.nextTick(callback)),
   // HTTP/2 writes before the immediates of the turn in which it was given something, and grpc-js may take a turn to give it.
   letSend: () => new Promise((resolve) => setImmediate(() => setImmediate(resolve))),

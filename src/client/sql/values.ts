@@ -1,5 +1,6 @@
 /** Values of SQL as those of JavaScript. */
-import { asBuffer, type Init } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
+import type { Init } from '../../proto/codec.js';
 import type * as wire from '../../proto/generated/logboom/v1/sql.js';
 
 /**

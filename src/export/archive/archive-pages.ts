@@ -9,7 +9,7 @@ import type { ReadRequest } from '../../api/wire/requests.js';
 import { Codec } from '../../base/ports/compressor.js';
 import type { Environment } from '../../base/ports/environment.js';
 import { shardIndexOf } from '../../base/shards.js';
-import { asBuffer } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
 import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 import type { ResponseOf } from '../../proto/methods.js';
 import {

@@ -2,8 +2,8 @@
 import { createRequire } from 'node:module';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type * as Snappy from 'snappy';
-import { compressZstd, decompressZstdInto } from '../../platform/worker-zstd.js';
-import { asBuffer } from '../../proto/codec.js';
+import { compressZstd, decompressZstdInto } from '../../zstd/sync.js';
+import { asBuffer } from '../../base/byte-buffer.js';
 import type { FileCompression } from './types.js';
 
 interface Compression {

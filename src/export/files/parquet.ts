@@ -4,7 +4,7 @@ import { parquetRead } from 'hyparquet';
 import type { ColumnChunk, CompressionCodec, RowGroup, SchemaElement } from 'hyparquet';
 import { ByteWriter, ParquetWriter } from 'hyparquet-writer';
 import type { ColumnSource } from 'hyparquet-writer';
-import { asBuffer } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';
 import type { PieceLayout, Row, RowFormat, RowToWrite } from './rows.js';

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib';
 import { LogboomError } from '../../base/errors.js';
 import { freeBytes } from '../../platform/free-bytes.js';
 import type { Task } from '../../platform/worker-pool.js';
-import { asBuffer } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
 import { labelName, type SeqRange } from '../../query/common/records.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { packBatches, unpackBatches, type PackedBatches } from '../../query/scan/packing.js';

@@ -1,7 +1,7 @@
 /** CSV and JSON lines: a piece is whole rows, compressed on their own. */
 import { isUtf8 } from 'node:buffer';
 import { spreadsheetSafe } from '../../base/format.js';
-import { asBuffer } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';
 import type { Row, RowFormat, RowToWrite } from './rows.js';

@@ -2,7 +2,7 @@
 import { labelSetNumberTag, labelSetTag, recordTag, timestampTag, valueTag } from '../../base/records/tags.js';
 import { Codec } from '../../base/ports/compressor.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../base/varint.js';
-import { compressZstd } from '../../platform/worker-zstd.js';
+import { compressZstd } from '../../zstd/sync.js';
 import type { Batch } from '../../query/common/records.js';
 import { PairEncoder } from './pairs.js';
 import type { Row } from './rows.js';

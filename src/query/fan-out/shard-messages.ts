@@ -1,5 +1,6 @@
 /** The messages of SearchShard. */
-import { asBuffer, type Init } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
+import type { Init } from '../../proto/codec.js';
 import type { SearchShardRequest, SearchShardResponse } from '../../proto/generated/logboom/v1/query.js';
 import { allTime, type EncodedHit, type TimeRange } from '../common/records.js';
 import { inMessages, messageBytes } from '../common/messages.js';

@@ -1,6 +1,6 @@
 /** The part of a segment file that lists the sources and the attributes' names of its blocks. */
 import { Packr } from 'msgpackr';
-import { compressZstd, decompressZstd } from '../../platform/worker-zstd.js';
+import { compressZstd, decompressZstd } from '../../zstd/sync.js';
 import type { Labels } from '../common/records.js';
 import { keyOfLabels, type Summary } from './block-content.js';
 

@@ -10,7 +10,7 @@ import {
 import { LogboomError } from '../../base/errors.js';
 import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import { skipValue } from '../../base/protobuf.js';
-import { decompressZstdInto } from '../../platform/worker-zstd.js';
+import { decompressZstdInto } from '../../zstd/sync.js';
 import type { Batch, Labels, RecordView } from '../common/records.js';
 import { KnownAttributes, readLabels } from './fields.js';
 

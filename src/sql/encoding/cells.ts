@@ -19,7 +19,7 @@ import {
   type DuckDBType,
   type DuckDBValue,
 } from '@duckdb/node-api';
-import { asBuffer } from '../../proto/codec.js';
+import { asBuffer } from '../../base/byte-buffer.js';
 import type { SqlValue } from '../../proto/generated/logboom/v1/sql.js';
 
 export function cellOf(value: DuckDBValue, type: DuckDBType): SqlValue {

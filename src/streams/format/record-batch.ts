@@ -4,7 +4,7 @@ import { Codec, CompressionError, isCodec } from '../../base/ports/compressor.js
 import type { Compressor } from '../../base/ports/compressor.js';
 import type { Crc32 } from '../../base/ports/environment.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
-import { declareContentBytes, limitWindow } from '../../base/zstd-frame.js';
+import { declareContentBytes, limitWindow } from '../../zstd/frame.js';
 import type { StreamsLimits } from '../common/limits.js';
 import { checkLabelledRecordSet, checkRecordSet } from './record-walk.js';
 

@@ -5,7 +5,7 @@ import type { Lsn } from '../../base/ids.js';
 import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { encodeUtf8 } from '../../base/bytes.js';
-import { limitWindow, zstdBytesMax } from '../../base/zstd-frame.js';
+import { limitWindow, zstdBytesMax } from '../../zstd/frame.js';
 import { LabelledRecords } from '../format/labelled-records.js';
 import { recordOffsets, sliceRecords } from '../format/record-walk.js';
 import type { StoredRecords } from '../format/stored-records.js';

@@ -1,6 +1,6 @@
 import { ContentError } from './content-error.js';
 import { gunzip } from './gzip.js';
-import { unzstd } from './zstd.js';
+import { unzstd } from '../../zstd/stream.js';
 
 export type Compression = 'gzip' | 'zstd' | 'xz' | 'bzip2' | 'lz4' | 'zip';
 
@@ -51,7 +51,11 @@ export async function* decompressed(chunks: AsyncIterable<Buffer>, nesting = 0):
       );
     else if (nesting === nestingMax)
       throw new ContentError('FORMAT_UNSUPPORTED', `is compressed more than ${nestingMax} times over`);
-    else yield* decompressed(compression === 'gzip' ? gunzip(whole) : unzstd(whole), nesting + 1);
+    else
+      yield* decompressed(
+        compression === 'gzip' ? gunzip(whole) : unzstd(whole, (...problem) => new ContentError(...problem)),
+        nesting + 1,
+      );
   } finally {
     await iterator.return?.();
   }

@@ -3,8 +3,8 @@ import { isClientError, isLogboomError, LogboomClient } from '../../../src/clien
 import { Codec } from '../../../src/base/ports/compressor.js';
 import { BatchRecords, unpackBatches } from '../../../src/client/wire/records.js';
 import { BatchBuffer } from '../../../src/client/append/batch-buffer.js';
-import { ZstdCompressor } from '../../../src/client/common/zstd.js';
-import { zstdContentBytes } from '../../../src/base/zstd-frame.js';
+import { ClientZstd } from '../../../src/zstd/client-zstd.js';
+import { zstdContentBytes } from '../../../src/zstd/frame.js';
 import { Drop, FakeServer, Refusal } from '../fake-server.js';
 import { eventually } from '../../support/patience.js';
 
@@ -231,7 +231,7 @@ describe('batches', () => {
   });
 
   test('compressed slices, small and large, come back; damaged ones are refused', async () => {
-    const compressor = new ZstdCompressor();
+    const compressor = new ClientZstd();
     for (const count of [10, 20_000]) {
       const message = slice(numbers(count), 0, count);
       for (let round = 0; round < 3; round += 1) {

@@ -11,7 +11,7 @@ import type { FileShard, FileSpec, FinishedFile } from '../../../src/export/file
 import { PooledFileWriters } from '../../../src/export/files/writer.js';
 import { loadConfiguration } from '../../../src/node/index.js';
 import { nodeEnvironmentParts } from '../../../src/platform/node-environment.js';
-import { compressZstd, decompressZstd } from '../../../src/platform/worker-zstd.js';
+import { compressZstd, decompressZstd } from '../../../src/zstd/sync.js';
 import { methods, type ResponseOf } from '../../../src/proto/methods.js';
 import type { Batch, SeqRange } from '../../../src/query/common/records.js';
 import type { PageRequest } from '../../contracts/pagination.js';

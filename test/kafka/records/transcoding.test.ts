@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isLogboomError } from '../../../src/base/errors.js';
 import { ProtobufReader, ProtobufWriter } from '../../../src/base/protobuf.js';
-import { decompressZstd } from '../../../src/platform/worker-zstd.js';
+import { decompressZstd } from '../../../src/zstd/sync.js';
 import { decompress } from '../../../src/protocols/kafka/records/codecs.js';
 import { fromKafka } from '../../../src/protocols/kafka/records/from-kafka.js';
 import { codeOf } from '../../../src/protocols/kafka/records/refusal.js';

@@ -1,5 +1,5 @@
 import { Codec } from '../../../src/base/ports/compressor.js';
-import { compressZstd } from '../../../src/platform/worker-zstd.js';
+import { compressZstd } from '../../../src/zstd/sync.js';
 import type { Block, Segment } from '../../../src/query/common/blocks.js';
 import type { Batch, Requirements } from '../../../src/query/common/records.js';
 import { readSegment } from '../../../src/query/index/segment-cache.js';

@@ -1,6 +1,6 @@
 /** Stored batches for the tests of search. */
 import { Codec } from '../../../src/base/ports/compressor.js';
-import { compressZstd } from '../../../src/platform/worker-zstd.js';
+import { compressZstd } from '../../../src/zstd/sync.js';
 import { RecordSet } from '../../../src/proto/generated/logboom/v1/streams.js';
 import type { Batch } from '../../../src/query/common/records.js';
 

@@ -4,16 +4,16 @@ import path from 'node:path';
 import { _NapiBindings as native } from '@cloudpss/zstd/napi';
 import { afterAll, expect, test } from 'vitest';
 import { Codec } from '../../../src/base/ports/compressor.js';
-import { declareContentBytes, zstdContentBytes } from '../../../src/base/zstd-frame.js';
-import { ZstdCompressor as ClientCompressor } from '../../../src/client/common/zstd.js';
-import { ZstdCompressor } from '../../../src/platform/zstd-compressor.js';
+import { declareContentBytes, zstdContentBytes } from '../../../src/zstd/frame.js';
+import { ClientZstd } from '../../../src/zstd/client-zstd.js';
+import { ServerZstd } from '../../../src/zstd/server-zstd.js';
 import { verifyBatch, type VerifiedBatch } from '../../../src/streams/index.js';
 import { SeededRandom } from '../../integration/support/random.js';
 import { TestPartition } from '../support/partition.js';
 import { crc, encodeRecordSet, textRecord, tools } from '../support/records.js';
 
-const compressor = new ZstdCompressor();
-const client = new ClientCompressor();
+const compressor = new ServerZstd();
+const client = new ClientZstd();
 afterAll(async () => {
   client.close();
   await compressor.stop();

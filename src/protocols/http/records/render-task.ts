@@ -4,8 +4,8 @@ import { LogboomError } from '../../../base/errors.js';
 import { Codec } from '../../../base/ports/compressor.js';
 import { BatchRecords, type LogRecord, type RecordAttribute } from '../../../client/wire/records.js';
 import type { Task } from '../../../platform/worker-pool.js';
-import { decompressZstd } from '../../../platform/worker-zstd.js';
-import { asBuffer } from '../../../proto/codec.js';
+import { decompressZstd } from '../../../zstd/sync.js';
+import { asBuffer } from '../../../base/byte-buffer.js';
 import type { RenderedChunk, RenderJob, RenderTask } from './rendered-records.js';
 
 const lineFeed = Buffer.from('\n');

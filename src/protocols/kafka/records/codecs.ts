@@ -4,8 +4,8 @@ import { gunzipSync } from 'node:zlib';
 import type * as Lz4 from 'lz4-napi';
 import type * as Snappy from 'snappy';
 import { readVarint32 } from '../../../base/protobuf.js';
-import { decompressZstd } from '../../../platform/worker-zstd.js';
-import { asBuffer } from '../../../proto/codec.js';
+import { decompressZstd } from '../../../zstd/sync.js';
+import { asBuffer } from '../../../base/byte-buffer.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 

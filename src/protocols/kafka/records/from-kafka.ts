@@ -10,9 +10,9 @@ import { attributeValueTag, recordTag, timestampTag, valueTag } from '../../../b
 import { LogboomError } from '../../../base/errors.js';
 import { Codec } from '../../../base/ports/compressor.js';
 import { isUtf8 } from '../../../base/protobuf.js';
-import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../../../ingest/byte-buffer.js';
+import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../../../base/byte-buffer.js';
 import { beginAttribute } from '../../../ingest/record-fields.js';
-import { compressZstd } from '../../../platform/worker-zstd.js';
+import { compressZstd } from '../../../zstd/sync.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { headerBytes, readHeader } from './batch-header.js';
 import { decompress, zstdCodec } from './codecs.js';

@@ -1,7 +1,7 @@
 /** The batches of one connection for one shard. They are appended in the order in which they came, without waiting for each other. */
 import { isLogboomError } from '../../../base/errors.js';
 import { secondFeatureLevel } from '../../../base/feature-level.js';
-import { asBuffer } from '../../../proto/codec.js';
+import { asBuffer } from '../../../base/byte-buffer.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
 import type { RequestContext } from '../../../api/api.js';

@@ -12,7 +12,7 @@ import {
 import { LogboomError } from '../../../base/errors.js';
 import { Codec, CompressionError } from '../../../base/ports/compressor.js';
 import { skipValue } from '../../../base/protobuf.js';
-import { decompressZstdInto } from '../../../platform/worker-zstd.js';
+import { decompressZstdInto } from '../../../zstd/sync.js';
 
 export interface StoredBatch {
   readonly codec: number;

@@ -1,7 +1,7 @@
 /** What the workers do for Produce and Fetch. */
 import { isLogboomError, LogboomError } from '../../../base/errors.js';
 import { freeBytes } from '../../../platform/free-bytes.js';
-import { asBuffer } from '../../../proto/codec.js';
+import { asBuffer } from '../../../base/byte-buffer.js';
 import { fromKafka } from './from-kafka.js';
 import { codeOf } from './refusal.js';
 import { toKafka } from './to-kafka.js';

@@ -1,8 +1,7 @@
 /** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
 import { isLogboomError } from '../../../base/errors.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../base/varint.js';
-import { ByteBuffer } from '../../../ingest/byte-buffer.js';
-import { asBuffer } from '../../../proto/codec.js';
+import { asBuffer, ByteBuffer } from '../../../base/byte-buffer.js';
 import { headerBytes, writeHeader } from './batch-header.js';
 import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
 import { StoredRecords } from './stored-records.js';

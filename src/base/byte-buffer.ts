@@ -1,5 +1,5 @@
 /** A growing buffer that protobuf fields are written into, without an allocation for each. */
-import { varintBytes, writeVarint } from '../base/varint.js';
+import { varintBytes, writeVarint } from './varint.js';
 
 /** Up to these sizes a loop is quicker than a call into the runtime, with the view that it needs. */
 const byteCopyBytesMax = 24;
@@ -78,6 +78,8 @@ export class ByteBuffer {
     this.length += byteLength;
   }
 }
+
+export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);

@@ -1,8 +1,15 @@
-import { ContentError } from './content-error.js';
+/** Decompresses a zstd file of any length, piece by piece. */
+import { loadNative } from './bindings.js';
+import { blockType, magic as frameMagic } from './frame.js';
 
-const frameMagic = 0xfd2fb528;
 const skippableMagic = 0x184d2a50;
-const rleBlock = 1;
+
+/** Makes the caller's error. The message is a predicate, which follows the name of the file. */
+type ErrorOf = (
+  code: 'ARCHIVE_TRUNCATED' | 'ARCHIVE_DAMAGED' | 'FORMAT_UNSUPPORTED',
+  message: string,
+  options?: ErrorOptions,
+) => Error;
 
 /** The next part of a file: its length, and whether it is a field whose value says what follows. */
 interface Part {
@@ -13,15 +20,14 @@ interface Part {
 }
 
 /** The parts of a sequence of frames (RFC 8878, section 3.1). Is sent the little-endian value of each field. */
-function* partsOfFrames(): Generator<Part, never, number> {
+function* partsOfFrames(errorOf: ErrorOf): Generator<Part, never, number> {
   for (;;) {
     const magic = yield { bytes: 4, isField: true, beginsFrame: true };
     if ((magic & ~0xf) === skippableMagic) {
       yield { bytes: yield { bytes: 4, isField: true } };
       continue;
     }
-    if (magic !== frameMagic)
-      throw new ContentError('ARCHIVE_DAMAGED', 'has extra bytes after the end of its zstd data');
+    if (magic !== frameMagic) throw errorOf('ARCHIVE_DAMAGED', 'has extra bytes after the end of its zstd data');
     const descriptor = yield { bytes: 1, isField: true };
     const isSingleSegment = (descriptor & 0x20) !== 0;
     const windowBytes = isSingleSegment ? 0 : 1;
@@ -31,7 +37,7 @@ function* partsOfFrames(): Generator<Part, never, number> {
     for (let isLast = false; !isLast;) {
       const header = yield { bytes: 3, isField: true };
       isLast = (header & 1) === 1;
-      yield { bytes: ((header >> 1) & 3) === rleBlock ? 1 : header >> 3 };
+      yield { bytes: ((header >> 1) & 3) === blockType.rle ? 1 : header >> 3 };
     }
     if ((descriptor & 4) !== 0) yield { bytes: 4 };
   }
@@ -41,12 +47,12 @@ function* partsOfFrames(): Generator<Part, never, number> {
  * The content of all frames of a zstd file. The decoder can neither be paused nor tell whether a frame is complete, so the
  * frames are followed here too: it gets one block at a time, which yields 128 KiB at most.
  *
- * @throws ContentError after the content that could be read
+ * @throws what `errorOf` makes, after the content that could be read
  */
-export async function* unzstd(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const { _NapiBindings: native } = await import('@cloudpss/zstd/napi');
+export async function* unzstd(chunks: AsyncIterable<Buffer>, errorOf: ErrorOf): AsyncGenerator<Buffer> {
+  const native = await loadNative();
   const decoder = new native.Decompressor();
-  const parts = partsOfFrames();
+  const parts = partsOfFrames(errorOf);
   let part = parts.next().value;
   let readBytes = 0;
   let value = 0;
@@ -64,19 +70,18 @@ export async function* unzstd(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buf
       try {
         decoder.data(piece, (bytes: Buffer) => output.push(bytes));
       } catch (error) {
-        throw decoderFailure(error as Error);
+        throw decoderFailure(error as Error, errorOf);
       }
       yield* output;
     }
-  if (!part.beginsFrame || readBytes > 0)
-    throw new ContentError('ARCHIVE_TRUNCATED', 'ends in the middle of its zstd data');
+  if (!part.beginsFrame || readBytes > 0) throw errorOf('ARCHIVE_TRUNCATED', 'ends in the middle of its zstd data');
 }
 
-function decoderFailure(cause: Error): ContentError {
+function decoderFailure(cause: Error, errorOf: ErrorOf): Error {
   // The binding gives no error codes.
   if (/too much memory/i.test(cause.message))
-    return new ContentError('FORMAT_UNSUPPORTED', 'is compressed with a zstd window over 128 MiB', { cause });
+    return errorOf('FORMAT_UNSUPPORTED', 'is compressed with a zstd window over 128 MiB', { cause });
   if (/dictionary/i.test(cause.message))
-    return new ContentError('FORMAT_UNSUPPORTED', 'is compressed with a zstd dictionary', { cause });
-  return new ContentError('ARCHIVE_DAMAGED', `has damaged zstd data: ${cause.message}`, { cause });
+    return errorOf('FORMAT_UNSUPPORTED', 'is compressed with a zstd dictionary', { cause });
+  return errorOf('ARCHIVE_DAMAGED', `has damaged zstd data: ${cause.message}`, { cause });
 }

@@ -7,20 +7,20 @@
  * block   3 bytes, little-endian: last (bit 0), type (bits 1-2), size (bits 3-23) | content
  * ```
  */
-import { CompressionError } from './ports/compressor.js';
-import { joinWords } from './whole-numbers.js';
+import { CompressionError } from '../base/ports/compressor.js';
+import { joinWords } from '../base/whole-numbers.js';
 
-const magic = 0xfd2fb528;
+export const magic = 0xfd2fb528;
 const blockBytesMax = 128 * 1024;
-const blockType = { raw: 0, rle: 1, compressed: 2, reserved: 3 } as const;
+export const blockType = { raw: 0, rle: 1, compressed: 2, reserved: 3 } as const;
 
 /**
  * Size of the content that the frame declares, after checking that `bytes` are exactly one frame: all of its blocks, and
  * nothing behind them.
  *
- * @throws CompressionError when they are not, or the frame declares no size or needs a dictionary
+ * @throws CompressionError when they are not, or the frame declares no size or more than `maxBytes`, or needs a dictionary
  */
-export function zstdContentBytes(bytes: Uint8Array): number {
+export function zstdContentBytes(bytes: Uint8Array, maxBytes = Infinity): number {
   if (bytes.byteLength < 6) throw new CompressionError(`${bytes.byteLength} bytes are too few for a zstd frame`);
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (view.getUint32(0, true) !== magic) throw new CompressionError('not a zstd frame: its magic number is missing');
@@ -31,7 +31,15 @@ export function zstdContentBytes(bytes: Uint8Array): number {
       `the zstd frame ends at byte ${end} of ${bytes.byteLength}; exactly one frame is allowed`,
     );
   }
-  return header.contentBytes;
+  if (header.contentBytes <= maxBytes) return header.contentBytes;
+  throw new CompressionError(
+    `the zstd frame declares ${header.contentBytes} bytes of content; ${maxBytes} are allowed`,
+  );
+}
+
+/** @throws CompressionError */
+export function requireContentBytes(found: number, declared: number): void {
+  if (found !== declared) throw new CompressionError(`the zstd frame declares ${declared} bytes and holds ${found}`);
 }
 
 /** Of a stored frame: a single segment, with its size in four bytes, without a checksum. */

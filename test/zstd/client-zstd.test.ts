@@ -1,15 +1,21 @@
+import { execFile } from 'node:child_process';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { build } from 'esbuild';
 import { compress, decompress } from '@cloudpss/zstd';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Codec } from '../../../src/base/ports/compressor.js';
-import { ZstdCompressor } from '../../../src/client/common/zstd.js';
-import { declareContentBytes, zstdContentBytes } from '../../../src/base/zstd-frame.js';
-import { rounds } from '../../support/rounds.js';
-import { SeededRandom, testSeed } from '../../integration/support/random.js';
+import { Codec } from '../../src/base/ports/compressor.js';
+import { ClientZstd } from '../../src/zstd/client-zstd.js';
+import { declareContentBytes, zstdContentBytes } from '../../src/zstd/frame.js';
+import { ZstdThreads } from '../../src/zstd/threads.js';
+import { patienceMs } from '../support/patience.js';
+import { rounds } from '../support/rounds.js';
+import { SeededRandom, testSeed } from '../integration/support/random.js';
 
 const seeded = new SeededRandom(testSeed());
 
-const compressor = new ZstdCompressor();
+const compressor = new ClientZstd();
 const log = (count: number): Buffer =>
   Buffer.from(Array.from({ length: count }, (_, index) => `line ${index * 7919} of a log that is alike\n`).join(''));
 const noise = (bytes: number): Buffer => seeded.bytes(bytes);
@@ -96,12 +102,12 @@ describe('damage', () => {
 
 // The plain functions of the package share one context between all threads of the process, and crash there.
 test('threads that compress at the same time do not damage each other’s frames', async () => {
-  const several = [new ZstdCompressor(), new ZstdCompressor(), new ZstdCompressor()];
+  const several = [new ClientZstd(), new ClientZstd(), new ClientZstd()];
   const large = log(8000);
   const small = log(100);
   for (const one of several) await one.compress(Codec.zstd, large);
   await new Promise((resolve) => setTimeout(resolve, 300));
-  const check = async (one: ZstdCompressor, content: Buffer): Promise<void> => {
+  const check = async (one: ClientZstd, content: Buffer): Promise<void> => {
     const frame = await one.compress(Codec.zstd, content);
     expect(content.equals(await one.decompress(Codec.zstd, frame, content.length))).toBe(true);
   };
@@ -111,4 +117,52 @@ test('threads that compress at the same time do not damage each other’s frames
   await expect(
     compressor.decompress(Codec.zstd, await several[0]!.compress(Codec.zstd, large), 1 << 24),
   ).resolves.toBeDefined();
+});
+
+test('inline frames of any size, made one after the other, declare their content and give it back', async () => {
+  const compressor = new ClientZstd({ inline: true });
+  const shared = Buffer.from(new SharedArrayBuffer(600_000)).fill('a line\n').subarray(3);
+  for (const content of [Buffer.from('x'), shared, noise(300_000), Buffer.alloc(70_000), Buffer.from('y')])
+    for (const frame of [await compressor.compress(Codec.zstd, content), compressor.compressNow(content)])
+      expect(content.equals(await compressor.decompress(Codec.zstd, frame as Uint8Array, content.length))).toBe(true);
+  compressor.close();
+});
+
+test('a thread compresses shared, pooled and large input, and leaves it with the caller', async () => {
+  const threads = new ZstdThreads('napi', 1);
+  threads.warmUp();
+  await expect.poll(() => threads.hasLoaded).toBe(true);
+  const shared = Buffer.from(new SharedArrayBuffer(600_000)).fill('a line\n').subarray(3);
+  const contents = [shared, Buffer.from('pooled'), noise(300_000)];
+  const frames = await Promise.all(contents.map((content) => threads.run('compressAsStream', content)));
+  expect(frames.map((frame, at) => contents[at]!.equals(decompress(frame)))).toEqual([true, true, true]);
+  await threads.stop();
+});
+
+// A CommonJS bundle has no `import.meta`, so its worker cannot start.
+test.each([
+  ['esm', 'module'],
+  ['cjs', 'commonjs'],
+] as const)('a program bundled as %s compresses, and ends without closing', async (format, inputType) => {
+  const file = fileURLToPath(new URL('../../src/zstd/client-zstd.ts', import.meta.url));
+  const contents = `
+    import { ClientZstd } from ${JSON.stringify(file)};
+    const zstd = new ClientZstd();
+    zstd.compress(1, new Uint8Array(200_000))
+      .then((frame) => zstd.decompress(1, frame, 200_000))
+      .then((content) => process.stdout.write(String(content.length)));
+  `;
+  const { outputFiles } = await build({
+    stdin: { contents, resolveDir: import.meta.dirname },
+    bundle: true,
+    minify: true,
+    packages: 'external',
+    platform: 'node',
+    format,
+    write: false,
+    logLevel: 'error',
+  });
+  const args = [`--input-type=${inputType}`, '--eval', outputFiles[0]!.text];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: patienceMs });
+  expect(stdout).toBe('200000');
 });

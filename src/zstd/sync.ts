@@ -1,9 +1,9 @@
-/** Synchronous zstd for worker threads: the WebAssembly build, because the native one has one context for the whole process. */
-import { _WasmModule as wasm, compress } from '@cloudpss/zstd/wasm';
+/** Synchronous zstd, for code that runs in a worker thread already. */
 import { CompressionError } from '../base/ports/compressor.js';
+import { level, loadWasm } from './bindings.js';
 
-/** The fastest of the normal levels. */
-const level = 1;
+const { compress, raw: wasm } = await loadWasm();
+
 /** What `ZSTD_decompressBound` answers for bytes that are no frames. */
 const noBound = 2 ** 32 - 2;
 

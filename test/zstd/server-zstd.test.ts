@@ -5,13 +5,13 @@ import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { Codec, CompressionError } from '../../src/base/ports/compressor.js';
-import { ZstdCompressor } from '../../src/platform/zstd-compressor.js';
-import { contentOfStoredFrame, storedZstdFrame, zstdContentBytes } from '../../src/base/zstd-frame.js';
+import { ServerZstd } from '../../src/zstd/server-zstd.js';
+import { contentOfStoredFrame, storedZstdFrame, zstdContentBytes } from '../../src/zstd/frame.js';
 import { SeededRandom, testSeed } from '../integration/support/random.js';
 
 const seeded = new SeededRandom(testSeed());
 
-const compressor = new ZstdCompressor();
+const compressor = new ServerZstd();
 afterAll(() => compressor.stop());
 
 const mib = 2 ** 20;
@@ -262,7 +262,7 @@ test('results that wait while the event loop is busy come a few at a time', asyn
 });
 
 test('a stopped compressor rejects large jobs and leaves no thread', async () => {
-  const own = new ZstdCompressor({ threads: 1 });
+  const own = new ServerZstd({ threads: 1 });
   const large = await own.compress(Codec.zstd, Buffer.alloc(mib, 'text '));
   const pending = own.decompress(Codec.zstd, large, mib);
   const settled = expect(pending).rejects.toThrow('stopped');
@@ -293,10 +293,10 @@ test('small jobs here and large ones on threads do not get into each other', asy
 });
 
 test('a process that waits for nothing but a thread of the compressor lives until the work is done', async () => {
-  const module = new URL('../../src/platform/zstd-compressor.ts', import.meta.url).href;
+  const module = new URL('../../src/zstd/server-zstd.ts', import.meta.url).href;
   const program = `
-    const { ZstdCompressor } = await import(${JSON.stringify(module)});
-    const compressor = new ZstdCompressor();
+    const { ServerZstd } = await import(${JSON.stringify(module)});
+    const compressor = new ServerZstd();
     for (const size of [200_000, 300_000]) {
       const frame = await compressor.compress(1, new Uint8Array(size));
       console.log((await compressor.decompress(1, frame, size)).length);
