@@ -6,8 +6,8 @@ export class DeliveryBook {
   readonly #verdict: Verdict;
   readonly #name: string;
   readonly #resets: readonly Reset[];
-  /** By member: the positions at which it may go on. */
-  readonly #positions = new Map<string, { next: number | undefined; readonly starts: Set<number> }>();
+  /** By member: the positions at which it may go on. Each lease adds a start, even if another one has the same. */
+  readonly #positions = new Map<string, { next: number | undefined; readonly starts: number[] }>();
   #frontier = 0;
   #lostUpTo = 0;
 
@@ -35,8 +35,8 @@ export class DeliveryBook {
 
   /** The member was given a lease that it did not work on. */
   leased(member: string, nextSeq: number): void {
-    const position = this.#positions.get(member) ?? { next: undefined, starts: new Set<number>() };
-    position.starts.add(nextSeq);
+    const position = this.#positions.get(member) ?? { next: undefined, starts: [] };
+    position.starts.push(nextSeq);
     this.#positions.set(member, position);
   }
 
@@ -63,9 +63,11 @@ export class DeliveryBook {
     const position = this.#positions.get(member);
     this.#require(position !== undefined, () => `${member} gets seq ${fromSeq} without a lease`);
     if (position === undefined) return;
+    const start = fromSeq === position.next ? -1 : position.starts.indexOf(fromSeq);
+    if (start >= 0) position.starts.splice(start, 1);
     this.#require(
-      fromSeq === position.next || position.starts.delete(fromSeq),
-      () => `${member} gets seq ${fromSeq}; next is ${position.next}, or a new lease at ${[...position.starts].join()}`,
+      fromSeq === position.next || start >= 0,
+      () => `${member} gets seq ${fromSeq}; next is ${position.next}, or a new lease at ${position.starts.join()}`,
     );
     this.checkpoint(fromSeq);
     position.next = toSeq;

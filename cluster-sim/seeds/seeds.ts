@@ -211,4 +211,10 @@ export const storedSeeds: readonly StoredSeed[] = [
     found:
       'in the simulator: the error of a damaged node reached its client after the disk was replaced, and was taken for a bug (cluster.ts)',
   },
+  {
+    seed: 7034,
+    profile: 'groups',
+    durationMs: 60_000,
+    found: 'in the simulator: two leases that began at the same position were counted as one (delivery-book.ts)',
+  },
 ];

@@ -126,6 +126,18 @@ describe('the records of a shard', () => {
     expect(broken()).toBeUndefined();
   });
 
+  test('two leases at one position let a member begin there twice, and no more often', () => {
+    const { book, broken } = afterThree();
+    book.leased('b', 2);
+    // A reset gives the second lease while the member still processes its first record.
+    book.leased('b', 2);
+    book.delivered('b', 2);
+    book.delivered('b', 2);
+    expect(broken()).toBeUndefined();
+    book.delivered('b', 2);
+    expect(broken()).toContain('b gets seq 2; next is 3');
+  });
+
   test('a loss that was told closes a gap', () => {
     const { book, broken } = afterThree();
     book.lost('a', 3, 8);
