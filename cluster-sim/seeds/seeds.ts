@@ -217,4 +217,10 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 60_000,
     found: 'in the simulator: two leases that began at the same position were counted as one (delivery-book.ts)',
   },
+  {
+    seed: 880126,
+    profile: 'groups',
+    durationMs: 60_000,
+    found: 'a client went back and forth between an isolated node and the dead leader that it named (routes.ts)',
+  },
 ];

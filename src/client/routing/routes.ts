@@ -25,10 +25,12 @@ export class Routes {
   /** Addresses that have answered, and have not failed since. */
   readonly #proven = new Set<string>();
   #home: string;
+  /** The last home that was chosen in turn. Hints leave it alone, so that stale ones cannot keep a node from its turn. */
+  #turn: string;
 
   constructor(given: readonly string[], suspects: Suspects) {
     this.#given = given;
-    this.#home = given[0] as string;
+    this.#home = this.#turn = given[0] as string;
     this.#suspects = suspects;
   }
 
@@ -129,8 +131,8 @@ export class Routes {
       if (isKnown) this.#map.hint(partition, hint);
     }
     if (address !== this.#home) return;
-    // Without a table of partitions the hint still says where to go.
-    if (isKnown && this.addresses.includes(hint)) this.#home = hint;
+    // Without a table of partitions the hint still says where to go. Only one is followed in each turn.
+    if (isKnown && address === this.#turn && this.addresses.includes(hint)) this.#home = hint;
     else this.#moveHome();
   }
 
@@ -142,8 +144,9 @@ export class Routes {
 
   #moveHome(): void {
     const { addresses } = this;
-    const index = addresses.indexOf(this.#home);
-    const others = [...addresses.slice(index + 1), ...addresses.slice(0, index)];
-    this.#home = others.find((address) => !this.#suspects.has(address)) ?? others[0] ?? this.#home;
+    const index = addresses.indexOf(this.#turn);
+    const inTurn = [...addresses.slice(index + 1), ...addresses.slice(0, index + 1)];
+    const others = inTurn.filter((address) => address !== this.#home);
+    this.#home = this.#turn = others.find((address) => !this.#suspects.has(address)) ?? others[0] ?? this.#home;
   }
 }

@@ -353,6 +353,17 @@ describe('what is known of the cluster', () => {
     }
   });
 
+  test.each([
+    ['is dead', new ClientError('UNREACHABLE', '')],
+    ['names it in return', new LogboomError('NOT_LEADER', '', { facts: { leader_address: 'isolated' } })],
+  ])('requests get past an isolated node that names a former leader, which %s', (_, ofFormer) => {
+    const routes = new Routes(['isolated', 'healthy', 'former'], new Suspects(() => 0));
+    routes.failed(routes.route(), new LogboomError('NOT_LEADER', '', { facts: { leader_address: 'former' } }));
+    expect(routes.route().address).toBe('former');
+    routes.failed(routes.route(), ofFormer);
+    expect(routes.route().address).toBe('healthy');
+  });
+
   test('refusals that another node would repeat change nothing', () => {
     const routes = new Routes(['node:1'], new Suspects(() => 0));
     routes.learn(description([{ partition: 7, node: 2, term: 5 }]));
