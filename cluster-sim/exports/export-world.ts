@@ -33,10 +33,10 @@ class WatchedObjects extends MemoryObjectStore {
 
 export class ExportWorld {
   readonly book: ExportBook;
+  readonly store: SimulatedObjectStore;
   readonly #cluster: ExportSurroundings;
   readonly #plan: ExportPlan;
   readonly #random: RandomStream;
-  readonly #store: SimulatedObjectStore;
   readonly #objects = new WatchedObjects();
   #awayUntilMs = 0;
 
@@ -55,14 +55,14 @@ export class ExportWorld {
       monotonicMs: () => world.nowMs,
       setTimer: (delayMs, callback) => world.after(delayMs, callback),
     };
-    this.#store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: plan.networkMsMax }, this.#objects);
-    this.#store.intercept = (operation) => this.#faultOf(operation);
+    this.store = new SimulatedObjectStore(clock, this.#random, { networkMsMax: plan.networkMsMax }, this.#objects);
+    this.store.intercept = (operation) => this.#faultOf(operation);
   }
 
   /** For one process. Its requests may arrive after it has ended. */
   portsOf(clock: Clock, inProcess: (callback: () => void) => void): ExportPorts {
     return {
-      openStore: () => Promise.resolve(this.#store.mount(inProcess)),
+      openStore: () => Promise.resolve(this.store.mount(inProcess)),
       isLink: () => Promise.resolve(false),
       writers: {
         check: () => Promise.resolve(),

@@ -223,4 +223,10 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 60_000,
     found: 'a client went back and forth between an isolated node and the dead leader that it named (routes.ts)',
   },
+  {
+    seed: 880098,
+    profile: 'exports',
+    durationMs: 60_000,
+    found: 'a refused creation deleted its marker late, after the next export had adopted it (creation.ts)',
+  },
 ];

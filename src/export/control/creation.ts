@@ -1,4 +1,4 @@
-/** Creates an export: checks it, claims its location, has the other nodes look at it, and stores it. */
+/** Creates an export: checks it, has the other nodes look at its location, claims that, and stores the export. */
 import { z } from 'zod';
 import { orAborted } from '../../base/abort.js';
 import { isLogboomError } from '../../base/errors.js';
@@ -12,9 +12,9 @@ import type { GroupTable } from '../../groups/table/draft.js';
 import type { Position } from '../../groups/table/group-entries.js';
 import { isObjectStoreError } from '../../object-store/index.js';
 import type { FileWriters } from '../files/types.js';
-import { unusable, type Places } from '../places/places.js';
+import { unusable, type MarkerKind, type Places } from '../places/places.js';
 import type { Wanted } from './definition.js';
-import { creationEdits, definitionsOf, requireRoom } from './export-table.js';
+import { creationEdits, requireRoom } from './export-table.js';
 
 export interface CreationParts {
   readonly environment: Environment;
@@ -26,7 +26,7 @@ export interface CreationParts {
   readonly nodes: ClusterNodes;
 }
 
-const checkCall = 'export-check-location';
+const checkCalls = { final: 'export-check-location', trial: 'export-try-location' };
 const checkSchema = z.object({ location: z.string(), markerId: z.int() });
 
 export class Creation {
@@ -34,14 +34,20 @@ export class Creation {
 
   constructor(parts: CreationParts) {
     this.#parts = parts;
-    // The answer is the problem as text, and empty if there is none.
-    parts.peers.handle(checkCall, {
+    this.#serveCheck('final');
+    this.#serveCheck('trial');
+  }
+
+  /** The answer is the problem as text, and empty if there is none. */
+  #serveCheck(kind: MarkerKind): void {
+    const { peers, places } = this.#parts;
+    peers.handle(checkCalls[kind], {
       kind: 'unary',
       access: 'members',
       requestBytesMax: 16 * 1024,
       handle: async (bytes, { signal }) => {
         try {
-          await parts.places.open(checkSchema.parse(JSON.parse(new TextDecoder().decode(bytes))), 'write', signal);
+          await places.open(checkSchema.parse(JSON.parse(new TextDecoder().decode(bytes))), 'write', signal, kind);
           return new Uint8Array();
         } catch (error) {
           if (!isLocationError(error)) throw error;
@@ -59,28 +65,17 @@ export class Creation {
     requireRoom(await table.read(signal), wanted);
     const starts = await this.#starts(wanted.topic, how.fromNewest, signal);
     const id = nextIdentity(environment.random);
-    const markerId = await places.claim({ ...wanted, id }, how.adopt, signal).catch((error: unknown) => {
+    const confirm = (markerId: number, kind: MarkerKind): Promise<void> =>
+      this.#checkOtherNodes(checkCalls[kind], { location, markerId }, signal);
+    const markerId = await places.claim({ ...wanted, id }, how.adopt, confirm, signal).catch((error: unknown) => {
       throw isObjectStoreError(error) ? unusable(`the location cannot be written: ${error.message}`) : error;
     });
     const createdUnixMs = Math.floor(environment.clock.wallMs());
-    try {
-      await this.#checkOtherNodes({ location, markerId }, signal);
-      await table.change(signal, (state) => {
-        requireRoom(state, wanted);
-        const definition = { ...wanted, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
-        return { edits: creationEdits(definition, starts), result: undefined };
-      });
-    } catch (error) {
-      // After any other error the export may exist, and needs its marker. So does one that has adopted the marker meanwhile.
-      const isRefused = isLogboomError(error) && error.reason.startsWith('EXPORT_');
-      if (isRefused && markerId === id) await this.#release(location, id).catch(() => {});
-      throw error;
-    }
-  }
-
-  async #release(location: string, markerId: number): Promise<void> {
-    const { table, places } = this.#parts;
-    if (!definitionsOf(await table.read()).some((other) => other.markerId === markerId)) await places.release(location);
+    await table.change(signal, (state) => {
+      requireRoom(state, wanted);
+      const definition = { ...wanted, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
+      return { edits: creationEdits(definition, starts), result: undefined };
+    });
   }
 
   async #starts(topic: string, isFromNewest: boolean, signal: AbortSignal): Promise<Position[]> {
@@ -95,10 +90,10 @@ export class Creation {
   }
 
   /** A node that does not answer is no obstacle: it reads the marker too before it writes. */
-  async #checkOtherNodes(check: z.infer<typeof checkSchema>, signal: AbortSignal): Promise<void> {
+  async #checkOtherNodes(call: string, check: z.infer<typeof checkSchema>, signal: AbortSignal): Promise<void> {
     const { peers, nodes } = this.#parts;
     const problems = nodes.known.map(async ({ id }) => {
-      const answer = await peers.call(id, checkCall, Buffer.from(JSON.stringify(check))).catch(() => new Uint8Array());
+      const answer = await peers.call(id, call, Buffer.from(JSON.stringify(check))).catch(() => new Uint8Array());
       return answer.length === 0 ? [] : [`node ${id} cannot use the location: ${new TextDecoder().decode(answer)}`];
     });
     const [problem] = (await orAborted(Promise.all(problems), signal)).flat();

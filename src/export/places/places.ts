@@ -28,10 +28,13 @@ export interface PlacesParts extends Pick<ExportPorts, 'openStore' | 'isLink'> {
 type Check = (name: string, options?: ObjectOptions) => Promise<void>;
 type Access = 'read' | 'write';
 type Claimant = Pick<Definition, 'id' | 'name' | 'topic' | 'location' | 'spec'>;
+/** `trial` is a copy of the marker under a name of its own, which other nodes look for before the location is claimed. */
+export type MarkerKind = 'final' | 'trial';
 
 const markerName = `${ownPrefix}export.json`;
 const markerBytesMax = 256 * 1024;
 const probePrefix = `${ownPrefix}probe/`;
+const trialName = (id: number): string => `${probePrefix}export-${id}.json`;
 const markerSchema = z.object({
   version: z.literal(1),
   id: z.int(),
@@ -84,12 +87,14 @@ export class Places {
     { location, markerId }: Pick<Definition, 'location' | 'markerId'>,
     access: Access,
     signal: AbortSignal,
+    kind: MarkerKind = 'final',
   ): Promise<ObjectStore> {
     // A store that is opened for writing makes its directory, so the marker is read through another.
     const store = await orAborted(this.#store(location, 'read'), signal);
-    const marker = await readMarker(store, signal);
+    const name = kind === 'trial' ? trialName(markerId) : markerName;
+    const marker = await readMarker(store, signal, name);
     if (marker?.id !== markerId) {
-      const problem = marker === undefined ? `has no ${markerName}` : 'has the marker of another export';
+      const problem = marker === undefined ? `has no ${name}` : 'has the marker of another export';
       throw unusable(`${store.description} ${problem}; a directory must be shared by all nodes, and mounted`);
     }
     return access === 'read' ? store : orAborted(this.#store(location, 'write'), signal);
@@ -98,9 +103,17 @@ export class Places {
   /**
    * Writes the marker of a new export, or adopts the one that is there. Answers the marker's id.
    *
+   * A marker is never deleted: the request could arrive late, and remove the marker of an export that was created since.
+   *
+   * @param confirm throws if another node cannot use the location, which then stays as it was
    * @throws ObjectStoreError; LogboomError EXPORT_LOCATION_NOT_ALLOWED, EXPORT_LOCATION_UNUSABLE
    */
-  async claim({ id, name, topic, location, spec }: Claimant, adopts: boolean, signal: AbortSignal): Promise<number> {
+  async claim(
+    { id, name, topic, location, spec }: Claimant,
+    adopts: boolean,
+    confirm: (markerId: number, kind: MarkerKind) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<number> {
     // The directory may have been removed since the store was opened.
     await this.#close(`write ${location}`);
     const store = await orAborted(this.#store(location, 'write'), signal);
@@ -109,7 +122,15 @@ export class Places {
       const other = (await store.list('', { limit: 100, signal })).find((each) => !each.name.startsWith(probePrefix));
       if (other !== undefined) throw unusable(`${store.description} is not empty; choose a new directory or prefix`);
       const own: Marker = { version: 1, id, name, topic, spec };
-      await store.putIfAbsent(markerName, [Buffer.from(`${JSON.stringify(own)}\n`)], { signal });
+      const parts = [Buffer.from(`${JSON.stringify(own)}\n`)];
+      try {
+        await store.putIfAbsent(trialName(id), parts, { signal });
+        await confirm(id, 'trial');
+      } finally {
+        // A copy that stays behind does no harm.
+        await store.delete([trialName(id)], { signal: this.#stopping }).catch(() => {});
+      }
+      await store.putIfAbsent(markerName, parts, { signal });
       marker = await readMarker(store, signal);
     }
     if (marker?.id === id) return id;
@@ -121,12 +142,8 @@ export class Places {
       const what = 'topic, format, compression, filter, columns or prefixes';
       throw unusable(`the objects at ${store.description} have another ${what}, so they cannot be adopted`);
     }
+    await confirm(marker.id, 'final');
     return marker.id;
-  }
-
-  /** For an export that was claimed with a marker of its own, and certainly not stored. */
-  async release(location: string): Promise<void> {
-    await (await this.#store(location, 'write')).delete([markerName], { signal: this.#stopping });
   }
 
   /** After the signal of the constructor has aborted. */
@@ -199,10 +216,10 @@ function checked(store: ObjectStore, check: Check): ObjectStore {
   };
 }
 
-async function readMarker(store: ObjectStore, signal: AbortSignal): Promise<Marker | undefined> {
+async function readMarker(store: ObjectStore, signal: AbortSignal, name = markerName): Promise<Marker | undefined> {
   let bytes: Uint8Array;
   try {
-    bytes = await store.get(markerName, { bytesMax: markerBytesMax, signal });
+    bytes = await store.get(name, { bytesMax: markerBytesMax, signal });
   } catch (error) {
     if (isObjectStoreError(error, 'NOT_FOUND')) return undefined;
     throw error;
@@ -210,6 +227,6 @@ async function readMarker(store: ObjectStore, signal: AbortSignal): Promise<Mark
   try {
     return markerSchema.parse(JSON.parse(new TextDecoder().decode(bytes)));
   } catch {
-    throw unusable(`${markerName} at ${store.description} is damaged, or of a newer version`);
+    throw unusable(`${name} at ${store.description} is damaged, or of a newer version`);
   }
 }
