@@ -108,6 +108,22 @@ test('a worker that reaches its time limit is a failure of the export', async ()
   await expect(call('FlushExport', { name })).rejects.toThrow(/cannot be flushed: more than query.timeoutMs/);
 });
 
+test('a file with the wrong range stops its partition, and is not uploaded', async () => {
+  const { root, place, call } = await start();
+  await call('CreateTopic', { name: 't' });
+  await appendLines(call, 't', 'a', 2);
+  const open = vi.spyOn(PooledFileWriters.prototype, 'open');
+  open.mockImplementationOnce(function (this: PooledFileWriters, spec, shard, fromSeq) {
+    open.mockRestore();
+    return this.open(spec, shard, fromSeq + 1);
+  });
+  await call('CreateExport', { definition: definitionIn(root, { fileAgeMs: 1000 }) });
+  const stopped = async (): Promise<string> =>
+    JSON.stringify((await call('Diagnose', {})).findings.filter(({ code }) => code === 'REPLICA_FAULT'));
+  await expect.poll(stopped).toContain('begins at 1, not at 0');
+  expect(objectsIn(place)).toEqual([]);
+});
+
 test('the writer of a deleted export adds no object beside those of the one that has adopted them', async () => {
   const { root, place, call } = await start();
   await call('CreateTopic', { name: 't' });

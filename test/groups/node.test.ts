@@ -1,7 +1,8 @@
 /** Groups on a real node: rights, names, limits, a full disk, and a restore. */
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Draft } from '../../src/groups/table/draft.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../src/node/index.js';
 import { startSecuredNode } from '../support/secured-node.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -168,4 +169,17 @@ test('after a restore a checkpoint is at most the fork, and no earlier lease cou
   await again.beat({ owned: old.shards });
   expect(again.shards.map(({ nextSeq }) => nextSeq)).toEqual([4, 2]);
   expect(again.shards[0]?.lease?.generation).toBeGreaterThan(old.shards[0]!.lease!.generation);
+});
+
+test('a broken invariant of the coordinator stops its partition', async () => {
+  const { node } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 't' });
+  const forgetful = vi.spyOn(Draft.prototype, 'set').mockReturnValue();
+  onTestFinished(() => forgetful.mockRestore());
+  expect(await reasonOf(new TestMember(call, 'a').beat())).toBe('NOT_LEADER');
+  const { findings } = await call('Diagnose', {});
+  expect(JSON.stringify(findings.find(({ code }) => code === 'REPLICA_FAULT'))).toContain(
+    'group g: t is leased without a checkpoint',
+  );
 });

@@ -1,4 +1,5 @@
 /** When a shard's next file is begun, and where it ends. */
+import { assert } from '../../base/assert.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
@@ -78,6 +79,7 @@ export async function buildFile(source: Source, fromSeq: number): Promise<Finish
   const { spec, fileBytes } = definition;
   const history = historyOf(stream, fromSeq);
   const endSeq = Math.min(stream.nextSeq, history.endSeq);
+  assert(fromSeq < endSeq, () => `a file of ${stream.name} begins at ${fromSeq}, and the records end at ${endSeq}`);
   const writer = writers.open(spec, history, fromSeq, signal);
   let batches = await read(source, fromSeq, endSeq);
   const firstMs = (batches[0] as Batch).appendTimeMs;
@@ -90,6 +92,8 @@ export async function buildFile(source: Source, fromSeq: number): Promise<Finish
     if (writer.nextSeq >= endSeq || writer.bytes >= fileBytes || scannedBytes >= scannedFilesMax * fileBytes) break;
     if (batches.length === 0) batches = await readUnlessTrimmed(source, writer, endSeq);
   }
+  assert(writer.nextSeq > fromSeq, () => `the file of ${stream.name} at ${fromSeq} has no records`);
+  assert(writer.nextSeq <= endSeq, () => `a file of ${stream.name} ends at ${writer.nextSeq}, beyond ${endSeq}`);
   const name = objectName(spec, history, { fromSeq, toSeq: writer.nextSeq }, firstMs);
   return { ...(await writer.finish(name)), name };
 }

@@ -1,5 +1,6 @@
 /** Exports the shards that this node leads. It has no timer: the coordinator's orders start all of its work. */
 import type { Router } from '../../api/common/routing.js';
+import { InvariantViolation } from '../../base/assert.js';
 import { jitteredBackoffMs } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
 import { asPartitionId } from '../../base/ids.js';
@@ -150,7 +151,8 @@ export class Exporter {
         job.steppedMs = clock.monotonicMs();
       }
     } catch (error) {
-      if (!signal.aborted && !isRace(error)) this.#fail(job, error);
+      if (error instanceof InvariantViolation) replica.fail(error);
+      else if (!signal.aborted && !isRace(error)) this.#fail(job, error);
     }
   }
 

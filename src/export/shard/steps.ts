@@ -6,6 +6,7 @@
  * writer that is deposed, or a request that arrives late, can at most create the object that its successor would create. The
  * position passes a range only when the object is stored, or together with a gap that reports it.
  */
+import { assert } from '../../base/assert.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { Position } from '../../groups/table/group-entries.js';
@@ -87,9 +88,14 @@ export class ShardStep {
 
   async #upload(position: Position, intent: Intent, file: FinishedFile): Promise<boolean> {
     const { store, signal } = this.#parts;
+    assert(file.fromSeq === position.seq, () => `${intent.name} begins at ${file.fromSeq}, not at ${position.seq}`);
+    assert(file.toSeq === intent.toSeq, () => `${intent.name} ends at ${file.toSeq}, not at ${intent.toSeq}`);
+    const stored = this.#state.progress.intent?.name;
+    assert(stored === intent.name, () => `${intent.name} is uploaded, and the stored intent is ${stored}`);
     const [entry, data] = file.objects;
     if (entry !== undefined) await store.putIfAbsent(entry.name, entry.parts, { signal });
     if (data !== undefined) {
+      assert(data.name === intent.name, () => `${intent.name} is uploaded as ${data.name}`);
       // An export that adopts these objects knows of this one only if the entry was there when this export was deleted.
       if (!(await this.#save(position, this.#state.progress, [], intent))) return false;
       await store.putIfAbsent(data.name, data.parts, { signal });
@@ -124,6 +130,7 @@ export class ShardStep {
     const fromSeq =
       lastSeq !== undefined && (lastSeq > storedSeq || storedSeq <= stream.firstSeq) ? lastSeq : storedSeq;
     const { seq, holes, intent } = await recover(store, definition.spec, histories, fromSeq, signal);
+    assert(seq >= fromSeq, () => `the recovery of ${stream.name} goes back from ${fromSeq} to ${seq}`);
     const gaps = holes.map((hole) => ({ epoch, ...hole }));
     return this.#save({ epoch, seq }, { ...this.#state.progress, tableEpoch }, gaps, intent);
   }

@@ -1,4 +1,5 @@
 /** Which member is to own which shard. Pure. */
+import { assert } from '../../base/assert.js';
 
 export interface AssignedMember {
   readonly id: string;
@@ -50,6 +51,8 @@ export function assign(members: readonly AssignedMember[], shards: readonly Assi
   while (balance(loads, subscribers));
   const owners = new Map<string, string>();
   for (const { id, streams } of loads) for (const own of streams.values()) for (const one of own) owners.set(one, id);
+  const wanted = shards.filter((shard) => choiceOf(shard).length > 0).length;
+  assert(owners.size === wanted, () => `${owners.size} shards are assigned, and ${wanted} have a subscriber`);
   return owners;
 }
 

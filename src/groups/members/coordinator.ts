@@ -1,6 +1,7 @@
 /** The native members of all groups, for one term in which this node leads `@groups`. */
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
+import { InvariantViolation } from '../../base/assert.js';
 import { withAnySignal } from '../../base/abort.js';
 import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
@@ -89,13 +90,19 @@ export class Coordinator {
     return this.#adopted(await this.#parts.table.read(signal));
   }
 
-  /** Stores what `plan` drafts, as `SystemTable.change` does. */
+  /** Stores what `plan` drafts, as `SystemTable.change` does. A broken invariant stops this node's replica of `@groups`. */
   change<Result>(group: string, signal: AbortSignal, plan: (draft: Draft) => Result): Promise<Result> {
     const { table, environment } = this.#parts;
     return table.change(signal, (state) => {
       const nowUnixMs = Math.floor(environment.clock.wallMs());
       const draft = new Draft(this.#adopted(state), group, nowUnixMs, table.changeBytesMax);
-      return { result: plan(draft), edits: draft.edits };
+      try {
+        return { result: plan(draft), edits: draft.edits };
+      } catch (error) {
+        // The next tick would only try again. Another node takes over instead, and starts from what is stored.
+        if (error instanceof InvariantViolation) table.replica.fail(error);
+        throw error;
+      }
     });
   }
 

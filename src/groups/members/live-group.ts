@@ -2,6 +2,7 @@
  * The native members of one group, and how their leases follow the assignment. This is soft state: a new coordinator rebuilds
  * it from the stored leases and from heartbeats. It does no I/O.
  */
+import { assert } from '../../base/assert.js';
 import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../base/shards.js';
 import type { AssignedShard, ShardLease } from '../../proto/generated/logboom/v1/groups.js';
@@ -122,7 +123,19 @@ export class LiveGroup {
       if (next !== undefined && isReport(shard)) this.#grant(draft, stream, shard, next);
       else if (stored.lease.has(stream)) draft.set('lease', stream, undefined);
     }
+    this.#assertLeases(draft);
     return !draft.isFull;
+  }
+
+  /** A lease without a member would never expire, and its shard would never be read again. */
+  #assertLeases(draft: Draft): void {
+    for (const stream of draft.stored.lease.keys()) {
+      const owner = draft.lease(stream)?.member;
+      assert(
+        owner === undefined || this.members.has(owner),
+        () => `group ${this.name}: ${stream} stays with ${owner}, which is no member`,
+      );
+    }
   }
 
   #streamsOf({ id }: Member, state: GroupsState): readonly string[] {
@@ -214,10 +227,23 @@ export class LiveGroup {
   }
 
   /** The start is stored with the lease, so that the next owner begins there too if this one commits nothing. */
-  #grant(draft: Draft, stream: string, shard: ShardReport, { id, timeoutMs, isFromNewest }: Member): void {
+  #grant(draft: Draft, stream: string, shard: ShardReport, { id, topics, timeoutMs, isFromNewest }: Member): void {
+    assert(
+      topics.includes(topicOfStream(stream)),
+      () => `group ${this.name}: ${id} gets ${stream} without a subscription`,
+    );
+    const before = draft.lease(stream);
+    assert(
+      before === undefined || this.#revoked.get(stream)?.generation === before.generation,
+      () => `group ${this.name}: ${id} gets ${stream}, which was not revoked from ${before?.member}`,
+    );
     const checkpoint = draft.checkpoint(stream);
     const isNewShard = shardIndexOf(stream) >= (draft.stored.subscribed.get(topicOfStream(stream)) ?? Infinity);
     const seq = startOf(shard, { checkpoint, isNewShard, isFromNewest });
+    assert(
+      seq <= shard.endSeq,
+      () => `group ${this.name}: ${stream} ends at ${shard.endSeq}, and its lease starts at ${seq}`,
+    );
     if (checkpoint?.epoch !== shard.epoch || checkpoint.seq !== seq)
       draft.set('checkpoint', stream, { seq, epoch: shard.epoch, timeMs: draft.nowUnixMs });
     draft.grant(stream, { member: id, timeoutMs });

@@ -1,5 +1,6 @@
 /** One change of one group while it is planned: its edits, its generations, and the limits of the table. */
 import type { SystemTable, TableState } from '../../api/streams/system-table.js';
+import { assert } from '../../base/assert.js';
 import { topicOfStream } from '../../base/shards.js';
 import { keyOf, kinds, metadataBytesOf, topicsOf } from './group-entries.js';
 import type { Checkpoint, Generation, GroupEntries, Kind, Lease } from './group-entries.js';
@@ -48,6 +49,12 @@ export class Draft {
     return this.edits.has(key) ? (this.edits.get(key) as Checkpoint | undefined) : this.stored.checkpoint.get(stream);
   }
 
+  /** With the edits so far. */
+  lease(stream: string): Lease | undefined {
+    const key = keyOf('lease', stream, this.name);
+    return this.edits.has(key) ? (this.edits.get(key) as Lease | undefined) : leaseOf(this.state, this.name, stream);
+  }
+
   set<Each extends Kind>(kind: Each, subject: string, value: Values[Each] | undefined, group = this.name): void {
     const key = keyOf(kind, subject, group);
     this.edits.set(key, value);
@@ -60,6 +67,12 @@ export class Draft {
    */
   grant(stream: string, { member, timeoutMs }: Pick<Lease, 'member' | 'timeoutMs'>): void {
     const generation = this.#generation(Math.max(this.#newest('native', '') + 1, this.nowUnixMs));
+    const fenced = leaseOf(this.state, this.name, stream)?.generation ?? 0;
+    assert(
+      generation.generation > fenced,
+      () => `group ${this.name}: generation ${generation.generation} of ${stream} does not fence ${fenced}`,
+    );
+    assert(this.checkpoint(stream) !== undefined, () => `group ${this.name}: ${stream} is leased without a checkpoint`);
     this.set('generation', 'native', generation, '');
     this.set('lease', stream, { member, timeoutMs, ...generation });
     this.endExternalGeneration();
