@@ -78,11 +78,13 @@ export class CheckpointFile implements Checkpoints {
     if (!(await isDue)) return rm(temporary, { force: true });
     // A file that was deleted meanwhile is simply written again.
     const found = await this.#checksumOnDisk().catch(absentAs(this.#checksum));
-    const isOurs = found === this.#checksum && (await rename(temporary, this.#path).then(() => true, absentAs(false)));
-    if (!isOurs) {
+    if (found !== this.#checksum) {
       await rm(temporary, { force: true });
       throw new TakenOverError(`another process has written ${this.#path}`);
     }
+    // A missing temporary file proves no takeover: whoever cleans the directory removes it too.
+    const isRenamed = await rename(temporary, this.#path).then(() => true, absentAs(false));
+    if (!isRenamed) return this.save({ firstNumber, files, batch });
     this.#checksum = checksum;
     // Windows cannot sync a directory.
     if (process.platform === 'win32') return;
