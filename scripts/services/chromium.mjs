@@ -4,7 +4,7 @@ import path from 'node:path';
 import { installPackages } from './debian-packages.mjs';
 
 export const name = 'Chromium';
-export const consequence = 'the tests of the console fail';
+export const consequence = 'the console is not tested';
 
 /** The command; undefined when it is missing. */
 export const where = () =>

@@ -2,12 +2,13 @@
 import { appendFile, open, readFile } from 'node:fs/promises';
 import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { constants, existsSync } from 'node:fs';
+import { constants } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { exitOf, startProcess } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
 import { eventually } from '../support/patience.js';
 import { isSoak } from '../support/rounds.js';
+import { needsLinux } from '../support/linux.js';
 
 const server = new ServedCommands();
 const { run, file, raw } = server;
@@ -357,7 +358,8 @@ describe('processes', () => {
   });
 
   // Memory as the kernel counts it, where it tells.
-  test.runIf(isSoak && existsSync('/proc/self/status'))('a large file is appended in bounded memory', async () => {
+  test.runIf(isSoak)('a large file is appended in bounded memory', async (context) => {
+    needsLinux(context, 'the memory of a process in /proc');
     const part = Buffer.from(lines(300_000, 'a line of a file that is larger than what a process may hold: '));
     const log = await file('large.log', part);
     for (let copy = 1; copy < 16; copy += 1) await appendFile(log, part);
@@ -397,9 +399,10 @@ describe('processes', () => {
   });
 
   // A device on which there is never any room.
-  test.runIf(existsSync('/dev/full')).each(['read full', 'tail full', 'read full --limit 1'])(
+  test.for(['read full', 'tail full', 'read full --limit 1'])(
     'an output that cannot be written is a failure: %s',
-    async (command) => {
+    async (command, context) => {
+      needsLinux(context, '/dev/full');
       await run(['append', 'full', await file('full.log', lines(20_000))]);
       const full = await open('/dev/full', 'w');
       onTestFinished(() => full.close());
@@ -410,17 +413,15 @@ describe('processes', () => {
     },
   );
 
-  test.skipIf(!existsSync('/proc/self/fdinfo'))(
-    'a command that reads no input leaves standard input blocking',
-    async () => {
-      await run(['append', 'blocking'], { stdin: 'a\n' });
-      const child = startProcess(['tail', 'blocking'], server.env);
-      onTestFinished(() => void child.kill('SIGKILL'));
-      await once(child.stdout!, 'data');
-      const [, flags = ''] = /^flags:\s+(\d+)/m.exec(await readFile(`/proc/${child.pid}/fdinfo/0`, 'utf8')) ?? [];
-      expect(Number.parseInt(flags, 8) & (constants.O_NONBLOCK | constants.O_RDWR)).toBe(constants.O_RDWR);
-    },
-  );
+  test('a command that reads no input leaves standard input blocking', async (context) => {
+    needsLinux(context, 'the flags of descriptors in /proc');
+    await run(['append', 'blocking'], { stdin: 'a\n' });
+    const child = startProcess(['tail', 'blocking'], server.env);
+    onTestFinished(() => void child.kill('SIGKILL'));
+    await once(child.stdout!, 'data');
+    const [, flags = ''] = /^flags:\s+(\d+)/m.exec(await readFile(`/proc/${child.pid}/fdinfo/0`, 'utf8')) ?? [];
+    expect(Number.parseInt(flags, 8) & (constants.O_NONBLOCK | constants.O_RDWR)).toBe(constants.O_RDWR);
+  });
 
   test('a reader that goes away ends the command quietly', async () => {
     await run(['append', 'piped-away', await file('away.log', lines(50_000))]);

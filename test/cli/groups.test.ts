@@ -1,11 +1,12 @@
 /** `consume` and `group`. */
 import { once } from 'node:events';
-import { closeSync, existsSync, openSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { shardName } from '../../src/base/shards.js';
 import { exitOf, startProcess } from './command-runner.js';
 import type { CommandOptions, CommandResult } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
+import { needsLinux } from '../support/linux.js';
 
 const served = new ServedCommands(['--partitions=2', '--retention-check-interval-ms=100']);
 
@@ -57,7 +58,8 @@ test('a reader that goes away, as head does, leaves the rest uncommitted', async
   expect(await json('group describe head')).toMatchObject([{ member_count: 0, lag_records: 3000 }]);
 });
 
-test.runIf(existsSync('/dev/full'))('an output that cannot be written is a failure, and commits nothing', async () => {
+test('an output that cannot be written is a failure, and commits nothing', async (context) => {
+  needsLinux(context, '/dev/full');
   await makeTopic('full', [3]);
   const full = openSync('/dev/full', 'w');
   const child = startProcess(['consume', 'full', '-g', 'full', '--until-end'], served.env, full);

@@ -7,21 +7,23 @@ import { patienceMs } from '../support/patience.js';
 export const laptop = { width: 1366, height: 800 };
 export const phone = { width: 390, height: 800 };
 
-function executablePath(): string {
+export const noChromium = 'there is no Chromium on PATH: install it, or set CHROMIUM to its path';
+
+export function findChromium(): string | undefined {
   const names = ['chromium', 'chromium-browser', 'google-chrome'];
   const onPath = (process.env['PATH'] ?? '')
     .split(path.delimiter)
     .flatMap((directory) => names.map((name) => path.join(directory, name)));
-  const found = process.env['CHROMIUM'] ?? onPath.find((file) => existsSync(file));
-  if (found === undefined) throw new Error('there is no Chromium on PATH: install it, or set CHROMIUM to its path');
-  return found;
+  return process.env['CHROMIUM'] ?? onPath.find((file) => existsSync(file));
 }
 
 export function launchBrowser(): Promise<Browser> {
   // Only names under .test resolve, and to loopback: the browser reaches nothing but the servers of the tests.
   const rules = 'MAP *.test 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1';
   const args = ['--disable-gpu', '--disable-quic', '--no-proxy-server', `--host-resolver-rules=${rules}`];
-  return chromium.launch({ executablePath: executablePath(), args });
+  const executablePath = findChromium();
+  if (executablePath === undefined) throw new Error(noChromium);
+  return chromium.launch({ executablePath, args });
 }
 
 /** With storage of its own. Close its context. */

@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
-import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished } from 'vitest';
 import { freeDevPorts } from '../integration/support/free-ports.js';
 import { launcher, ServerProcess, type Settings } from '../integration/support/server-process.js';
-import { launchBrowser, newPage, screenshot } from './browser.js';
+import { findChromium, launchBrowser, newPage, noChromium, screenshot } from './browser.js';
 
 export class ConsoleNode {
   readonly directory = mkdtempSync(path.join(tmpdir(), 'logboom-console-'));
@@ -71,8 +71,12 @@ type Open = (url: string, options?: BrowserContextOptions) => Promise<Page>;
  */
 export function useBrowser(): Open {
   let browser: Browser;
-  beforeAll(async () => void (browser = await launchBrowser()));
-  afterAll(() => browser.close());
+  if (findChromium() === undefined && process.env['LOGBOOM_CI_CHROMIUM'] !== 'required') {
+    beforeEach(({ skip }) => skip(noChromium));
+  } else {
+    beforeAll(async () => void (browser = await launchBrowser()));
+    afterAll(() => browser.close());
+  }
   return async (url, options) => {
     const page = await newPage(browser, options);
     const problems: string[] = [];

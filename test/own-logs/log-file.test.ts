@@ -8,11 +8,11 @@ import { fillUp, mountSmallFileSystem } from '../integration/support/small-file-
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import { eventually } from '../support/patience.js';
 import { bytesOf, contentOf, filesOf, linesOf, LoggingProcess, messagesOf, numbersOf, upTo } from './support.js';
+import { needsLinux } from '../support/linux.js';
 
 const kib = 1024;
 const small = { fileBytes: 128 * kib, totalBytes: 512 * kib };
 const newFile = (): string => path.join(temporaryDirectory(), 'logs', 'own.log');
-const isLinux = process.platform === 'linux';
 
 test('the file has the lines of standard error, as JSON also when those are text, and a long line is cut', async () => {
   const file = newFile();
@@ -141,7 +141,8 @@ describe('the last lines are in the file', () => {
   });
 });
 
-test.runIf(isLinux)('a writer that is killed is replaced, and no line is lost', async () => {
+test('a writer that is killed is replaced, and no line is lost', async (context) => {
+  needsLinux(context, 'the child processes in /proc');
   const file = newFile();
   const logging = new LoggingProcess({ file });
   await logging.run('count(1)');

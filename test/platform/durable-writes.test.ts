@@ -3,6 +3,7 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { isDiskError } from '../../src/base/ports/disk.js';
 import { nodeDisk } from '../../src/platform/node-disk.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
+import { needsLinux } from '../support/linux.js';
 
 vi.mock('node:fs', async (importOriginal) => {
   const original = await importOriginal<typeof fs>();
@@ -30,20 +31,18 @@ function flagsAt(path: string): number[] {
   });
 }
 
-test.runIf(process.platform === 'linux')(
-  'a durable write is one call, to a descriptor that syncs (O_DSYNC)',
-  async () => {
-    const path = `${await temporaryDirectory()}/file`;
-    const file = await nodeDisk.open(path, 'create');
-    for (let at = 0; at < 3; at += 1) await file.writeDurably([Buffer.from('abc')], 3 * at);
-    expect(flagsAt(path).filter((flags) => (flags & fs.constants.O_DSYNC) !== 0)).toHaveLength(1);
-    expect(fs.write).toHaveBeenCalledTimes(3);
-    expect(fs.fdatasync).not.toHaveBeenCalled();
-    await file.close();
-    expect(flagsAt(path)).toEqual([]);
-    expect(fs.readFileSync(path, 'utf8')).toBe('abcabcabc');
-  },
-);
+test('a durable write is one call, to a descriptor that syncs (O_DSYNC)', async (context) => {
+  needsLinux(context, 'the flags of descriptors in /proc');
+  const path = `${await temporaryDirectory()}/file`;
+  const file = await nodeDisk.open(path, 'create');
+  for (let at = 0; at < 3; at += 1) await file.writeDurably([Buffer.from('abc')], 3 * at);
+  expect(flagsAt(path).filter((flags) => (flags & fs.constants.O_DSYNC) !== 0)).toHaveLength(1);
+  expect(fs.write).toHaveBeenCalledTimes(3);
+  expect(fs.fdatasync).not.toHaveBeenCalled();
+  await file.close();
+  expect(flagsAt(path)).toEqual([]);
+  expect(fs.readFileSync(path, 'utf8')).toBe('abcabcabc');
+});
 
 test('a system without such a descriptor writes, and then syncs', async () => {
   const path = `${await temporaryDirectory()}/file`;

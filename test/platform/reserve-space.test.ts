@@ -37,8 +37,9 @@ async function useProgram(script: string | undefined): Promise<void> {
   vi.stubEnv('PATH', directory);
 }
 
-describe.runIf(canReserve)('reserving space', () => {
-  beforeEach(() => {
+describe('reserving space', () => {
+  beforeEach(({ skip }) => {
+    skip(!canReserve, 'needs Linux, for fallocate on ext4, XFS or tmpfs');
     vi.resetModules();
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   });

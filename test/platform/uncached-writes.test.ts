@@ -6,13 +6,13 @@ import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const block = 4096;
 
-/** Descriptors of this process that are at `path`, and whether each goes past the page cache (O_DIRECT, octal 40000). */
+/** Descriptors of this process that are at `path`, and whether each goes past the page cache (O_DIRECT). */
 function descriptorsAt(path: string): boolean[] {
   return fs.readdirSync('/proc/self/fd').flatMap((name) => {
     try {
       if (fs.readlinkSync(`/proc/self/fd/${name}`) !== path) return [];
       const flags = /flags:\s*(\d+)/.exec(fs.readFileSync(`/proc/self/fdinfo/${name}`, 'utf8'))?.[1] ?? '0';
-      return [(Number.parseInt(flags, 8) & 0o40000) !== 0];
+      return [(Number.parseInt(flags, 8) & fs.constants.O_DIRECT) !== 0];
     } catch {
       // The descriptor that listed the directory.
       return [];

@@ -1,9 +1,12 @@
 import { appendFileSync, mkdirSync, renameSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { ContainerFiles } from '../../../src/agent/containers/container-files.js';
 import { rounds } from '../../support/rounds.js';
 import { pipelineTo, temporaryHost, withEngine } from './test-agent.js';
+import { needsLinux } from '../../support/linux.js';
+
+beforeEach((context) => needsLinux(context, 'opening files through /proc/self/fd'));
 
 function put(directory: string, file: string, content: string): void {
   mkdirSync(path.dirname(path.join(directory, file)), { recursive: true });

@@ -15,6 +15,7 @@ import { MockApiServer } from './mock-api-server.js';
 import type { MockPod } from './mock-api-server.js';
 import { dockerLine } from './mock-engine.js';
 import { pipelineTo, temporaryHost, TestAgent } from './test-agent.js';
+import { needsLinux } from '../../support/linux.js';
 
 const cri = (text: string, tag = 'F', stream = 'stdout'): string => `2025-01-01T00:00:00.5Z ${stream} ${tag} ${text}\n`;
 
@@ -242,7 +243,8 @@ describe("pods' output", () => {
   });
 });
 
-test("files in a pod are read from its emptyDir and through its process, but not through a helper with the host's root", async () => {
+test("files in a pod are read from its emptyDir and through its process, but not through a helper with the host's root", async (context) => {
+  needsLinux(context, 'opening files through /proc/self/fd');
   const { host, api, agent, write } = await withNode();
   const put = (file: string, content: string): void => {
     mkdirSync(path.dirname(path.join(host, file)), { recursive: true });
@@ -291,7 +293,8 @@ describe('a mount that is reached only through the process', () => {
     return { ...node, inProcess };
   }
 
-  test("does not open the host's files through subPathExpr, or a link in an allowed directory", async () => {
+  test("does not open the host's files through subPathExpr, or a link in an allowed directory", async (context) => {
+    needsLinux(context, 'opening files through /proc/self/fd');
     const { host, agent } = await withMounts(
       [
         { name: 'etc', mountPath: '/logs/a', subPathExpr: '$(NAME)' },
@@ -311,7 +314,8 @@ describe('a mount that is reached only through the process', () => {
     await expect.poll(agent.texts).toEqual(['/logs/own.log']);
   });
 
-  test('is not taken for deleted, and read again, after a restart of the agent', async () => {
+  test('is not taken for deleted, and read again, after a restart of the agent', async (context) => {
+    needsLinux(context, 'opening files through /proc/self/fd');
     const mounts = [{ name: 'v', mountPath: '/logs' }];
     const { agent, inProcess } = await withMounts(mounts, [{ name: 'v', emptyDir: {} }], '/logs/x.log');
     const pipeline = await pipelineTo('t', { paths: ['/logs/*.log'] });

@@ -5,6 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { Tracker } from '../../../src/tailer/tracker.js';
 import { rounds } from '../../support/rounds.js';
 import { numbered, scene, textOf } from './scene.js';
+import { needsLinux } from '../../support/linux.js';
 
 test('the rest of a burst was abandoned when its file was rotated', async () => {
   const { write, append, rename, remove, start, stored, registry, until, unread } = await scene({ turnRecords: 100 });
@@ -250,7 +251,8 @@ test('a reload repeated lines after an inode had been used again', async () => {
   expect(await drained()).toEqual(['one', 'two', 'three']);
 });
 
-test('copies made by copytruncate were read out of order, when the file had last been seen empty', async () => {
+test('copies made by copytruncate were read out of order, when the file had last been seen empty', async (context) => {
+  needsLinux(context, 'the open files in /proc');
   const { at, write, start, stop, stored, registry, until, openFiles } = await scene();
   const copyTruncate = (day: number, next: string): void => {
     fs.copyFileSync(at('app.log'), at(`app.log-2024010${day}`));

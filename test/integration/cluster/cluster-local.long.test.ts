@@ -4,13 +4,14 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { NodeListFile } from '../../../src/cli/local-cluster/node-list.js';
 import { LogboomClient } from '../../../src/client/index.js';
 import { freePorts } from '../support/free-ports.js';
 import { until } from '../support/placement.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { isSoak } from '../../support/rounds.js';
+import { needsLinux } from '../../support/linux.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 /** From one node to the next. */
@@ -30,6 +31,8 @@ interface Status {
   readonly nodes: readonly { readonly state: string }[];
   readonly findings: readonly { readonly severity: string; readonly what: string }[];
 }
+
+beforeEach((context) => needsLinux(context, 'the states of processes in /proc'));
 
 const isAlive = (pid: number): boolean => {
   try {

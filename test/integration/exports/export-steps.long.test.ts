@@ -7,6 +7,7 @@ import type { Edit } from '../support/edited-build.js';
 import { s3ServerBinary } from '../support/s3-server.js';
 import type { ServerHost } from '../support/server-process.js';
 import { directoryPlace, ExportedCluster, s3Place } from './exported-cluster.js';
+import { needsLinux } from '../../support/linux.js';
 
 const file = 'export/shard/steps.js';
 const built = 'the file is built';
@@ -86,17 +87,22 @@ describe.each(['a directory', 'an S3 store'])('with %s, every record is in exact
     await running.check();
   });
 
-  test.skipIf(lacksServer)('although a deposed leader wakes up, and goes on with its file', { timeout }, async () => {
-    const { steps, running } = await start();
-    for (const name of [built, intended, indexed, stored]) {
-      steps.arm(name, 'SIGSTOP');
-      const host = await eventually(() => running.cluster.hosts.find(isStopped) ?? expect.unreachable(name));
-      await running.catchesUp();
-      await running.checkFiles();
-      host.process.signal('SIGCONT');
-      await running.cluster.ready();
-      await running.catchesUp();
-    }
-    await running.check();
-  });
+  test.skipIf(lacksServer)(
+    'although a deposed leader wakes up, and goes on with its file',
+    { timeout },
+    async (context) => {
+      needsLinux(context, 'the state of a process in /proc');
+      const { steps, running } = await start();
+      for (const name of [built, intended, indexed, stored]) {
+        steps.arm(name, 'SIGSTOP');
+        const host = await eventually(() => running.cluster.hosts.find(isStopped) ?? expect.unreachable(name));
+        await running.catchesUp();
+        await running.checkFiles();
+        host.process.signal('SIGCONT');
+        await running.cluster.ready();
+        await running.catchesUp();
+      }
+      await running.check();
+    },
+  );
 });

@@ -4,6 +4,7 @@ import { restlessSettings, ServerHost } from '../support/server-process.js';
 import { SeededRandom, testSeed } from '../support/random.js';
 import { originOf, valueOf, Writer } from '../support/writers.js';
 import { rounds } from '../../support/rounds.js';
+import { needsLinux } from '../../support/linux.js';
 
 const kills = rounds(2, 4);
 const mib = 2 ** 20;
@@ -82,7 +83,8 @@ test('tails across kill -9: no gap, no repeat', async () => {
   );
 });
 
-test('a reader that has stopped reading costs bounded memory, and then gets everything', async () => {
+test('a reader that has stopped reading costs bounded memory, and then gets everything', async (context) => {
+  needsLinux(context, 'the memory of a process in /proc');
   const appendBytes = 200 * mib;
   const recordBytes = 60_000;
   const host = await ServerHost.make({

@@ -33,7 +33,7 @@ test('while the shared log volume hangs, nodes append, count drops and stop; the
     volume = new LoopVolume(directory);
   } catch (error) {
     if (process.env['LOGBOOM_CI_MOUNT'] === 'required') throw error;
-    return skip((error as Error).message);
+    return skip(`needs Linux and root, to freeze a file system: ${(error as Error).message}`);
   }
   const logged = { ...settings, log: { file: path.join(volume.directory, '{name}.log') } };
   const cluster = await rounds(
@@ -83,7 +83,7 @@ test('while the shared log volume hangs, nodes append, count drops and stop; the
 });
 
 test('a failed WAL write, and then a refused start, are the last lines of the file', async ({ skip }) => {
-  if (spawnSync('prlimit', ['--version']).status !== 0) skip('there is no prlimit');
+  if (spawnSync('prlimit', ['--version']).status !== 0) skip('needs Linux, for prlimit');
   const file = path.join(temporaryDirectory(), 'node.log');
   const host = await ServerHost.make({ ...settings, log: { file } });
   await host.start();

@@ -1,11 +1,11 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { isSoak } from '../../support/rounds.js';
 import { editedBuild } from '../support/edited-build.js';
 import { ServerHost } from '../support/server-process.js';
 import { smallSettings } from '../support/small-settings.js';
+import { needsLinux } from '../../support/linux.js';
 
-const hasProc = existsSync('/proc/self/task');
 /** Rows at once, which show that the child runs it; then none for ever. */
 const endless = 'SELECT range FROM range(1e15::BIGINT) WHERE range < 1e6 OR hash(range) = 0';
 
@@ -20,7 +20,8 @@ function isRunning(pid: number): boolean {
   }
 }
 
-test.runIf(hasProc)('the node outlives its child process, and the child does not outlive the node', async () => {
+test('the node outlives its child process, and the child does not outlive the node', async (context) => {
+  needsLinux(context, 'the child processes in /proc');
   const host = await ServerHost.make(smallSettings);
   await host.start();
   const { sql } = host.client();

@@ -14,7 +14,7 @@ export function mountSmallFileSystem(directory: string, bytes: number): string |
   if (status !== 0) {
     const refusal = error?.message ?? stderr.trim();
     if (process.env['LOGBOOM_CI_MOUNT'] === 'required') throw new Error(`no file system can be mounted: ${refusal}`);
-    return refusal;
+    return `needs Linux and root, to mount a file system: ${refusal}`;
   }
   onTestFinished(() => void spawnSync('umount', ['-l', directory]));
   return undefined;

@@ -19,6 +19,7 @@ import { LevelDbProvider, openStateStore, type StateStore } from '../../../src/s
 import { smallSizes } from '../small-sizes.js';
 import { crc32, expectExactState, groupOf, realClock, seededRandom, temporaryDirectory } from '../support.js';
 import { rounds } from '../../support/rounds.js';
+import { isLinux, needsLinux } from '../../support/linux.js';
 
 const processes = rounds(3, 20);
 const firstSeed = Number(process.env['LOGBOOM_SEED'] ?? 1);
@@ -139,13 +140,15 @@ async function expectSurvival(directory: string, reportedLsn: number, valueBytes
 /** The rounds are worth nothing when there is nothing to lose, or nothing to keep. */
 const reached = { logBytes: 0, lsn: 0 };
 afterAll(() => {
+  if (!isLinux) return;
   expect(reached.logBytes).toBeGreaterThan(0);
   expect(reached.lsn).toBeGreaterThan(0);
 });
 
-test.each(Array.from({ length: processes }, (_, at) => firstSeed + at))(
+test.for(Array.from({ length: processes }, (_, at) => firstSeed + at))(
   'killed, or without power, at any moment, a store opens as an exact prefix (seed %i)',
-  async (seed) => {
+  async (seed, context) => {
+    needsLinux(context, 'the states of threads in /proc');
     const random = seededRandom(seed);
     const root = await temporaryDirectory();
     const live = join(root, 'live');
