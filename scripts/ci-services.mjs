@@ -6,21 +6,20 @@
 //   node scripts/ci-services.mjs --required [SERVICE...]   exit code 1 when one was left out
 //   node scripts/ci-services.mjs --where SERVICE           prints where it is, or nothing when there is none
 //
-//   SERVICE         s3, python, jssenders, pysenders, otelcol, logrotate, grpcurl, promtool, rsyslog, syslogng, lumber,
-//                   nginx, ripgrep, victoria-logs, kcat, confluent, kafkajava, franzgo, franztests, flink, pyspark, sparkkafka,
-//                   pyarrow, sparks3, psql, psycopg, jdbc, helm, apiserver, kubenode, chromium, containers or faults
+//   SERVICE         a key of `services` below; .ci/services lists those that `npm run test:all` uses
 //   LOGBOOM_CACHE   the cache directory instead of ~/.cache/logboom
 import * as chromium from './services/chromium.mjs';
+import { actionlint, grpcurl } from './services/conda-programs.mjs';
 import * as containerEngine from './services/container-engine.mjs';
 import { kcat, nginx, psql, rsyslog, syslogNg } from './services/debian-daemons.mjs';
 import * as exportReaders from './services/export-readers.mjs';
 import * as faultTools from './services/fault-tools.mjs';
 import * as goLumber from './services/go-lumber.mjs';
-import * as grpcurl from './services/grpcurl.mjs';
 import * as promtool from './services/promtool.mjs';
 import * as kafka from './services/kafka-programs.mjs';
 import * as kubernetes from './services/kubernetes.mjs';
 import * as logrotate from './services/logrotate.mjs';
+import { nodeVersions } from './services/node-versions.mjs';
 import * as npmSenders from './services/npm-senders.mjs';
 import * as otelCollector from './services/otel-collector.mjs';
 import * as postgres from './services/postgres-clients.mjs';
@@ -64,6 +63,8 @@ const services = new Map([
   ['chromium', chromium],
   ['containers', containerEngine],
   ['faults', faultTools],
+  ['actionlint', actionlint],
+  ...nodeVersions,
 ]);
 
 const args = process.argv.slice(2);

@@ -2,17 +2,9 @@
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { cachedProgram } from './cached-program.mjs';
+import { fromConda } from './conda-programs.mjs';
 
 const kubernetesVersion = '1.34.3';
-
-function fromConda(program, packageName, version) {
-  return cachedProgram(program, version, (run, directory) => {
-    const prefix = path.join(directory, 'environment');
-    const wanted = `${packageName}==${version}`;
-    run('micromamba', 'create', '-qy', '-p', prefix, '--override-channels', '-c', 'conda-forge', wanted);
-    return path.join(prefix, 'bin', program);
-  });
-}
 
 function cniPlugin(plugin) {
   const version = '1.1.1';

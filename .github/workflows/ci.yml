@@ -1,0 +1,67 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '17 1 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  gate:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    # The tests use Debian 12's packages, and mount file systems.
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --volume /tmp
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The upgrade tests build the releases from the history.
+          fetch-depth: 0
+      - uses: ./.github/actions/toolchains
+      - run: .ci/run
+
+  soak-parts:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        run: |
+          node --input-type=module >>"$GITHUB_OUTPUT" <<'END'
+          import { parts } from './scripts/soak-parts.mjs';
+          console.log(`names=${JSON.stringify(Object.keys(parts))}`);
+          END
+
+  # Each part has a machine to itself, because parts that share a few cores starve each other's elections.
+  soak:
+    needs: soak-parts
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.soak-parts.outputs.names) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    container:
+      image: node:20-bookworm
+      options: --privileged --init --volume /tmp
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+      - uses: ./.github/actions/toolchains
+      - run: npm run soak -- ${{ matrix.part }}
+      - if: failure()
+        uses: actions/upload-artifact@v5
+        with:
+          name: soak-${{ matrix.part }}
+          path: artifacts/

@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# `test-under-node.sh node26` runs the tests that depend most on the runtime (HTTP/2, TLS, worker threads, signals, files,
+# native packages) under that version of Node.js.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
+
+tests=(
+  test/{api,auth,client,cluster,config,contracts,ingest,kafka,node,object-store,platform,proto,protocols,restore,retention,state-store,transport,wal}/
+  cluster-failover cluster-security graceful-stop kill-under-load tails
+)
+
+node scripts/ci-services.mjs --required "$1"
+PATH=$(dirname "$(node scripts/ci-services.mjs --where "$1")"):$PATH
+echo "Node $(node --version)"
+# Servers start from dist/, as in the image, and not from the bundle.
+export LOGBOOM_TEST_LAUNCHER=$PWD/bin/logboom.cjs
+
+# The native packages are built on Node-API, so the same node_modules serves. `npm test` would install anew for another ABI.
+exec node node_modules/vitest/vitest.mjs run --maxWorkers 2 \
+  --project unit --project component --project mocked --project integration "${tests[@]}"

@@ -1,0 +1,98 @@
+/** Which vitest project each test file belongs to, and which command runs it. CONTRIBUTING.md describes both. */
+import { readdirSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import picomatch from 'picomatch';
+
+/** `quick` is `npm test` and `rest` is `npm run test:all`. CI runs both. */
+export type Suite = 'quick' | 'rest' | 'soak';
+
+/** A file belongs to the first project that matches it. Patterns are relative to test/, without `.test.ts`. */
+export const projects = {
+  collector: 'integration/third-party/otel-collector',
+  kafka: 'integration/third-party/kafka-{failover,franz-go}',
+  engines: 'integration/third-party/kafka-engines',
+  jdbc: 'integration/third-party/postgres-jdbc',
+  exports: 'integration/{exports/*.long,third-party/export-spark}',
+  'third-party': '{integration/third-party,kubernetes}/*',
+  steps: 'integration/snapshots/snapshot-steps.long',
+  agent: 'integration/agent/agent-faults.long',
+  upgrade: 'released/**/*.long',
+  long: 'integration/**/*.long',
+  integration: '{integration,released}/**',
+  console: 'console/*',
+  unit: '{base,bench,config,metadata,parsers,partition,pipelines,proto,raft,retention,snapshot,state-store,streams,wal}/**',
+  component: '**',
+};
+
+/** The 45 minutes of CI have no room for these: programs that take minutes to build, JVMs, and slow cases of real clusters. */
+export const onlyInSoak = [
+  projects.collector,
+  projects.kafka,
+  projects.engines,
+  projects.jdbc,
+  projects.exports,
+  'integration/cluster/{cluster-formation,cluster-local,divergence,rolling-restart}.long',
+  'integration/cluster/{groups,kafka-groups,kafka-records,topic-reads}.long',
+  'integration/cluster/{http-search,search-command,search-index,sql}.long',
+  'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
+];
+
+/** `npm test` has at least one file of every kind, and follows a record from its append to a replica's bootstrap. */
+export const quickExamples = [
+  'integration/node/kill-under-load',
+  'integration/snapshots/append-to-bootstrap',
+  'integration/third-party/curl',
+  'released/stored-data',
+];
+
+/** `npm test` leaves these to `npm run test:all`, to stay at about four minutes. Add a file that takes over five seconds. */
+export const slow = [
+  '{console,integration,kubernetes,released}/**',
+  'api/{local-api,wire/wire}',
+  'auth/{permissions,tls,withdrawal}',
+  'cli/{agent,append-and-read,commands-and-processes,groups,sql/sql}',
+  'client/{consume/consumer,routing/routing}',
+  'cluster-sim/simulation',
+  'export/{archive/pagination,exporter}',
+  'kafka/{groups/membership,records/fetch,records/produce}',
+  'node/{node-lifecycle,node-limits}',
+  'object-store/file',
+  'own-logs/log-file',
+  'partition/archive/{snapshot-failures,snapshots}',
+  'postgres/queries',
+  'protocols/{grpc/goaway,loki/grafana}',
+  'query/{follow/filtered-tail,index/indexer}',
+  'snapshot/faults',
+  'sql/{against-duckdb,archive,guard,limits}',
+  'state-store/leveldb/leveldb-power-loss',
+  'tooling/lint',
+  'transport/faults',
+];
+
+/**
+ * Such files need a process of their own: they replace modules, or look at state of the process that earlier files change.
+ * Fake timers are such state, because they also catch the timers of whatever an earlier file has left running.
+ */
+const needsOwnProcess =
+  /\bvi\.(mock|doMock|resetModules)\(|\bvi\.useFakeTimers\((\)|.*'set)|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/;
+/** A file without rounds or a seed would do in the soak just what it does in CI. */
+const variesInSoak = /\/rounds\.js'|'fast-check'|\btestSeed\(/;
+
+const matchers = Object.entries(projects).map(([project, pattern]) => ({ project, matches: picomatch(pattern) }));
+const isOnlyInSoak = picomatch(onlyInSoak);
+const isQuickExample = picomatch(quickExamples);
+const isSlow = picomatch(slow);
+
+function classify(name: string) {
+  const text = readFileSync(path.join(import.meta.dirname, `${name}.test.ts`), 'utf8');
+  let { project } = matchers.find(({ matches }) => matches(name))!;
+  if (['unit', 'component'].includes(project) && needsOwnProcess.test(text)) project = 'mocked';
+  const suites: Suite[] = [];
+  if (!isOnlyInSoak(name)) suites.push(isSlow(name) && !isQuickExample(name) ? 'rest' : 'quick');
+  if (isOnlyInSoak(name) || variesInSoak.test(text) || project === 'upgrade') suites.push('soak');
+  return { name, file: `test/${name}.test.ts`, project, suites };
+}
+
+export const testFiles = readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.test.ts'))
+  .map((file) => classify(file.slice(0, -'.test.ts'.length).replaceAll(path.sep, '/')));
