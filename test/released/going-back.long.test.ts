@@ -1,68 +1,68 @@
 /** The release takes over again while the feature level is held, and refuses what a higher level has written. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { beforeAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { supportedFeatureLevel } from '../../src/metadata/index.js';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
+import { isSoak } from '../support/rounds.js';
 import { today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { withRepository } from './support/contents.js';
-import { buildOf, buildTimeoutMs } from './support/history.js';
+import { buildOf } from './support/history.js';
 
-let release: Build;
-beforeAll(async () => {
-  release = await buildOf('718a50a');
-}, buildTimeoutMs);
+test.runIf(isSoak)(
+  'a single node goes back to 0.1.0 while feature-level-max is 1, and is refused afterwards',
+  async () => {
+    const release = await buildOf('718a50a');
+    const settings = { partitions: 1, disk: { lowWaterMarkBytes: 0 }, ...withRepository(temporaryDirectory()) };
+    const cluster = await ClusterHosts.alone(settings);
+    const node = cluster.node(1);
+    const client = node.client();
+    const runWith = async (build: Build): Promise<void> => {
+      // Killed, so that the next build replays the log of this one.
+      if (node.isRunning) await node.process.kill();
+      node.program = build.server;
+      await cluster.start();
+    };
+    const texts = async (): Promise<string[]> =>
+      [...(await client.readPage('s', { fromSeq: 0 }))].map(({ text }) => text);
+    const restoreByRelease = (): ReturnType<Build['run']> => {
+      const directory = temporaryDirectory();
+      const config = path.join(directory, 'restore.json');
+      writeFileSync(config, JSON.stringify({ ...settings, dataDir: path.join(directory, 'data') }));
+      return release.run(['snapshot', 'restore', '--config', config]);
+    };
 
-test('a single node goes back to 0.1.0 while feature-level-max is 1, and is refused afterwards', async () => {
-  const settings = { partitions: 1, disk: { lowWaterMarkBytes: 0 }, ...withRepository(temporaryDirectory()) };
-  const cluster = await ClusterHosts.alone(settings);
-  const node = cluster.node(1);
-  const client = node.client();
-  const runWith = async (build: Build): Promise<void> => {
-    // Killed, so that the next build replays the log of this one.
-    if (node.isRunning) await node.process.kill();
-    node.program = build.server;
-    await cluster.start();
-  };
-  const texts = async (): Promise<string[]> =>
-    [...(await client.readPage('s', { fromSeq: 0 }))].map(({ text }) => text);
-  const restoreByRelease = (): ReturnType<Build['run']> => {
-    const directory = temporaryDirectory();
-    const config = path.join(directory, 'restore.json');
-    writeFileSync(config, JSON.stringify({ ...settings, dataDir: path.join(directory, 'data') }));
-    return release.run(['snapshot', 'restore', '--config', config]);
-  };
+    await runWith(release);
+    await client.streams.create('s');
+    await client.append('s', ['release']);
+    await client.cluster.setSetting('feature-level-max', '1');
 
-  await runWith(release);
-  await client.streams.create('s');
-  await client.append('s', ['release']);
-  await client.cluster.setSetting('feature-level-max', '1');
+    await runWith(today);
+    await client.append('s', ['held']);
+    await expect(client.streams.resetTime('s')).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+    for (const partition of [0, 1]) await client.cluster.createSnapshot(partition);
+    await client.append('s', ['only in the log']);
+    expect((await restoreByRelease()).code).toBe(0);
 
-  await runWith(today);
-  await client.append('s', ['held']);
-  await expect(client.streams.resetTime('s')).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
-  for (const partition of [0, 1]) await client.cluster.createSnapshot(partition);
-  await client.append('s', ['only in the log']);
-  expect((await restoreByRelease()).code).toBe(0);
+    await runWith(release);
+    expect(await texts()).toEqual(['release', 'held', 'only in the log']);
 
-  await runWith(release);
-  expect(await texts()).toEqual(['release', 'held', 'only in the log']);
+    await runWith(today);
+    await client.cluster.setSetting('feature-level-max', undefined);
+    await expect.poll(async () => (await client.cluster.membership()).featureLevel).toBe(supportedFeatureLevel);
+    await client.append('s', ['risen']);
+    await client.cluster.createSnapshot(1);
+    expect(await restoreByRelease()).toMatchObject({ code: 1, stderr: expect.stringContaining('version 2') as string });
+    await client.cluster.createSnapshot(0);
+    expect((await restoreByRelease()).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
 
-  await runWith(today);
-  await client.cluster.setSetting('feature-level-max', undefined);
-  await expect.poll(async () => (await client.cluster.membership()).featureLevel).toBe(supportedFeatureLevel);
-  await client.append('s', ['risen']);
-  await client.cluster.createSnapshot(1);
-  expect(await restoreByRelease()).toMatchObject({ code: 1, stderr: expect.stringContaining('version 2') as string });
-  await client.cluster.createSnapshot(0);
-  expect((await restoreByRelease()).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
-
-  await node.process.kill();
-  const refused = node.spawn({}, release.server);
-  expect((await refused.exited).code).toBe(1);
-  expect(refused.log).toContain(`feature level ${supportedFeatureLevel}`);
-  await runWith(today);
-  expect(await texts()).toEqual(['release', 'held', 'only in the log', 'risen']);
-});
+    await node.process.kill();
+    const refused = node.spawn({}, release.server);
+    expect((await refused.exited).code).toBe(1);
+    expect(refused.log).toContain(`feature level ${supportedFeatureLevel}`);
+    await runWith(today);
+    expect(await texts()).toEqual(['release', 'held', 'only in the log', 'risen']);
+  },
+);

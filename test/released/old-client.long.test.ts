@@ -8,13 +8,15 @@ import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { ServerHost } from '../integration/support/server-process.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import type { StreamResponses } from '../support/messages.js';
+import { isSoak } from '../support/rounds.js';
 import { reasonOf, streamClient, unary } from '../support/test-node.js';
 import { jsonLines, today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { fixtureSettings, readContents, withRepository } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { pinnedFacts, releases } from './support/releases.js';
+import { hasServices, pinnedFacts, releases } from './support/releases.js';
 import { missingFacts } from './surface/facts.js';
+import { serviceFacts } from './surface/services.js';
 import { sessionFacts } from './surface/session.js';
 
 interface Held {
@@ -24,10 +26,10 @@ interface Status {
   readonly findings: readonly { readonly severity: string; readonly what: string }[];
 }
 
-describe.each(releases)('release %s', (commit) => {
+describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
   let release: Build;
   beforeAll(async () => {
-    release = await buildOf(commit);
+    release = await buildOf(pinned.commit);
   }, buildTimeoutMs);
 
   const commandLineFor = (cluster: ClusterHosts) => {
@@ -115,44 +117,51 @@ describe.each(releases)('release %s', (commit) => {
     expect(around.records.map(shown)).toEqual(expected.slice(298, 303));
   });
 
-  test("today's library writes labels as attributes until the cluster is at feature level 2", async () => {
-    const host = await ServerHost.make(fixtureSettings);
-    let count = 0;
-    /** By a new client: how many labels and attributes the records of an append and of an appender have. */
-    const written = async (): Promise<number[][]> => {
-      const client = host.client();
-      const labels = { host: 'web-1' };
-      const stream = `web-${(count += 1)}`;
-      await client.streams.create(stream);
-      await client.append(stream, ['a'], { labels });
-      await (await client.appender(stream, { labels })).append('b');
-      return [...(await client.readPage(stream))].map((record) => [record.labels.length, record.attributes.length]);
-    };
-    const asAttributes = [0, 1];
-    const asLabels = [1, 1];
+  test.runIf(pinned.featureLevel === 1)(
+    "today's library writes labels as attributes until the cluster is at feature level 2",
+    async () => {
+      const host = await ServerHost.make(fixtureSettings);
+      let count = 0;
+      /** By a new client: how many labels and attributes the records of an append and of an appender have. */
+      const written = async (): Promise<number[][]> => {
+        const client = host.client();
+        const labels = { host: 'web-1' };
+        const stream = `web-${(count += 1)}`;
+        await client.streams.create(stream);
+        await client.append(stream, ['a'], { labels });
+        await (await client.appender(stream, { labels })).append('b');
+        return [...(await client.readPage(stream))].map((record) => [record.labels.length, record.attributes.length]);
+      };
+      const asAttributes = [0, 1];
+      const asLabels = [1, 1];
 
-    host.program = release.server;
-    await host.start();
-    expect(await written()).toEqual([asAttributes, asAttributes]);
-    await host.client().cluster.setSetting('feature-level-max', '1');
-    await host.process.stop();
+      host.program = release.server;
+      await host.start();
+      expect(await written()).toEqual([asAttributes, asAttributes]);
+      await host.client().cluster.setSetting('feature-level-max', '1');
+      await host.process.stop();
 
-    host.program = today.server;
-    await host.start();
-    expect(await written()).toEqual([asAttributes, asAttributes]);
-    const streams = streamClient(host.address);
-    onTestFinished(() => streams.close());
-    const compressed = storedZstdFrame(Uint8Array.of(0x0a, 0));
-    const batch = { codec: Codec.zstdLabels, recordCount: 1, uncompressedBytes: 2, compressed };
-    const refused = unary<StreamResponses>(streams)('append', { stream: 'web-1', batch });
-    expect(await reasonOf(refused)).toBe('FEATURE_LEVEL_UNSUPPORTED');
+      host.program = today.server;
+      await host.start();
+      expect(await written()).toEqual([asAttributes, asAttributes]);
+      const streams = streamClient(host.address);
+      onTestFinished(() => streams.close());
+      const compressed = storedZstdFrame(Uint8Array.of(0x0a, 0));
+      const batch = { codec: Codec.zstdLabels, recordCount: 1, uncompressedBytes: 2, compressed };
+      const refused = unary<StreamResponses>(streams)('append', { stream: 'web-1', batch });
+      expect(await reasonOf(refused)).toBe('FEATURE_LEVEL_UNSUPPORTED');
 
-    await host.client().cluster.setSetting('feature-level-max', undefined);
-    await expect.poll(written).toEqual([asLabels, asLabels]);
-  });
+      await host.client().cluster.setSetting('feature-level-max', undefined);
+      await expect.poll(written).toEqual([asLabels, asLabels]);
+    },
+  );
 
   test('its commands print what they printed against its own server', async () => {
-    expect(missingFacts(pinnedFacts(commit, 'session'), await sessionFacts(release, today))).toEqual([]);
+    expect(missingFacts(pinnedFacts(pinned, 'session'), await sessionFacts(release, today))).toEqual([]);
+  });
+
+  test.runIf(hasServices(pinned))('its agent, its operator and its other commands do so too', async () => {
+    expect(missingFacts(pinnedFacts(pinned, 'services'), await serviceFacts(release, today))).toEqual([]);
   });
 
   test('its `status` and `cluster status` find a missing repository, a lost node and a lost majority', async () => {

@@ -6,11 +6,12 @@ import { StreamChecker } from '../integration/support/stream-checker.js';
 import { temporaryDirectory } from '../integration/support/temporary-directory.js';
 import { Writer } from '../integration/support/writers.js';
 import type { WriterKind } from '../integration/support/writers.js';
+import { rounds } from '../support/rounds.js';
 import { today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { streamPartitions, withRepository } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { releases } from './support/releases.js';
+import { builtReleases } from './support/releases.js';
 
 const seed = 1;
 /** Steady, and light enough for snapshots to finish: they give way to appends. */
@@ -19,7 +20,7 @@ const nodes = [1, 2, 3];
 /** One in each partition. */
 const streams = ['events', 'payments', 'orders'];
 
-describe.each(releases)('release %s', (commit) => {
+describe.each(builtReleases)('release $version', ({ commit }) => {
   let release: Build;
   beforeAll(async () => {
     release = await buildOf(commit);
@@ -63,8 +64,8 @@ describe.each(releases)('release %s', (commit) => {
       for (const partition of [0, ...streamPartitions]) await client.cluster.createSnapshot(partition);
     };
     /** Each build leads the other, and takes snapshots, which count only when the replicas agree on their state. */
-    const leadInTurn = async (): Promise<void> => {
-      for (const node of nodes) {
+    const leadInTurn = async (leaders: readonly number[]): Promise<void> => {
+      for (const node of leaders) {
         for (const partition of [0, ...streamPartitions]) await client.cluster.transferLeadership(partition, { node });
         await everyWriterGetsOn();
         await takeSnapshots();
@@ -85,7 +86,8 @@ describe.each(releases)('release %s', (commit) => {
       await everyWriterGetsOn();
       host.program = today.server;
       await cluster.start();
-      await leadInTurn();
+      // In the short case the first new node leads, then the last old one, then a new one again.
+      await leadInTurn(rounds([id === 2 ? 3 : 1], nodes));
     }
 
     await Promise.all(writers.map((writer) => writer.stop()));

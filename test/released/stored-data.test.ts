@@ -18,7 +18,7 @@ import {
 import type { Recorded, StreamContents } from './support/contents.js';
 import { pinnedFile, releases } from './support/releases.js';
 
-describe.each(releases)('what %s stored', (release) => {
+describe.each(releases)('what $version stored', (release) => {
   const recordedIn = (name: string): Recorded =>
     JSON.parse(readFileSync(pinnedFile(release, `${name}.json`), 'utf8')) as Recorded;
   const extract = (name: string, directory = temporaryDirectory()): string => {

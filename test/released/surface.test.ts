@@ -1,19 +1,28 @@
 /** The surface of every release is part of today's. A line in a failure here is something that a user's program may rely on. */
 import { expect, test } from 'vitest';
 import { today } from './support/build.js';
-import { pinnedFacts, releases } from './support/releases.js';
+import { hasServices, pinnedFacts, releases } from './support/releases.js';
 import { declaredFacts, missingFacts } from './surface/facts.js';
+import { serviceFacts } from './surface/services.js';
 import { sessionFacts } from './surface/session.js';
 
-test('proto files, client, commands, settings, metrics and error reasons have all that was released', async () => {
+test('APIs, client, commands, settings, metrics, chart and custom resource have all that was released', async () => {
   const present = await declaredFacts(today);
-  for (const release of releases) expect(missingFacts(pinnedFacts(release, 'declared'), present), release).toEqual([]);
+  for (const release of releases)
+    expect(missingFacts(pinnedFacts(release, 'declared'), present), release.version).toEqual([]);
 });
 
 test('the JSON of commands, HTTP answers and labels of metrics have all that was released', async () => {
   const present = await sessionFacts(today, today);
   expect(present).toContain('series logboom_partition_lsn');
-  for (const release of releases) expect(missingFacts(pinnedFacts(release, 'session'), present), release).toEqual([]);
+  for (const release of releases)
+    expect(missingFacts(pinnedFacts(release, 'session'), present), release.version).toEqual([]);
+});
+
+test('the commands of the services and the routes of every HTTP listener have all that was released', async () => {
+  const present = await serviceFacts(today, today);
+  for (const release of releases.filter(hasServices))
+    expect(missingFacts(pinnedFacts(release, 'services'), present), release.version).toEqual([]);
 });
 
 test('a surface may grow and ask for less, and nothing else', () => {

@@ -2,12 +2,13 @@
 import { beforeAll, describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
 import { smallSettings } from '../integration/support/small-settings.js';
+import { isSoak } from '../support/rounds.js';
 import { today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { releases } from './support/releases.js';
+import { hasServices, releases } from './support/releases.js';
 
-describe.each(releases)('release %s', (commit) => {
+describe.runIf(isSoak).each(releases.filter((one) => !hasServices(one)))('release $version', ({ commit }) => {
   let release: Build;
   beforeAll(async () => {
     release = await buildOf(commit);

@@ -1,16 +1,14 @@
 /** Lets a release write the data directories and the repository that stored-data.test.ts opens. */
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import { ClusterHosts } from '../../integration/support/cluster-hosts.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
-import { entriesOf, writeArchive } from '../support/archive.js';
-import type { Entry } from '../support/archive.js';
+import { eventually } from '../../support/patience.js';
 import { fixtureSettings, readContents, streamPartitions, withRepository } from '../support/contents.js';
 import type { Recorded } from '../support/contents.js';
-import { outputFile, release } from './release.js';
+import { archive, outputFile, release } from './release.js';
 
 /**
  * Nodes store their addresses, and try them again when they are started elsewhere. On this loopback address they cannot
@@ -32,6 +30,9 @@ const noise = (tag: string, bytes: number): Buffer =>
 async function writeRound(client: LogboomClient, round: number): Promise<void> {
   const tag = `round-${round}`;
   const { streams } = client;
+  // This is refused until a new cluster has raised its feature level.
+  const { shards } = await eventually(() => client.topics.create(`sharded-${round}`, { shards: 2 }));
+  for (const { name } of shards) await client.append(name, lines(tag, 2), { labels: { host: 'web-1' } });
   for (const name of ['web/access', 'orders', 'large']) await streams.create(name, { ifNotExists: true });
 
   await client.append('web/access', lines(`${tag} zstd`, 25), { codec: 'zstd' });
@@ -79,19 +80,6 @@ async function record(client: LogboomClient, name: string, settings: Recorded['s
     streams: await readContents(client),
   };
   writeFileSync(outputFile(`${name}.json`), `${JSON.stringify(recorded, null, 1)}\n`);
-}
-
-/** Leaves out what names the machine: LevelDB's text logs, and the host in holder.json, which is for messages only. */
-function archive(directory: string, name: string): void {
-  const entries = entriesOf(directory)
-    .filter(([file]) => !/\/LOG(\.old)?$/.test(file))
-    .map(([file, content]): Entry => {
-      if (file !== 'holder.json') return [file, content];
-      return [file, Buffer.from(JSON.stringify({ ...(JSON.parse(String(content)) as object), hostname: 'pinned' }))];
-    });
-  const telling = entries.filter(([, content]) => content?.includes(`${tmpdir()}/`));
-  expect(telling.map(([file]) => file)).toEqual([]);
-  writeArchive(outputFile(`${name}.bin`), entries);
 }
 
 /** Starts the release on all nodes; answers its client. */

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { declaredFacts, missingFacts } from '../surface/facts.js';
+import { serviceFacts } from '../surface/services.js';
 import { sessionFacts } from '../surface/session.js';
 import { outputFile, release } from './release.js';
 
@@ -10,12 +11,17 @@ function write(name: string, facts: readonly string[]): void {
 }
 
 test('what the release declares', async () => {
-  write('surface-declared.txt', await declaredFacts(release));
+  const facts = await declaredFacts(release);
+  expect(facts.filter((fact) => fact.startsWith('agent refuses'))).toEqual([]);
+  write('surface-declared.txt', facts);
 });
 
-test('what the release shows when it runs', async () => {
+test.each([
+  ['session', sessionFacts],
+  ['services', serviceFacts],
+])('what the release shows when it runs: %s', async (list, factsOf) => {
   const runs: string[][] = [];
-  for (let run = 0; run < 3; run++) runs.push(await sessionFacts(release, release));
-  write('surface-session.txt', runs.flat());
+  for (let run = 0; run < 3; run++) runs.push(await factsOf(release, release));
+  write(`surface-${list}.txt`, runs.flat());
   for (const run of runs) expect(missingFacts(runs.flat(), run), 'facts that depend on timing').toEqual([]);
 });

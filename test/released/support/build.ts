@@ -15,6 +15,8 @@ export interface CommandResult {
 export interface CommandOptions {
   readonly stdin?: string;
   readonly env?: Readonly<Record<string, string>>;
+  /** Interrupts the command as Ctrl-C does. */
+  readonly signal?: AbortSignal;
   /** Called with all output so far. When it answers true, the command is interrupted as by Ctrl-C. */
   readonly interruptWhen?: (stdout: string) => boolean | Promise<boolean>;
 }
@@ -51,6 +53,7 @@ export class Build {
   async run(args: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
     const program = await this.#import<{ runCommandLine: typeof runCommandLine }>('dist/cli/program.js');
     const interruption = new AbortController();
+    options.signal?.addEventListener('abort', () => interruption.abort(new Error('SIGINT')));
     const written = { stdout: '', stderr: '' };
     const lookAtOutput = async (): Promise<void> => {
       if (await options.interruptWhen?.(written.stdout)) interruption.abort(new Error('SIGINT'));

@@ -58,11 +58,15 @@ export async function recordsOf(client: LogboomClient, stream: string, bound: Re
   return records;
 }
 
-export function lineOf({ seq, lsn, appendTimeMs, producer, timestampNanos, attributes, value }: LogRecord): string {
+export function lineOf(record: LogRecord): string {
+  const { seq, lsn, appendTimeMs, producer, timestampNanos, attributes, value } = record;
+  // The client of 0.1.0 knows no labels.
+  const { labels = [] } = record as Partial<LogRecord>;
   return [
     `seq=${seq} lsn=${lsn} time=${appendTimeMs}`,
     ...(producer ? [`producer=${producer.id}/${producer.epoch}/${producer.recordNumber}`] : []),
     ...(timestampNanos === undefined ? [] : [`timestamp=${timestampNanos}`]),
+    ...(labels.length > 0 ? [`labels=${labels.length}`] : []),
     ...attributes.map((attribute) => `@${attribute.key}=${attribute.value}`),
     `bytes=${value.length} sha256=${createHash('sha256').update(value).digest('hex').slice(0, 16)}`,
   ].join(' ');

@@ -20,7 +20,7 @@ export async function buildOf(commit: string): Promise<Build> {
   await run('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: today.root }).catch((cause: unknown) => {
     throw new Error(
       `Release ${commit} is built from the git history, and this checkout does not have that commit. ` +
-        'Use a full clone, or run `git fetch --unshallow`.',
+        'In a shallow clone, run `git fetch --unshallow`; in GitHub Actions, check out with `fetch-depth: 0`.',
       { cause },
     );
   });

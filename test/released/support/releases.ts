@@ -1,14 +1,30 @@
-/** The pinned releases: a folder of testdata/ for each, named after its commit. */
-import { readdirSync, readFileSync } from 'node:fs';
+/** The pinned releases. Each has a folder in testdata/, named after its commit. */
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { rounds } from '../../support/rounds.js';
 
-const testdata = path.resolve(import.meta.dirname, '../testdata');
+export interface Release {
+  readonly version: string;
+  readonly commit: string;
+  readonly featureLevel: number;
+}
 
-export const releases: readonly string[] = readdirSync(testdata);
+/** The oldest comes first. */
+export const releases: readonly Release[] = [
+  { version: '0.1.0', commit: '718a50a', featureLevel: 1 },
+  { version: '0.2.0', commit: 'b7b91147', featureLevel: 2 },
+];
 
-export const pinnedFile = (release: string, name: string): string => path.join(testdata, release, name);
+/** The releases that the project `upgrade` builds and runs. */
+export const builtReleases: readonly Release[] = rounds(releases.slice(-1), releases);
 
-export const pinnedFacts = (release: string, list: 'declared' | 'session'): string[] =>
+/** Whether the release has more than streams: topics, search, groups, exports, the agent, and the HTTP and Kafka listeners. */
+export const hasServices = ({ featureLevel }: Release): boolean => featureLevel >= 2;
+
+export const pinnedFile = ({ commit }: Release, name: string): string =>
+  path.resolve(import.meta.dirname, '../testdata', commit, name);
+
+export const pinnedFacts = (release: Release, list: 'declared' | 'session' | 'services'): string[] =>
   readFileSync(pinnedFile(release, `surface-${list}.txt`), 'utf8')
     .trimEnd()
     .split('\n');

@@ -1,9 +1,11 @@
 /** A surface is a set of facts, a line of text each. A later build must show all facts of a release, and may show more. */
 import type { Build } from '../support/build.js';
+import { agentSettingFacts } from './agent-settings.js';
 import { clientFacts } from './client.js';
 import { commandFacts } from './commands.js';
 import { metricFacts, settingFacts } from './documented.js';
 import { protoFacts } from './proto.js';
+import { chartFacts, customResourceFacts, openApiFacts } from './schemas.js';
 
 /** All that can be learned without a server. */
 export async function declaredFacts(build: Build): Promise<string[]> {
@@ -13,6 +15,10 @@ export async function declaredFacts(build: Build): Promise<string[]> {
     ...(await commandFacts(build)),
     ...settingFacts(build),
     ...metricFacts(build),
+    ...(await agentSettingFacts(build)),
+    ...openApiFacts(build),
+    ...chartFacts(build),
+    ...customResourceFacts(build),
   ];
 }
 

@@ -8,53 +8,9 @@ import { freePorts } from '../../integration/support/free-ports.js';
 import type { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import { jsonLines } from '../support/build.js';
-import type { Build, CommandOptions } from '../support/build.js';
+import type { Build } from '../support/build.js';
 import { fixtureSettings, withRepository } from '../support/contents.js';
-
-/** Fields whose values scripts compare. */
-const codes = /\.(error\.reason|held\[\]\.kind|findings\[\]\.severity|settings\[\]\.name|event|end|mode)$/;
-/** Only there while a replica or a snapshot is on its way, which is a matter of timing. */
-const transient = /\.(behind\[\]|replicas\[\]\.(snapshot|bootstrap)\b)/;
-
-/** Runs commands with `--output json`, and notes the fields of what they print. */
-class Session {
-  readonly facts: string[] = [];
-  readonly #build: Build;
-  readonly #env: Record<string, string>;
-
-  constructor(build: Build, addresses: readonly string[]) {
-    this.#build = build;
-    this.#env = { LOGBOOM_ADDRESS: addresses.join(','), LOGBOOM_OUTPUT: 'json' };
-  }
-
-  /** A command that must succeed. */
-  async run(
-    command: string,
-    args: readonly string[] = [],
-    options: CommandOptions = {},
-    build = this.#build,
-  ): Promise<string> {
-    const env = { ...this.#env, ...options.env };
-    const output = await build.output([...command.split(' '), ...args], { ...options, env });
-    for (const line of jsonLines(output)) this.facts.push(...jsonFacts(`json ${command} `, line));
-    return output;
-  }
-
-  async fail(command: string): Promise<void> {
-    const { code, stderr } = await this.#build.run(command.split(' '), { env: this.#env });
-    this.facts.push(`exit ${command}: ${code}`, ...jsonFacts(`json ${command} `, JSON.parse(stderr)));
-  }
-}
-
-function jsonFacts(place: string, value: unknown): string[] {
-  if (transient.test(place)) return [];
-  if (Array.isArray(value)) return [`${place}: array`, ...value.flatMap((item) => jsonFacts(`${place}[]`, item))];
-  if (value === null) return [`${place}: null`];
-  if (typeof value === 'object') {
-    return Object.entries(value).flatMap(([name, inner]) => jsonFacts(`${place}.${name}`, inner));
-  }
-  return [`${place}: ${codes.test(place) ? JSON.stringify(value) : typeof value}`];
-}
+import { jsonFacts, labelFacts, Session } from './output.js';
 
 /** The command line of one build against three nodes of another, or of the same. */
 export async function sessionFacts(commandLine: Build, server: Build): Promise<string[]> {
@@ -183,14 +139,4 @@ async function httpFacts({ port }: ServerHost): Promise<string[]> {
   }
   // The texts in these lists come and go.
   return facts.filter((fact) => !fact.includes('[]'));
-}
-
-function labelFacts(page: string): string[] {
-  return [...page.matchAll(/^(logboom_\w+)(?:\{(.*)\})? /gm)].flatMap(([, name, labels = '']) => [
-    `series ${name}`,
-    ...[...labels.matchAll(/(\w+)="((?:[^"\\]|\\.)*)"/g)].map(
-      ([, label, value]) =>
-        `series ${name} ${label}${name === 'logboom_partition_lsn' && label === 'kind' ? `=${value}` : ''}`,
-    ),
-  ]);
 }

@@ -1,0 +1,120 @@
+/** What a running node, agent and operator show beyond streams: the JSON of commands, and the routes of every HTTP listener. */
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import type { LogboomClient } from '../../../src/client/index.js';
+import { freeDevPorts, freePorts } from '../../integration/support/free-ports.js';
+import { ServerHost } from '../../integration/support/server-process.js';
+import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
+import { MockApiServer } from '../../operator/mock-api-server.js';
+import { eventually } from '../../support/patience.js';
+import { startAgent } from '../support/agent.js';
+import type { Build } from '../support/build.js';
+import { fixtureSettings } from '../support/contents.js';
+import { jsonFacts, Session } from './output.js';
+import { apiFacts, healthFacts } from './routes.js';
+
+/** The command line, the agent and the operator of one build against a node of another, or of the same. */
+export async function serviceFacts(commandLine: Build, server: Build): Promise<string[]> {
+  const lake = temporaryDirectory();
+  const settings = { ...fixtureSettings, api: { enabled: true }, export: { allowedLocations: [lake] } };
+  const node = await ServerHost.make(settings, { port: await freeDevPorts() });
+  node.program = server.server;
+  await node.start();
+  const client = await commandLine.client({ address: node.address });
+  const session = new Session(commandLine, [node.address]);
+
+  await useTopics(session, client);
+  await useGroups(session);
+  await useExports(session, lake);
+  await useAgent(session, commandLine, node);
+  const http = [
+    ...(await operatorFacts(commandLine, node)),
+    ...(await apiFacts(server, node.port + 3)),
+    ...(await healthFacts('node', node.port + 1)),
+  ];
+  await session.run('topic delete', ['web']);
+  await node.process.kill();
+  return [...session.facts, ...http];
+}
+
+async function useTopics(session: Session, client: LogboomClient): Promise<void> {
+  // This is refused until the new node has raised its feature level.
+  await eventually(() => session.run('topic create', ['web', '--shards', '2', '--retention-age', '7d']));
+  const records = ['level=info first', 'level=warn second'].map((value) => ({ value, attributes: { user: 'ann' } }));
+  await client.append('web', records, { labels: { host: 'web-1' } });
+  await session.run('topic update', ['web', '--shards', '3', '--retention-bytes', '1GiB']);
+  await session.run('topic describe', ['web']);
+  await session.run('topic list');
+  await session.run('read', ['web']);
+  await session.run('stream reset-time', ['web']);
+  await session.run('search', ['web', 'second', '-C', '1']);
+  await session.run('query', ['{topic="web"} | logfmt']);
+  await session.run('query', ['sum by (host) (count_over_time({topic="web"}[1h]))']);
+  await session.run('sql', ['SELECT * FROM web']);
+  await session.run('plan', ['--rate', '5MB/s', '--retention', '14d']);
+}
+
+async function useGroups(session: Session): Promise<void> {
+  await session.run('consume', ['web', '--group', 'billing', '-n', '1']);
+  await session.run('group hold', ['billing', '--topic', 'web', '--bytes', '1MiB']);
+  await session.run('group list');
+  await session.run('group describe', ['billing']);
+  await session.run('group reset', ['billing', '--to', 'oldest']);
+  await session.run('group delete', ['billing']);
+  await session.fail('group describe billing');
+}
+
+async function useExports(session: Session, lake: string): Promise<void> {
+  await session.run('export create', ['lake', '--topic', 'web', '--to', lake, '--column', 'host']);
+  for (const action of ['flush', 'describe', 'pause', 'resume']) await session.run(`export ${action}`, ['lake']);
+  await session.run('export list');
+  await session.run('read --archive', ['lake']);
+  await session.run('export delete', ['lake']);
+  await session.fail('export describe lake');
+}
+
+async function useAgent(session: Session, build: Build, node: ServerHost): Promise<void> {
+  const [directory, stateDir] = [temporaryDirectory(), temporaryDirectory()];
+  const [log, file] = [path.join(directory, 'app.log'), path.join(directory, 'pipelines.json')];
+  writeFileSync(log, '{"at":"2026-01-31T12:00:00Z"}\n');
+  const pipeline = { name: 'app', groups: ['web'], topic: 'app', files: log, parser: 'json', time: 'at' };
+  writeFileSync(file, JSON.stringify({ pipelines: [pipeline] }));
+  await session.run('agent --dry-run', ['--config', file]);
+  await session.run('pipeline apply', [file]);
+  for (const action of ['show', 'delete', 'rollback', 'show --history'])
+    await session.run(`pipeline ${action}`, ['app']);
+  await session.run('pipeline list');
+
+  const port = await freePorts(1);
+  const settings = { address: node.address, stateDir, group: 'web', allowedPaths: [directory] };
+  const agent = startAgent(build, { ...settings, metrics: `127.0.0.1:${port}` });
+  const ask = async (...args: string[]): Promise<unknown> =>
+    JSON.parse(await build.output(['agent', ...args, '--json']));
+  await expect.poll(() => ask('status', '--state-dir', stateDir)).toMatchObject({ sources: [{ stored_records: 1 }] });
+  await expect
+    .poll(() => ask('list', '--address', node.address))
+    .toMatchObject({ pipelines: [{ version: 3 }], progress: {} });
+  await session.run('agent list');
+  await session.run('agent status', ['--state-dir', stateDir]);
+  session.facts.push(...(await healthFacts('agent', port)));
+  await agent.kill();
+}
+
+async function operatorFacts(build: Build, { address }: ServerHost): Promise<string[]> {
+  const api = new MockApiServer();
+  await api.listen();
+  onTestFinished(() => api.close());
+  api.apply('shop/web', { parser: 'logfmt' });
+  const port = await freePorts(1);
+  const flags = ['--group=pods', `--address=${address}`, `--api-server=${api.url}`, `--metrics=127.0.0.1:${port}`];
+  const stopping = new AbortController();
+  const ended = build.run(['operator', ...flags, '--interval=200ms'], { signal: stopping.signal });
+  try {
+    await expect.poll(() => api.statusOf('shop/web')).toMatchObject({ conditions: [{ reason: 'NoAgents' }] });
+    return [...jsonFacts('resource status ', api.statusOf('shop/web')), ...(await healthFacts('operator', port))];
+  } finally {
+    stopping.abort();
+    await ended;
+  }
+}
