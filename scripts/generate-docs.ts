@@ -1,5 +1,5 @@
-// Part of `npm run generate`: writes the pages of docs/ that are made from the code, and the tables that are made from
-// bench/peers/results.json. test/tooling/docs.test.ts fails while they are out of date.
+// Part of `npm run generate`: writes the pages of docs/ that are made from the code, the tables that are made from
+// bench/peers/results.json, and the copies of the version. Tests in test/tooling fail while they are out of date.
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,6 +9,7 @@ import type { Results } from '../bench/peers/report/results.js';
 import { configurationPage } from '../src/config/documentation.js';
 import { errorsPage } from './errors-page.js';
 import { metricsPage } from './metrics-page.js';
+import { versionedFiles } from './versioned-files.js';
 
 const root = path.resolve(import.meta.dirname, '..');
 
@@ -31,7 +32,7 @@ export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  for (const [file, text] of await generatedPages()) {
+  for (const [file, text] of [...(await generatedPages()), ...versionedFiles(root)]) {
     await writeFile(path.join(root, file), text);
     console.log(`wrote ${file}`);
   }

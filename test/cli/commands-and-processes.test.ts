@@ -6,6 +6,7 @@ import { constants } from 'node:fs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { exitOf, startProcess } from './command-runner.js';
 import { lines, ServedCommands } from './served-commands.js';
+import { packageVersion } from '../support/package-version.js';
 import { eventually } from '../support/patience.js';
 import { isSoak } from '../support/rounds.js';
 import { needsLinux } from '../support/linux.js';
@@ -235,7 +236,8 @@ describe('commands', () => {
       expect(Math.max(...text.split('\n').map((line) => line.length)), command.join(' ')).toBeLessThanOrEqual(80);
       expect(text, command.join(' ')).toMatch(/Examples:\n {2}(LOGBOOM|logboom|journalctl)/);
     }
-    expect((await run(['--version'])).text).toMatch(/^\d+\.\d+\.\d+\n$/);
+    expect((await run(['--version'])).text).toBe(`${packageVersion}\n`);
+    expect((await run(['status'])).text).toContain(packageVersion);
   });
 
   test('short forms: ls, rm, -o, -n and -f', async () => {
