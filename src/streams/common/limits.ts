@@ -1,3 +1,5 @@
+import { streamNameBytesMax } from './stream-name.js';
+
 /**
  * A node's limits, which the leader checks before it proposes. The limits that apply must enforce (`streamsMax`,
  * `producersPerStreamMax`, the checkpoint limits) travel in the command, so nodes with different settings still agree.
@@ -43,7 +45,7 @@ export const defaultStreamsLimits: StreamsLimits = {
   labelsPerSetMax: 1024,
   labelBytesPerSetMax: 64 * 1024,
   labelledAttributesPerRecordMax: 1024,
-  streamNameBytesMax: 255,
+  streamNameBytesMax,
   fencingTokenBytesMax: 256,
   producerIdBytesMax: 128,
   streamsMax: 20_000,

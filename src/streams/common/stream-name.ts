@@ -2,7 +2,8 @@
 import { LogboomError } from '../../base/errors.js';
 import { encodeUtf8 } from '../../base/bytes.js';
 import { shardName, topicOfStream } from '../../base/shards.js';
-import { defaultStreamsLimits } from './limits.js';
+
+export const streamNameBytesMax: number = 255;
 
 /** Letters of every script (with the marks that some need), decimal digits and `. _ - / :`, a letter or digit first. */
 const allowedName = /^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
@@ -13,7 +14,7 @@ const allowedName = /^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
  *
  * @throws LogboomError STREAM_NAME_INVALID
  */
-export function validateStreamName(name: string, bytesMax = defaultStreamsLimits.streamNameBytesMax): void {
+export function validateStreamName(name: string, bytesMax = streamNameBytesMax): void {
   const bytes = encodeUtf8(name).length;
   if (bytes < 1 || bytes > bytesMax) {
     throw new LogboomError(
@@ -47,7 +48,7 @@ export function validateTopicName(name: string, shards: number): void {
   validateStreamName(name);
   const suffix = shardName('', shards - 1);
   const bytes = encodeUtf8(name).length;
-  const bytesMax = defaultStreamsLimits.streamNameBytesMax - suffix.length;
+  const bytesMax = streamNameBytesMax - suffix.length;
   if (bytes <= bytesMax) return;
   throw new LogboomError(
     'STREAM_NAME_INVALID',
