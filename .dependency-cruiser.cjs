@@ -57,6 +57,13 @@ module.exports = {
       to: { pathNot: '^src/' },
     },
     {
+      name: 'record-layout',
+      comment: 'One module knows how records are encoded: use its reader or its writer.',
+      severity: 'error',
+      from: { pathNot: '^src/base/records/' },
+      to: { path: '^src/base/records/(tags|cursor)[.]ts$' },
+    },
+    {
       name: 'src-stands-alone',
       comment: 'Nothing that ships imports the simulator, tests, benchmarks or scripts.',
       severity: 'error',

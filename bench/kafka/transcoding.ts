@@ -43,8 +43,8 @@ export function measureTranscoding(text: Buffer, batchBytes: number): void {
   const stored = batches.map((records) => store(encodeBatch(records)));
   const recordSets = stored.map(({ compressed }) => decompressZstd(compressed, Infinity) as Uint8Array);
   report('  our compression alone', recordSets, compressZstd);
-  report('fetch', stored, ({ codec, uncompressedBytes, compressed }) => {
-    const batch = { codec, uncompressedBytes, appendTimeMs: 0, skip: 0, end: compressed.length };
+  report('fetch', stored, ({ codec, recordCount, uncompressedBytes, compressed }) => {
+    const batch = { codec, recordCount, uncompressedBytes, appendTimeMs: 0, skip: 0, end: compressed.length };
     const partition = { offset: 0, bytesMax: Infinity, batches: [batch], payloads: new Uint8Array(compressed) };
     return toKafka({ partitions: [partition], bytesMax: Infinity, firstBatchBytesMax: Infinity });
   });

@@ -197,7 +197,7 @@ export const sourceMutants = {
   },
   'labels-of-the-first-record': {
     description: 'a batch that is cut for a reader of labels gives every record with labels the first label set',
-    patches: [replace('src/streams/format/labelled-records.ts', 'labelSetNumberTag, number)', 'labelSetNumberTag, 1)')],
+    patches: [replace('src/base/records/windows.ts', 'index, number)', 'index, Math.min(number, 1))')],
   },
   'labels-left-out-for-old-readers': {
     description: 'a whole batch with labels is only decompressed for a reader that does not accept its codec',

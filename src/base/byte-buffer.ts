@@ -3,21 +3,31 @@ import { varintBytes, writeVarint } from './varint.js';
 
 /** Up to these sizes a loop is quicker than a call into the runtime, with the view that it needs. */
 const byteCopyBytesMax = 24;
-const wordCopyBytesMax = 400;
+const wordCopyBytesMax = 512;
 const loopTextBytesMax = 48;
+const loopWriteBytesMax = 24;
 /** A tag and a length. */
 export const fieldHeadBytesMax = 6;
+
+/** Up to this size the way into Node costs more than V8's slow copy into shared memory. */
+const sharedSetBytesMax = 200;
+
+/** The writers behind `Buffer.write`, without its decisions; @types/node does not name them. */
+type TextWriters = Buffer & Record<'latin1Write' | 'utf8Write', (text: string, at: number, length: number) => number>;
 
 export class ByteBuffer {
   bytes: Buffer;
   length = 0;
+  readonly #isShared: boolean;
   #view: DataView;
   /** What was copied from last: most copies are out of one body. */
   #source: Uint8Array | undefined;
   #sourceView: DataView;
 
-  constructor(capacity: number) {
-    this.bytes = Buffer.allocUnsafeSlow(capacity);
+  /** @param isShared in memory that a worker thread can read in place */
+  constructor(capacity: number, isShared = false) {
+    this.#isShared = isShared;
+    this.bytes = this.#allocate(capacity);
     this.#view = this.#sourceView = viewOf(this.bytes);
   }
 
@@ -26,10 +36,20 @@ export class ByteBuffer {
     return this.bytes.subarray(0, this.length);
   }
 
+  /** Keeps so many bytes, and lets go of the last source. */
+  reset(length: number): void {
+    this.length = length;
+    this.#source = undefined;
+    this.#sourceView = this.#view;
+  }
+
   /** Makes room for so many more bytes. The other methods rely on it. */
   reserve(count: number): void {
-    if (this.length + count <= this.bytes.length) return;
-    const larger = Buffer.allocUnsafeSlow(Math.max(2 * this.bytes.length, this.length + count));
+    if (this.length + count > this.bytes.length) this.#grow(count);
+  }
+
+  #grow(count: number): void {
+    const larger = this.#allocate(Math.max(2 * this.bytes.length, this.length + count));
     this.bytes.copy(larger, 0, 0, this.length);
     this.bytes = larger;
     this.#view = viewOf(larger);
@@ -45,7 +65,8 @@ export class ByteBuffer {
   words(tag: number, low: number, high: number): void {
     const { bytes } = this;
     let at = this.length;
-    let [lower, upper] = [low >>> 0, high >>> 0];
+    let lower = low >>> 0;
+    let upper = high >>> 0;
     bytes[at++] = tag;
     while (upper !== 0 || lower >= 0x80) {
       bytes[at++] = (lower & 0x7f) | 0x80;
@@ -57,28 +78,70 @@ export class ByteBuffer {
   }
 
   copy(source: Uint8Array, start: number, end: number): void {
-    const { bytes } = this;
-    let at = this.length;
-    let from = start;
-    this.length += end - start;
-    if (end - start > wordCopyBytesMax) return bytes.set(source.subarray(start, end), at);
-    if (end - start > byteCopyBytesMax) {
-      if (source !== this.#source) [this.#source, this.#sourceView] = [source, viewOf(source)];
-      const [sourceView, view] = [this.#sourceView, this.#view];
-      for (; from + 4 <= end; from += 4, at += 4) view.setInt32(at, sourceView.getInt32(from, true), true);
+    const count = end - start;
+    if (count <= byteCopyBytesMax) {
+      const { bytes } = this;
+      for (let from = start, at = this.length; from < end;) bytes[at++] = source[from++] as number;
+      this.length += count;
+    } else if (count === source.length) this.#copyAll(source);
+    else if (count > wordCopyBytesMax) this.#copyAll(source.subarray(start, end));
+    else {
+      if (source !== this.#source) this.#sourceView = viewOf((this.#source = source));
+      this.#copyWords(this.#sourceView, start, end);
     }
-    while (from < end) bytes[at++] = source[from++] as number;
+  }
+
+  /** Copies what was written to `other`. */
+  append(other: ByteBuffer): void {
+    if (other.length > wordCopyBytesMax) this.#copyAll(other.written);
+    else this.#copyWords(other.#view, 0, other.length);
   }
 
   /** @param byteLength of `text` in UTF-8 */
   text(text: string, byteLength: number): void {
-    const { bytes, length } = this;
-    if (byteLength > loopTextBytesMax || byteLength !== text.length) bytes.write(text, length);
+    const bytes = this.bytes as TextWriters;
+    const { length } = this;
+    if (byteLength !== text.length) bytes.utf8Write(text, length, byteLength);
+    else if (byteLength > loopWriteBytesMax) bytes.latin1Write(text, length, byteLength);
     else for (let index = 0; index < byteLength; index += 1) bytes[length + index] = text.charCodeAt(index);
     this.length += byteLength;
   }
+
+  /** V8 copies into shared memory byte by byte, unless both sides are aligned alike; `fill` is Node's, and fifteen times as fast. */
+  #copyAll(source: Uint8Array): void {
+    const at = this.length;
+    this.length += source.length;
+    if (this.#isShared && source.length > sharedSetBytesMax) this.bytes.fill(source, at, this.length);
+    else this.bytes.set(source, at);
+  }
+
+  #copyWords(source: DataView, start: number, end: number): void {
+    const target = this.#view;
+    let from = start;
+    let to = this.length;
+    for (; from + 8 <= end; from += 8, to += 8) {
+      target.setInt32(to, source.getInt32(from, true), true);
+      target.setInt32(to + 4, source.getInt32(from + 4, true), true);
+    }
+    for (; from < end; from += 1, to += 1) target.setUint8(to, source.getUint8(from));
+    this.length = to;
+  }
+
+  #allocate(size: number): Buffer {
+    return this.#isShared ? Buffer.from(new SharedArrayBuffer(size)) : Buffer.allocUnsafeSlow(size);
+  }
 }
 
+/** Gives buffers of exactly the size asked for. Each overwrites the one before. */
+export function reusedRoom(): (bytes: number) => Buffer {
+  let room = Buffer.alloc(0);
+  return (bytes) => {
+    if (room.length < bytes) room = Buffer.allocUnsafeSlow(Math.ceil(1.25 * bytes));
+    return room.subarray(0, bytes);
+  };
+}
+
+/** A view, not a copy. */
 export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
@@ -92,7 +155,8 @@ export function fieldBytes(contentBytes: number): number {
 
 /** As `Buffer.byteLength`, which costs a call into the runtime that short ASCII text can do without. */
 export function utf8Bytes(text: string): number {
-  if (text.length > loopTextBytesMax) return Buffer.byteLength(text);
+  // What is no string goes to Node as well, which throws a TypeError for it.
+  if (typeof text !== 'string' || text.length > loopTextBytesMax) return Buffer.byteLength(text);
   for (let index = 0; index < text.length; index += 1)
     if (text.charCodeAt(index) >= 0x80) return Buffer.byteLength(text);
   return text.length;

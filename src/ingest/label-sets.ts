@@ -1,7 +1,7 @@
 /** The label sets of one request: each is encoded once. */
 import { shardOfKey } from '../base/shards.js';
-import { ByteBuffer, utf8Bytes } from '../base/byte-buffer.js';
-import { writeAttribute } from './record-fields.js';
+import { ByteBuffer } from '../base/byte-buffer.js';
+import { writeLabels } from '../base/records/writer.js';
 
 export type LabelPair = readonly [key: string, value: string];
 
@@ -29,17 +29,11 @@ export class LabelSets {
     this.#shardCount = shardCount;
   }
 
-  /** Sorted by key, so that a source is the same in whatever order its sender lists its labels. */
   of(pairs: Iterable<LabelPair>): LabelSet {
-    const sorted = [...pairs].sort(([left], [right]) => (left < right ? -1 : left > right ? 1 : 0));
+    const list = [...pairs];
     const scratch = this.#scratch;
     scratch.length = 0;
-    let textBytes = 0;
-    for (const [key, value] of sorted) {
-      const [keyBytes, valueBytes] = [utf8Bytes(key), utf8Bytes(value)];
-      writeAttribute(scratch, key, keyBytes, value, valueBytes);
-      textBytes += keyBytes + valueBytes;
-    }
+    const textBytes = writeLabels(scratch, list);
     const identity = scratch.bytes.toString('latin1', 0, scratch.length);
     const known = this.#byEncoding.get(identity);
     if (known !== undefined) return known;
@@ -48,7 +42,7 @@ export class LabelSets {
       this.#rememberedBytes = 0;
     }
     const encoded = Buffer.from(scratch.written);
-    const set = { encoded, count: sorted.length, textBytes, shard: shardOfKey(encoded, this.#shardCount) };
+    const set = { encoded, count: list.length, textBytes, shard: shardOfKey(encoded, this.#shardCount) };
     this.#byEncoding.set(identity, set);
     this.#rememberedBytes += encoded.length;
     return set;

@@ -1,11 +1,17 @@
 /** What a format writes its records to. It holds each against the limits, so that the append cannot refuse one for its neighbour. */
-import { attributeValueTag, timestampTag, valueTag } from '../base/records/tags.js';
 import { LogboomError } from '../base/errors.js';
 import { isUtf8 } from '../base/protobuf.js';
+import {
+  beginAttribute,
+  beginAttributeValue,
+  beginValue,
+  writeAttribute,
+  writeTimestamp,
+  writeTimestampWords,
+} from '../base/records/writer.js';
 import { shardOfKey } from '../base/shards.js';
 import { ByteBuffer, fieldHeadBytesMax, utf8Bytes } from '../base/byte-buffer.js';
 import { LabelSets } from './label-sets.js';
-import { beginAttribute, writeAttribute } from './record-fields.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../base/errors.js';
 import type { IngestLimits } from './limits.js';
@@ -41,7 +47,6 @@ const problemsMax = 10;
 const problemCharactersMax = 400;
 /** Flattened keys and repeated labels make records larger than their body, but real ones not by this much. */
 const growthMax = 8;
-const tenByteVarintField = 11;
 
 export class RecordWriter {
   readonly limits: IngestLimits;
@@ -90,31 +95,26 @@ export class RecordWriter {
   /** Any bytes. */
   value(bytes: Uint8Array, start = 0, end = bytes.length): void {
     if (!this.#admits(end - start)) return;
-    const fields = this.#fields;
-    fields.reserve(fieldHeadBytesMax + end - start);
-    fields.head(valueTag, end - start);
-    fields.copy(bytes, start, end);
+    beginValue(this.#fields, end - start);
+    this.#fields.copy(bytes, start, end);
   }
 
   text(text: string): void {
     const length = utf8Bytes(text);
     if (!this.#admits(length)) return;
-    const fields = this.#fields;
-    fields.reserve(fieldHeadBytesMax + length);
-    fields.head(valueTag, length);
-    fields.text(text, length);
+    beginValue(this.#fields, length);
+    this.#fields.text(text, length);
   }
 
   /** Nanoseconds since the Unix epoch. A time that 64 bits cannot hold (after 2262) is kept as an attribute. */
   timestamp(nanos: bigint): void {
     if (BigInt.asIntN(64, nanos) !== nanos) this.attribute('timestamp_unix_nanos', String(nanos));
-    else this.timestampWords(Number(nanos & 0xffff_ffffn), Number(nanos >> 32n));
+    else writeTimestamp(this.#fields, nanos);
   }
 
   /** The same as the two halves of a signed 64-bit number, which costs no BigInt. */
   timestampWords(low: number, high: number): void {
-    this.#fields.reserve(tenByteVarintField);
-    this.#fields.words(timestampTag, low, high);
+    writeTimestampWords(this.#fields, low, high);
   }
 
   attribute(key: string, value: string): void {
@@ -132,7 +132,7 @@ export class RecordWriter {
     const fields = this.#fields;
     beginAttribute(fields, keyEnd - keyStart, end - start);
     fields.copy(key, keyStart, keyEnd);
-    fields.head(attributeValueTag, end - start);
+    beginAttributeValue(fields, end - start);
     fields.copy(value, start, end);
   }
 

@@ -1,8 +1,7 @@
 /** The records of one request for one shard, cut into compressed batches. */
-import { labelSetNumberTag, labelSetTag, recordTag } from '../base/records/tags.js';
-import { varintBytes } from '../base/varint.js';
+import { RecordSetWriter } from '../base/records/writer.js';
 import { compressZstd } from '../zstd/sync.js';
-import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../base/byte-buffer.js';
+import { fieldBytes, fieldHeadBytesMax, type ByteBuffer } from '../base/byte-buffer.js';
 import type { StreamsLimits } from '../streams/index.js';
 import type { LabelSet } from './label-sets.js';
 
@@ -19,10 +18,7 @@ export class ShardBatches {
   readonly #bytesMax: number;
   readonly #recordsMax: number;
   readonly #batches: EncodedBatch[] = [];
-  readonly #open = new ByteBuffer(16 * 1024);
-  /** Of the open batch, from 1. */
-  readonly #numbers = new Map<LabelSet, number>();
-  #recordCount = 0;
+  readonly #open = new RecordSetWriter(16 * 1024);
 
   constructor(limits: StreamsLimits) {
     this.#bytesMax = Math.min(batchBytesTarget, limits.batchBytesMax);
@@ -37,14 +33,12 @@ export class ShardBatches {
   add(fields: ByteBuffer, labels: LabelSet | undefined): number {
     const open = this.#open;
     const bytes = batchBytesOf(fields.length, labels);
-    if (open.length + bytes > this.#bytesMax || this.#recordCount === this.#recordsMax) this.#cut();
-    open.reserve(bytes);
-    const setsBefore = this.#numbers.size;
-    const number = labels === undefined ? 0 : (this.#numbers.get(labels) ?? this.#define(labels));
-    open.head(recordTag, fields.length + (number === 0 ? 0 : 1 + varintBytes(number)));
-    open.copy(fields.bytes, 0, fields.length);
-    if (number !== 0) open.head(labelSetNumberTag, number);
-    this.#recordCount += 1;
+    if (open.payloadBytes + bytes > this.#bytesMax || open.recordCount === this.#recordsMax) this.#cut();
+    const setsBefore = open.labelSetCount;
+    const number = labels === undefined ? 0 : open.labelSet(labels.encoded);
+    open.begin(number, fields.length);
+    open.out.append(fields);
+    open.end(number);
     return labels !== undefined && number > setsBefore ? labels.encoded.length : 0;
   }
 
@@ -53,24 +47,11 @@ export class ShardBatches {
     return this.#batches;
   }
 
-  #define(labels: LabelSet): number {
-    const { encoded } = labels;
-    this.#open.head(labelSetTag, encoded.length);
-    this.#open.copy(encoded, 0, encoded.length);
-    return this.#numbers.set(labels, this.#numbers.size + 1).size;
-  }
-
   #cut(): void {
-    if (this.#recordCount === 0) return;
-    const { written } = this.#open;
-    this.#batches.push({
-      recordCount: this.#recordCount,
-      uncompressedBytes: written.length,
-      compressed: compressZstd(written),
-    });
-    this.#open.length = 0;
-    this.#recordCount = 0;
-    this.#numbers.clear();
+    const { payload, recordCount } = this.#open;
+    if (recordCount === 0) return;
+    this.#batches.push({ recordCount, uncompressedBytes: payload.length, compressed: compressZstd(payload) });
+    this.#open.reset();
   }
 }
 

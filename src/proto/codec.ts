@@ -60,7 +60,6 @@ function requireSame(given: unknown, decoded: unknown, path: string): void {
   }
 }
 
-/** As grpc-js wants its messages, without a copy. */
 /** The library throws plain errors, which callers could not tell from bugs. */
 function checked<Result>(work: () => Result): Result {
   try {

@@ -56,7 +56,6 @@ export { resolveReadStart } from './read/read-start.js';
 export { sliceBytes, SliceCutter } from './read/slice-cutter.js';
 export type { LoadedBatch } from './read/slice-cutter.js';
 export { pageBytes, pageLimit } from './read/read-options.js';
-export { recordOffsets, sliceRecords } from './format/record-walk.js';
 export { batchHolding, seqAtTime } from './state/batch-index.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';

@@ -1,5 +1,7 @@
 /** Synchronous zstd, for code that runs in a worker thread already. */
-import { CompressionError } from '../base/ports/compressor.js';
+import { asBuffer } from '../base/byte-buffer.js';
+import { Codec, CompressionError } from '../base/ports/compressor.js';
+import { corruptBatch } from '../base/records/reader.js';
 import { level, loadWasm } from './bindings.js';
 
 const { compress, raw: wasm } = await loadWasm();
@@ -47,6 +49,27 @@ export function decompressZstdInto(bytes: Uint8Array, content: Uint8Array): void
     if (size !== content.length) throw new CompressionError(`it has ${size} bytes, not ${content.length}`);
     content.set(wasm.HEAPU8.subarray(target, target + size));
   });
+}
+
+/**
+ * The RecordSet of a stored batch in any codec.
+ *
+ * @param roomFor gives a Buffer of exactly so many bytes to decompress into
+ */
+export function recordSetOf(
+  { codec, uncompressedBytes }: { readonly codec: number; readonly uncompressedBytes: number },
+  payload: Uint8Array,
+  roomFor: (bytes: number) => Buffer,
+  errorOf = corruptBatch,
+): Buffer {
+  if (codec === Codec.none) return asBuffer(payload);
+  const content = roomFor(uncompressedBytes);
+  try {
+    decompressZstdInto(payload, content);
+  } catch (error) {
+    throw error instanceof CompressionError ? errorOf(error.message) : error;
+  }
+  return content;
 }
 
 type Pointer = ReturnType<typeof wasm._malloc>;

@@ -1,13 +1,14 @@
 import type { Timer } from '../../base/ports/clock.js';
+import type { RecordSetWriter } from '../../base/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import { bytesOfEdits } from './checkpoint-entries.js';
 import type { Edits } from './checkpoint-entries.js';
-import type { BufferPool, RecordBuffer } from './record-buffer.js';
+import type { BufferPool } from './buffer-pool.js';
 import type { Writer } from './server.js';
 
 /** What is stored together or not at all. */
 export interface Piece {
-  readonly records?: RecordBuffer | undefined;
+  readonly records?: RecordSetWriter | undefined;
   readonly edits: Edits;
   /** It is not sent before this has resolved. */
   readonly after?: Promise<void> | undefined;
@@ -28,7 +29,7 @@ export interface BatcherOptions {
 }
 
 class Batch {
-  records: RecordBuffer | undefined;
+  records: RecordSetWriter | undefined;
   readonly edits: Edits = new Map();
   readonly after: Promise<void>[] = [];
   readonly callbacks: (() => void)[] = [];
@@ -69,7 +70,7 @@ export class Batcher {
   add({ records, edits, after, isUrgent = false, onStored }: Piece): void {
     const { writer, pool, clock } = this.#options;
     const recordCount = records?.recordCount ?? 0;
-    const bytes = (records?.bytes ?? 0) + recordCount + bytesOfEdits(edits) + pieceBytes;
+    const bytes = (records?.payloadBytes ?? 0) + recordCount + bytesOfEdits(edits) + pieceBytes;
     const { batchBytes, batchRecords, changeEntries } = writer.limits;
     const fitsInto = (batch: Batch | undefined): boolean =>
       (batch?.bytes ?? 0) + bytes <= batchBytes &&
@@ -85,7 +86,7 @@ export class Batcher {
     const batch = (this.#open ??= new Batch());
     if (batch.records === undefined) batch.records = records;
     else if (records !== undefined) {
-      batch.records.addAll(records);
+      batch.records.writeAll(records);
       pool.give(records);
     }
     for (const [key, value] of edits) batch.edits.set(key, value);

@@ -2,6 +2,7 @@ import { backoffMs, withJitter } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { Timer } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
+import type { RecordSetWriter } from '../../base/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import { Problem } from '../common/problem.js';
 import type { Checkpoint } from '../common/source.js';
@@ -10,7 +11,7 @@ import { Batcher } from './batcher.js';
 import { bytesOfEdits, decodeEntries, SourceEntries } from './checkpoint-entries.js';
 import type { ServerLimits } from './limits.js';
 import type { Position, Positions } from './positions.js';
-import type { BufferPool, RecordBuffer } from './record-buffer.js';
+import type { BufferPool } from './buffer-pool.js';
 import { RivalError } from './server.js';
 import type { Server, Writer } from './server.js';
 import { StoredCount } from './status.js';
@@ -35,7 +36,7 @@ export interface LaneParts {
 export interface Turn {
   readonly id: string;
   readonly position: Position;
-  readonly records: RecordBuffer | undefined;
+  readonly records: RecordSetWriter | undefined;
   readonly valueBytes: number;
   readonly checkpoint: Checkpoint;
   readonly hasEnded: boolean;
@@ -142,7 +143,7 @@ export class Lane {
     const { edits, apply } = held.change({ generation: position.generation, hasEnded, checkpoint });
     if (records === undefined && edits.size === 0) return 0;
     const recordCount = records?.recordCount ?? 0;
-    const bytes = (records?.bytes ?? 0) + bytesOfEdits(edits);
+    const bytes = (records?.payloadBytes ?? 0) + bytesOfEdits(edits);
     const underWay = pending.get(id) ?? { turns: 0, valueBytes: 0 };
     const onStored = (): void => {
       underWay.turns -= 1;

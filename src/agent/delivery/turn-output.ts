@@ -1,6 +1,7 @@
-import { isUtf8 } from 'node:buffer';
-import { attributeKeyTag, attributeTag, attributeValueTag } from '../../base/records/tags.js';
-import { varintBytes, writeVarint } from '../../base/varint.js';
+import { ByteBuffer, utf8Bytes } from '../../base/byte-buffer.js';
+import { isUtf8 } from '../../base/protobuf.js';
+import { beginAttribute, beginAttributeValue, writeAttributes } from '../../base/records/writer.js';
+import type { RecordSetWriter } from '../../base/records/writer.js';
 import { encodeLabels } from '../../client/append/labels.js';
 import type { LabelSet } from '../../client/append/labels.js';
 import type { Labels, Loss, RecordOutput } from '../common/source.js';
@@ -8,7 +9,7 @@ import { isMarked } from '../ledger/ledger.js';
 import type { CountedLoss } from '../ledger/ledger.js';
 import { recordFramingBytes } from './limits.js';
 import type { ServerLimits } from './limits.js';
-import type { BufferPool, RecordBuffer } from './record-buffer.js';
+import type { BufferPool } from './buffer-pool.js';
 
 /** Beyond so many in one turn, gaps too are summed up. */
 const lossesMax = 100;
@@ -16,17 +17,11 @@ const overdueQuotaBytes = 64 * 1024;
 
 const labelSets = new WeakMap<Labels, LabelSet | undefined>();
 
-/** Keys come from the lines themselves, so their number has no bound. */
-const keysMax = 4096;
-const cachedKeyLengthMax = 256;
-const encodedKeys = new Map<string, Buffer>();
-
 /**
  * The attributes of the next record. All turns share it, because a source writes a record and its attributes without waiting in
  * between.
  */
-let staged = Buffer.allocUnsafeSlow(16 * 1024);
-let stagedView = new DataView(staged.buffer);
+const staged = new ByteBuffer(16 * 1024);
 
 /**
  * What one turn of a source writes. It joins a batch only when the turn is over, so a source that hangs or throws affects no other.
@@ -35,7 +30,7 @@ let stagedView = new DataView(staged.buffer);
 export class TurnOutput implements RecordOutput {
   isFull = false;
   /** Undefined before the first record. */
-  records: RecordBuffer | undefined;
+  records: RecordSetWriter | undefined;
   valueBytes = 0;
   readonly losses: CountedLoss[] = [];
   readonly #pool: BufferPool;
@@ -63,41 +58,32 @@ export class TurnOutput implements RecordOutput {
   write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void {
     const records = (this.records ??= this.#pool.take());
     if (labels !== this.#labels) {
-      this.#labelSet = records.numberOf(this.#labelSetOf(labels));
+      const set = this.#labelSetOf(labels);
+      this.#labelSet = set === undefined ? 0 : records.labelSet(set.bytes, set.identity);
       this.#labels = labels;
     }
     const isTooLarge =
       end - start + this.#stagedBytes + recordFramingBytes > this.#limits.recordBytes ||
       this.#stagedCount > this.#limits.attributes;
     const keptEnd = isTooLarge ? start + this.#cutDown(labels, end - start) : end;
-    records.add(this.#labelSet, value, start, keptEnd, timeNanos, stagedView, this.#stagedBytes);
+    staged.length = this.#stagedBytes;
+    records.write(this.#labelSet, value, start, keptEnd, staged, timeNanos);
     this.#stagedBytes = 0;
     this.#stagedCount = 0;
     this.valueBytes += keptEnd - start;
-    this.isFull = records.bytes >= this.#quotaBytes || records.recordCount >= this.#recordsMax;
+    this.isFull = records.payloadBytes >= this.#quotaBytes || records.recordCount >= this.#recordsMax;
   }
 
   attribute(key: string, value: Buffer, start: number, end: number): void {
-    const keyField = encodedKeys.get(key) ?? encodeKey(key);
-    const valueBytes = end - start;
-    const bodyBytes = keyField.length + varintBytes(valueBytes) + valueBytes;
-    if (this.#stagedBytes + bodyBytes + 6 > staged.length) growStaged(this.#stagedBytes + bodyBytes + 6);
-    const target = staged;
-    target[this.#stagedBytes] = attributeTag;
-    let at = writeVarint(target, this.#stagedBytes + 1, bodyBytes);
-    for (let from = 0; from < keyField.length; from += 1) target[at++] = keyField[from] as number;
-    at = writeVarint(target, at, valueBytes);
-    let bits = 0;
-    for (let from = start; from < end; from += 1) {
-      const byte = value[from] as number;
-      target[at++] = byte;
-      bits |= byte;
-    }
-    if (bits >= 0x80 && !isUtf8(value.subarray(start, end))) {
-      const mended = Buffer.from(value.toString('utf8', start, end));
-      return this.attribute(key, mended, 0, mended.length);
-    }
-    this.#stagedBytes = at;
+    staged.length = this.#stagedBytes;
+    if (isUtf8(value, start, end)) {
+      const keyBytes = utf8Bytes(key);
+      beginAttribute(staged, keyBytes, end - start);
+      staged.text(key, keyBytes);
+      beginAttributeValue(staged, end - start);
+      staged.copy(value, start, end);
+    } else writeAttributes(staged, [[key, value.toString('utf8', start, end)]]);
+    this.#stagedBytes = staged.length;
     this.#stagedCount += 1;
   }
 
@@ -143,21 +129,3 @@ export class TurnOutput implements RecordOutput {
 }
 
 const textBytesOf = ([key, value]: [string, string]): number => Buffer.byteLength(key) + Buffer.byteLength(value);
-
-/** The field of the key, and the tag of the value. */
-function encodeKey(key: string): Buffer {
-  const length = Buffer.byteLength(key);
-  const field = Buffer.alloc(2 + varintBytes(length) + length, attributeValueTag);
-  field[0] = attributeKeyTag;
-  field.write(key, writeVarint(field, 1, length), length);
-  if (encodedKeys.size === keysMax) encodedKeys.clear();
-  if (length <= cachedKeyLengthMax) encodedKeys.set(key, field);
-  return field;
-}
-
-function growStaged(neededBytes: number): void {
-  const grown = Buffer.allocUnsafeSlow(Math.max(neededBytes, 2 * staged.length));
-  staged.copy(grown);
-  staged = grown;
-  stagedView = new DataView(grown.buffer);
-}

@@ -1,7 +1,8 @@
 /** What was read of one shard and is not yet handed out, and the order in which such queues are merged. */
 import { Codec } from '../../base/ports/compressor.js';
 import type { BatchSliceMessage } from '../../proto/hot-messages.js';
-import { recordOffsets, sliceRecords, type Direction, type ReadStart } from '../../streams/index.js';
+import { recordOffsets, sliceRecords } from '../../base/records/windows.js';
+import type { Direction, ReadStart } from '../../streams/index.js';
 
 /** Where a reader stands in one shard; `seq` and `boundSeq` are those of a stream's ReadPosition. */
 export interface ShardPosition {

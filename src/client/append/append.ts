@@ -122,7 +122,7 @@ async function send(
       ? await setup.compressor.compress(codec, buffer.payload)
       : undefined;
   const worth = compressed && (hasLabelSets || compressed.length < payloadBytes) ? compressed : undefined;
-  const bytes = worth ? Buffer.concat([Buffer.allocUnsafe(header.bytesMax), worth]) : buffer.bytes;
+  const bytes = worth ? Buffer.concat([Buffer.allocUnsafe(header.bytesMax), worth]) : buffer.out.bytes;
   const start = header.writeBefore(bytes, header.bytesMax, {
     requestId: 0,
     firstRecordNumber: producer?.firstRecordNumber ?? 0,
@@ -132,7 +132,7 @@ async function send(
     uncompressedBytes: payloadBytes,
     payloadBytes: worth?.length ?? payloadBytes,
   });
-  const plain = bytes.subarray(start, worth ? bytes.length : buffer.position);
+  const plain = bytes.subarray(start, worth ? bytes.length : buffer.out.length);
   const request = checkpoint === undefined ? plain : withCheckpoint(plain, checkpoint);
   const { signal, deadlineMs } = options;
   const idempotent = producer !== undefined;

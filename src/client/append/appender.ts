@@ -409,8 +409,8 @@ export class Appender {
     });
     const uncompressed = (): Buffer => {
       const end = buffer.headroomBytes;
-      const start = this.#header.writeBefore(buffer.bytes, end, header(Codec.none, batch.payloadBytes));
-      return buffer.bytes.subarray(start, buffer.position);
+      const start = this.#header.writeBefore(buffer.out.bytes, end, header(Codec.none, batch.payloadBytes));
+      return buffer.out.bytes.subarray(start, buffer.out.length);
     };
     const { hasLabelSets } = buffer;
     const codec = hasLabelSets ? Codec.zstdLabels : Codec.zstd;

@@ -1,12 +1,5 @@
-import {
-  attributeTag,
-  labelSetNumberTag,
-  labelSetTag,
-  recordTag,
-  timestampTag,
-  valueTag,
-} from '../../base/records/tags.js';
-import { varintBytes, bigVarintBytes, writeVarint, writeBigVarint } from '../../base/varint.js';
+import { ByteBuffer, fieldBytes } from '../../base/byte-buffer.js';
+import { RecordSetWriter, writeAttributes, writeTimestamp } from '../../base/records/writer.js';
 import { SharedLabels } from './labels.js';
 import type { Labelling, Labels, LabelSet } from './labels.js';
 
@@ -25,49 +18,26 @@ export type RecordInput = string | Uint8Array | RecordFields;
 
 /** What stands behind the value. */
 interface Tail {
-  readonly bytes: Buffer;
+  readonly fields: ByteBuffer;
   readonly attributeCount: number;
   /** Of keys and values alone. */
   readonly attributeBytes: number;
 }
 
-const noTail: Tail = { bytes: Buffer.alloc(0), attributeCount: 0, attributeBytes: 0 };
+const noTail: Tail = { fields: new ByteBuffer(0), attributeCount: 0, attributeBytes: 0 };
 
 const noLabelling: Labelling = { shared: new SharedLabels(undefined), hasCodec: false };
 
-/** The writers behind `Buffer.write`, without its decisions; @types/node does not name them. */
-type WritableBuffer = Buffer & {
-  latin1Write(text: string, position: number): number;
-  utf8Write(text: string, position: number): number;
-};
-
-/** Below this a loop is quicker than making a view for a native copy. */
-const loopBytesMax = 96;
-/** Up to this size the way into Node costs more than a slow copy. */
-const setBytesMax = 200;
-
 /**
- * Encodes records, one after another, as a `RecordSet` in one growing buffer, with room in front for the header of the
- * request around it: the batch is encoded once, where it will be sent from.
- *
- * ```
- * | headroom, filled from its end: request, append, batch header | 0a len record | 0a len record | ... | free |
- * ```
+ * A batch with room in front for the header of its request, so that it is encoded once, where it will be sent from.
  *
  * {@link measure} comes first and {@link add} takes the very same record, so that a batch is closed before it overflows.
  */
-export class BatchBuffer {
-  readonly headroomBytes: number;
-  bytes: WritableBuffer;
-  /** End of what is written. */
-  position: number;
-  recordCount = 0;
+export class BatchBuffer extends RecordSetWriter {
   /** Bytes of the values alone. */
   valueBytes = 0;
-  readonly #shared: boolean;
   readonly #labelling: Labelling;
-  /** Of the label sets that were written, by identity. */
-  readonly #labelSetNumbers = new Map<string, number>();
+  #scratch: ByteBuffer | undefined;
 
   // Of the record measured last.
   #valueBytes = 0;
@@ -78,35 +48,13 @@ export class BatchBuffer {
 
   /** @param shared in memory that a worker thread can read in place */
   constructor(headroomBytes: number, capacityBytes: number, shared: boolean, labelling = noLabelling) {
+    super(capacityBytes, { headroomBytes, isShared: shared });
     this.#labelling = labelling;
-    this.#shared = shared;
-    this.headroomBytes = headroomBytes;
-    this.bytes = this.#allocate(headroomBytes + capacityBytes);
-    this.position = headroomBytes;
   }
 
-  get payloadBytes(): number {
-    return this.position - this.headroomBytes;
-  }
-
-  get capacityBytes(): number {
-    return this.bytes.length - this.headroomBytes;
-  }
-
-  get payload(): Buffer {
-    return this.bytes.subarray(this.headroomBytes, this.position);
-  }
-
-  reset(): void {
-    this.position = this.headroomBytes;
-    this.recordCount = 0;
+  override reset(): void {
+    super.reset();
     this.valueBytes = 0;
-    if (this.hasLabelSets) this.#labelSetNumbers.clear();
-  }
-
-  /** Then it must be sent in the codec with labels. */
-  get hasLabelSets(): boolean {
-    return this.#labelSetNumbers.size > 0;
   }
 
   /** Undefined also when its labels are written as attributes. */
@@ -134,12 +82,12 @@ export class BatchBuffer {
     if (record instanceof Uint8Array) return this.measureBytes(record.length);
     const { value } = record;
     const valueBytes = typeof value === 'string' ? Buffer.byteLength(value, 'utf8') : value.length;
-    return this.#measured(valueBytes, encodeTail(record), this.#labelling.shared.with(record.labels));
+    return this.#measure(valueBytes, this.#labelling.shared.with(record.labels), record);
   }
 
   /** The same for a record that is a part of a larger buffer. */
   measureBytes(length: number): number {
-    return this.#measured(length, noTail, this.#labelling.shared.set);
+    return this.#measure(length, this.#labelling.shared.set);
   }
 
   /** The same for what `other` measured, when the record goes into this buffer instead. */
@@ -149,138 +97,57 @@ export class BatchBuffer {
 
   add(record: RecordInput): void {
     const value = typeof record === 'string' || record instanceof Uint8Array ? record : record.value;
-    const at = this.#begin();
-    if (typeof value !== 'string') this.#copy(value, at);
-    else if (value.length === this.#valueBytes) this.bytes.latin1Write(value, at);
-    else this.bytes.utf8Write(value, at);
-    this.#end(at);
+    if (typeof value === 'string') this.writeText(this.#admit(), value, this.#valueBytes, this.#tail.fields);
+    else this.addBytes(value, 0, value.length);
   }
 
-  addBytes(source: Buffer, start: number, end: number): void {
-    const at = this.#begin();
-    if (end - start <= loopBytesMax) {
-      const target = this.bytes;
-      for (let from = start, to = at; from < end; from += 1, to += 1) target[to] = source[from] as number;
-    } else this.#copy(source.subarray(start, end), at);
-    this.#end(at);
+  addBytes(source: Uint8Array, start: number, end: number): void {
+    this.write(this.#admit(), source, start, end, this.#tail.fields);
   }
 
-  /** V8 copies into shared memory byte by byte, unless both sides are aligned alike; `fill` is Node's, and fifteen times as fast. */
-  #copy(source: Uint8Array, at: number): void {
-    if (this.#shared && source.length > setBytesMax) this.bytes.fill(source, at, at + source.length);
-    else this.bytes.set(source, at);
+  /** Counts the measured record, and answers the number of its label set. */
+  #admit(): number {
+    this.valueBytes += this.#valueBytes;
+    const set = this.#labelSet;
+    return set && this.#labelSetNumber > this.labelSetCount
+      ? this.labelSet(set.bytes, set.identity)
+      : this.#labelSetNumber;
+  }
+
+  #measure(valueBytes: number, labelSet: LabelSet | undefined, record?: RecordFields): number {
+    if (labelSet !== undefined && !this.#labelling.hasCodec)
+      return this.#measured(valueBytes, this.#encodeTail(record, labelSet), undefined);
+    const hasTail = record?.timestampNanos !== undefined || record?.attributes !== undefined;
+    return this.#measured(valueBytes, hasTail ? this.#encodeTail(record) : noTail, labelSet);
   }
 
   #measured(valueBytes: number, tail: Tail, labelSet: LabelSet | undefined): number {
-    if (labelSet !== undefined && !this.#labelling.hasCodec)
-      return this.#measured(valueBytes, withLabels(tail, labelSet), undefined);
-    const valueField = valueBytes === 0 ? 0 : 1 + varintBytes(valueBytes) + valueBytes;
+    const known = labelSet === undefined ? 0 : this.knownLabelSet(labelSet.identity);
     this.#valueBytes = valueBytes;
     this.#tail = tail;
     this.#labelSet = labelSet;
-    this.#bodyBytes = valueField + tail.bytes.length;
-    if (labelSet === undefined) return fieldBytes(this.#bodyBytes);
-    const known = this.#labelSetNumbers.get(labelSet.identity);
-    this.#labelSetNumber = known ?? this.#labelSetNumbers.size + 1;
-    this.#bodyBytes += 1 + varintBytes(this.#labelSetNumber);
-    return fieldBytes(this.#bodyBytes) + (known === undefined ? fieldBytes(labelSet.bytes.length) : 0);
+    this.#labelSetNumber = known ?? this.labelSetCount + 1;
+    this.#bodyBytes = this.recordBytes(this.#labelSetNumber, valueBytes, tail.fields.length);
+    return fieldBytes(this.#bodyBytes) + (labelSet && known === undefined ? fieldBytes(labelSet.bytes.length) : 0);
   }
 
-  #addLabelSet({ bytes, identity }: LabelSet): void {
-    const needed = this.position + fieldBytes(bytes.length);
-    if (needed > this.bytes.length) this.#grow(needed);
-    this.position = writeBytesField(this.bytes, this.position, labelSetTag, bytes);
-    this.#labelSetNumbers.set(identity, this.#labelSetNumber);
-  }
-
-  /** Writes what stands before the value; answers where the value goes. */
-  #begin(): number {
-    if (this.#labelSet && this.#labelSetNumber > this.#labelSetNumbers.size) this.#addLabelSet(this.#labelSet);
-    const needed = this.position + this.#bodyBytes + 12;
-    if (needed > this.bytes.length) this.#grow(needed);
-    const bytes = this.bytes;
-    bytes[this.position] = recordTag;
-    let at = writeVarint(bytes, this.position + 1, this.#bodyBytes);
-    if (this.#valueBytes > 0) {
-      bytes[at] = valueTag;
-      at = writeVarint(bytes, at + 1, this.#valueBytes);
+  /** @param labels become the first attributes */
+  #encodeTail({ timestampNanos, attributes }: Partial<RecordFields> = {}, labels?: LabelSet): Tail {
+    const pairs = Object.entries(attributes ?? {});
+    // Programs without types also pass Buffers.
+    for (const pair of pairs) if (typeof pair[1] !== 'string') pair[1] = Buffer.from(pair[1]).toString();
+    const fields = (this.#scratch ??= new ByteBuffer(256));
+    fields.length = 0;
+    if (labels !== undefined) {
+      fields.reserve(labels.bytes.length);
+      fields.copy(labels.bytes, 0, labels.bytes.length);
     }
-    return at;
-  }
-
-  #end(valueAt: number): void {
-    let at = valueAt + this.#valueBytes;
-    const tail = this.#tail.bytes;
-    if (tail.length > 0) {
-      this.bytes.set(tail, at);
-      at += tail.length;
+    if (timestampNanos !== undefined) {
+      if (BigInt.asIntN(64, timestampNanos) !== timestampNanos)
+        throw new RangeError(`timestampNanos is not a signed 64-bit integer: ${timestampNanos}`);
+      writeTimestamp(fields, timestampNanos);
     }
-    if (this.#labelSet) {
-      this.bytes[at] = labelSetNumberTag;
-      at = writeVarint(this.bytes, at + 1, this.#labelSetNumber);
-    }
-    this.position = at;
-    this.recordCount += 1;
-    this.valueBytes += this.#valueBytes;
+    const attributeBytes = (labels?.textBytes ?? 0) + writeAttributes(fields, pairs);
+    return { fields, attributeCount: (labels?.count ?? 0) + pairs.length, attributeBytes };
   }
-
-  #grow(neededBytes: number): void {
-    const grown = this.#allocate(Math.max(neededBytes, this.bytes.length * 2));
-    grown.set(this.bytes.subarray(this.headroomBytes, this.position), this.headroomBytes);
-    this.bytes = grown;
-  }
-
-  #allocate(size: number): WritableBuffer {
-    const memory: Buffer = this.#shared ? Buffer.from(new SharedArrayBuffer(size)) : Buffer.allocUnsafeSlow(size);
-    return memory as WritableBuffer;
-  }
-}
-
-const fieldBytes = (length: number): number => 1 + varintBytes(length) + length;
-
-function withLabels(tail: Tail, { bytes, count, textBytes }: LabelSet): Tail {
-  return {
-    bytes: tail === noTail ? bytes : Buffer.concat([bytes, tail.bytes]),
-    attributeCount: count + tail.attributeCount,
-    attributeBytes: textBytes + tail.attributeBytes,
-  };
-}
-
-/** Timestamp and attributes, which most records lack. */
-function encodeTail(record: RecordFields): Tail {
-  const { timestampNanos, attributes } = record;
-  if (timestampNanos === undefined && attributes === undefined) return noTail;
-  const pairs: { key: Buffer; value: Buffer; bodyBytes: number }[] = [];
-  let size = timestampNanos === undefined ? 0 : 1 + bigVarintBytes(timestampNanos);
-  let attributeBytes = 0;
-  for (const [name, text] of Object.entries(attributes ?? {})) {
-    const key = Buffer.from(name, 'utf8');
-    const value = Buffer.from(text, 'utf8');
-    const bodyBytes = 2 + varintBytes(key.length) + key.length + varintBytes(value.length) + value.length;
-    pairs.push({ key, value, bodyBytes });
-    size += 1 + varintBytes(bodyBytes) + bodyBytes;
-    attributeBytes += key.length + value.length;
-  }
-  const tail = Buffer.allocUnsafe(size);
-  let at = 0;
-  if (timestampNanos !== undefined) {
-    if (BigInt.asIntN(64, timestampNanos) !== timestampNanos)
-      throw new RangeError(`timestampNanos is not a signed 64-bit integer: ${timestampNanos}`);
-    tail[at] = timestampTag;
-    at = writeBigVarint(tail, at + 1, timestampNanos);
-  }
-  for (const { key, value, bodyBytes } of pairs) {
-    tail[at] = attributeTag;
-    at = writeVarint(tail, at + 1, bodyBytes);
-    at = writeBytesField(tail, at, 0x0a, key);
-    at = writeBytesField(tail, at, 0x12, value);
-  }
-  return { bytes: tail, attributeCount: pairs.length, attributeBytes };
-}
-
-function writeBytesField(target: Buffer, position: number, tag: number, bytes: Buffer): number {
-  target[position] = tag;
-  const at = writeVarint(target, position + 1, bytes.length);
-  target.set(bytes, at);
-  return at + bytes.length;
 }

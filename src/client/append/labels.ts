@@ -1,5 +1,6 @@
 /** Label sets as the client writes them: encoded once, and named by number in the records of a batch. */
-import { ProtobufWriter } from '../../base/protobuf.js';
+import { ByteBuffer } from '../../base/byte-buffer.js';
+import { writeLabels } from '../../base/records/writer.js';
 
 /** Attributes that describe a source, and that its records share. */
 export type Labels = Readonly<Record<string, string>>;
@@ -14,17 +15,15 @@ export interface LabelSet {
   readonly textBytes: number;
 }
 
-/** Sorted by key, as the server's listeners do: a set has one encoding, and so one shard. Undefined without labels. */
+const scratch = new ByteBuffer(1024);
+
+/** Undefined without labels. */
 export function encodeLabels(labels: Labels | undefined): LabelSet | undefined {
-  const pairs = Object.entries(labels ?? {}).sort(([left], [right]) => (left < right ? -1 : 1));
+  const pairs = Object.entries(labels ?? {});
   if (pairs.length === 0) return undefined;
-  const writer = new ProtobufWriter();
-  let textBytes = 0;
-  for (const [key, value] of pairs) {
-    writer.message(3, new ProtobufWriter().string(1, key).string(2, value));
-    textBytes += Buffer.byteLength(key) + Buffer.byteLength(value);
-  }
-  const bytes = Buffer.from(writer.finish());
+  scratch.length = 0;
+  const textBytes = writeLabels(scratch, pairs);
+  const bytes = Buffer.from(scratch.written);
   return { bytes, identity: bytes.toString('latin1'), count: pairs.length, textBytes };
 }
 

@@ -1,6 +1,6 @@
 import { Codec, isCodec } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
-import { ProtobufError, ProtobufReader, readVarint32, skipVarint, WireType } from '../../base/protobuf.js';
+import { readAttributes, RecordReader } from '../../base/records/reader.js';
 import { ClientError } from '../common/errors.js';
 import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 
@@ -18,6 +18,11 @@ export interface RecordProducer {
 
 const noValue = Buffer.alloc(0);
 const noAttributes: readonly RecordAttribute[] = Object.freeze([]);
+
+const malformed = (problem: string): Error => new ClientError('PROTOCOL', `malformed record: ${problem}`);
+
+/** Records share the reader of their batch, which is no part of the public interface. */
+let readerOf: (batch: BatchRecords) => RecordReader;
 
 /**
  * One record of a page. It is a view: `value` shares memory with the page, and everything but its position is decoded
@@ -63,19 +68,8 @@ export class LogRecord {
   }
 
   get value(): Buffer {
-    const { bytes } = this.batch;
-    // Nearly always the value is the first field, and the only one.
-    if (this.#start < this.#end && bytes[this.#start] === 0x0a) {
-      const length = readVarint32(bytes, this.#start + 1, this.#end);
-      const at = skipVarint(bytes, this.#start + 1, this.#end);
-      if (length >= 0 && at + length === this.#end) return bytes.subarray(at, this.#end);
-    }
-    let value: Buffer = noValue;
-    this.#each((reader) => {
-      if (reader.field === 1) value = reader.bytes() as Buffer;
-      else reader.skip();
-    });
-    return value;
+    const { valueStart, valueEnd } = this.#enter();
+    return this.batch.bytes.subarray(valueStart, valueEnd);
   }
 
   /** The value as UTF-8 text; what is not valid comes as U+FFFD. */
@@ -85,14 +79,7 @@ export class LogRecord {
 
   /** The producer's own time, in nanoseconds since the Unix epoch. */
   get timestampNanos(): bigint | undefined {
-    let timestamp: bigint | undefined;
-    this.#each((reader) => {
-      if (reader.field !== 2 || reader.wireType !== WireType.varint) return reader.skip();
-      const start = reader.position;
-      reader.skip();
-      timestamp = bigintOfVarint(this.batch.bytes, start, reader.position);
-    });
-    return timestamp;
+    return this.#enter().timestampNanos();
   }
 
   /** Its labels, and then its own attributes. */
@@ -104,31 +91,20 @@ export class LogRecord {
   /** The attributes that it shares with the other records of its source. Records of one batch and source share the list. */
   get labels(): readonly RecordAttribute[] {
     if (!this.batch.hasLabelSets) return noAttributes;
-    let number = 0;
-    this.#each((reader) => {
-      if (reader.field === 4) number = reader.uint32();
-      else reader.skip();
-    });
+    const number = this.#enter().labelSet;
     return number === 0 ? noAttributes : this.batch.labelSet(number);
   }
 
   /** Without its labels. */
   get ownAttributes(): readonly RecordAttribute[] {
-    let attributes: RecordAttribute[] | undefined;
-    this.#each((reader) => {
-      if (reader.field === 3) (attributes ??= []).push(decodeAttribute(reader.message()));
-      else reader.skip();
-    });
-    return attributes ?? noAttributes;
+    const { attributesStart: start, attributesEnd: end } = this.#enter();
+    return start === end ? noAttributes : readAttributes(this.batch.bytes, start, end, malformed);
   }
 
-  #each(take: (reader: ProtobufReader) => void): void {
-    try {
-      const reader = new ProtobufReader(this.batch.bytes, this.#start, this.#end);
-      while (reader.next()) take(reader);
-    } catch (error) {
-      throw asProtocolError(error);
-    }
+  #enter(): RecordReader {
+    const reader = readerOf(this.batch);
+    reader.enter(this.#start, this.#end);
+    return reader;
   }
 }
 
@@ -148,8 +124,12 @@ export class BatchRecords {
   readonly hasLabelSets: boolean;
   /** Where a consumer read it; the consumer sets it. */
   origin: { readonly topic: string; readonly shard: number } | undefined;
-  #offsets: Uint32Array | undefined;
-  #labelSets: readonly (readonly RecordAttribute[])[] | undefined;
+  #window: Window | undefined;
+  readonly #labelSets: (readonly RecordAttribute[])[] = [];
+
+  static {
+    readerOf = (batch) => batch.#found().reader;
+  }
 
   constructor(slice: BatchSliceMessage, bytes: Buffer) {
     this.firstSeq = slice.firstSeq;
@@ -165,21 +145,19 @@ export class BatchRecords {
 
   /** @param number as a record names it, from 1 */
   labelSet(number: number): readonly RecordAttribute[] {
-    const labels = (this.#labelSets ??= decodeLabelSets(this.bytes))[number - 1];
-    if (labels === undefined) throw new ClientError('PROTOCOL', `a record names label set ${number}, which is missing`);
-    return labels;
+    return (this.#labelSets[number] ??= this.#decodeLabelSet(number));
   }
 
   /** Records ascending, or from the end of the window when `backward`. */
   *records(backward = false): Generator<LogRecord> {
-    const offsets = this.#recordOffsets();
+    const offsets = this.#found().offsets;
     const count = this.recordCount;
     for (let step = 0; step < count; step += 1) yield this.#record(offsets, backward ? count - 1 - step : step);
   }
 
   /** The record at `index` of the window. */
   at(index: number): LogRecord {
-    return this.#record(this.#recordOffsets(), index);
+    return this.#record(this.#found().offsets, index);
   }
 
   #record(offsets: Uint32Array, index: number): LogRecord {
@@ -187,90 +165,40 @@ export class BatchRecords {
     return new LogRecord(this, seq, offsets[index * 2] as number, offsets[index * 2 + 1] as number);
   }
 
-  /** Start and end of each record of the window. */
-  #recordOffsets(): Uint32Array {
-    return (this.#offsets ??= findRecords(this.bytes, this.windowOffset, this.recordCount));
+  #found(): Window {
+    return (this.#window ??= findWindow(this));
   }
+
+  #decodeLabelSet(number: number): readonly RecordAttribute[] {
+    const { reader } = this.#found();
+    while (number > reader.labelSetCount && reader.next());
+    if (number < 1 || number > reader.labelSetCount)
+      throw new ClientError('PROTOCOL', `a record names label set ${number}, which is missing`);
+    const labels = readAttributes(this.bytes, reader.labelsStart(number), reader.labelsEnd(number), malformed);
+    return Object.freeze(labels.map((label) => Object.freeze(label)));
+  }
+}
+
+interface Window {
+  /** It has passed the window's records and their label sets. */
+  readonly reader: RecordReader;
+  /** Start and end of each record. */
+  readonly offsets: Uint32Array;
 }
 
 /** @throws ClientError PROTOCOL when the bytes do not hold the window */
-function findRecords(bytes: Buffer, skipped: number, count: number): Uint32Array {
-  const offsets = new Uint32Array(count * 2);
-  let found = -skipped;
-  let at = 0;
-  try {
-    while (at < bytes.length && found < count) {
-      if (bytes[at] !== 0x0a) {
-        // An unknown field, or a tag in a longer form than the shortest.
-        const reader = new ProtobufReader(bytes, at);
-        reader.next();
-        if (reader.field !== 1) {
-          reader.skip();
-          at = reader.position;
-          continue;
-        }
-        at = reader.position - 1;
-      }
-      const length = readVarint32(bytes, at + 1, bytes.length);
-      const start = skipVarint(bytes, at + 1, bytes.length);
-      if (length < 0 || length > bytes.length - start) throw new ProtobufError(`record cut short at byte ${at}`);
-      at = start + length;
-      if (found >= 0) {
-        offsets[found * 2] = start;
-        offsets[found * 2 + 1] = at;
-      }
-      found += 1;
+function findWindow({ bytes, hasLabelSets, windowOffset, recordCount }: BatchRecords): Window {
+  const reader = new RecordReader(malformed).open(bytes, hasLabelSets);
+  const offsets = new Uint32Array(recordCount * 2);
+  for (let index = 0; index < recordCount; index += 1) {
+    if (!reader.next(windowOffset)) {
+      const message = `a batch holds ${reader.index + 1} records, its window ends at ${windowOffset + recordCount}`;
+      throw new ClientError('PROTOCOL', message);
     }
-  } catch (error) {
-    throw asProtocolError(error);
+    offsets[index * 2] = reader.start;
+    offsets[index * 2 + 1] = reader.end;
   }
-  if (found < count)
-    throw new ClientError(
-      'PROTOCOL',
-      `a batch holds ${found + skipped} records, its window ends at ${skipped + count}`,
-    );
-  return offsets;
-}
-
-function decodeLabelSets(bytes: Buffer): (readonly RecordAttribute[])[] {
-  const sets: (readonly RecordAttribute[])[] = [];
-  try {
-    for (const reader = new ProtobufReader(bytes); reader.next();) {
-      if (reader.field !== 2) {
-        reader.skip();
-        continue;
-      }
-      const labels: RecordAttribute[] = [];
-      for (const set = reader.message(); set.next();) labels.push(Object.freeze(decodeAttribute(set.message())));
-      sets.push(Object.freeze(labels));
-    }
-  } catch (error) {
-    throw asProtocolError(error);
-  }
-  return sets;
-}
-
-function decodeAttribute(reader: ProtobufReader): RecordAttribute {
-  let key = '';
-  let value = '';
-  while (reader.next()) {
-    if (reader.field === 1) key = reader.string();
-    else if (reader.field === 2) value = reader.string();
-    else reader.skip();
-  }
-  return { key, value };
-}
-
-function bigintOfVarint(bytes: Buffer, start: number, end: number): bigint {
-  let value = 0n;
-  for (let at = end - 1; at >= start; at -= 1) value = (value << 7n) | BigInt((bytes[at] as number) & 0x7f);
-  return BigInt.asIntN(64, value);
-}
-
-function asProtocolError(error: unknown): unknown {
-  return error instanceof ProtobufError
-    ? new ClientError('PROTOCOL', `malformed record: ${error.message}`, { cause: error })
-    : error;
+  return { reader, offsets };
 }
 
 /** A RecordSet in memory is never larger than this, whatever a peer declares. */

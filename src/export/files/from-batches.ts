@@ -86,12 +86,12 @@ class RowMaker {
     if (entry !== undefined && this.#changesLabels) [labels, attributes] = shownPairs(entry);
     else {
       labels = this.#storedLabels();
-      attributes = this.#pairs.read(reader.bytes, reader.attributesStart, reader.attributesEnd);
+      attributes = this.#pairs.read(reader.bytes, reader.stored.attributesStart, reader.stored.attributesEnd);
     }
     return {
       seq: reader.seq,
       appendTimeMs,
-      nanos: reader.hasTimestamp ? reader.timeNanos() : null,
+      nanos: reader.stored.timestampNanos() ?? null,
       line: entry === undefined ? reader.bytes.subarray(reader.start, reader.end) : Buffer.from(entry.line()),
       labels: labels.json,
       attributes: attributes.json,
@@ -101,9 +101,10 @@ class RowMaker {
   }
 
   #storedLabels(): Pairs {
-    const { bytes, labelsStart: start, labelsEnd } = this.reader;
+    const { bytes, stored } = this.reader;
+    const start = stored.labelsStart();
     if (this.#labels.bytes !== bytes || this.#labels.start !== start) {
-      this.#labels = { bytes, start, pairs: this.#pairs.read(bytes, start, labelsEnd) };
+      this.#labels = { bytes, start, pairs: this.#pairs.read(bytes, start, stored.labelsEnd()) };
     }
     return this.#labels.pairs;
   }

@@ -1,11 +1,10 @@
 /** Labels and attributes between their stored form, a list of keys and values, and JSON. */
-import { ProtobufReader, ProtobufWriter } from '../../base/protobuf.js';
+import { ByteBuffer } from '../../base/byte-buffer.js';
+import { readAttributes } from '../../base/records/reader.js';
+import { writeAttributes } from '../../base/records/writer.js';
 import type { Row } from './rows.js';
 
 type Pair = readonly [key: string, value: string];
-
-/** In a Record and in a LabelSet. */
-const attributeField = 3;
 
 export interface Pairs {
   readonly list: readonly Pair[];
@@ -43,7 +42,8 @@ export class StoredPairs {
     let pairs = this.#known.get(key);
     if (pairs === undefined) {
       if (this.#known.size === knownMax) this.#known.clear();
-      this.#known.set(key, (pairs = pairsOf(decodePairs(bytes, start, end))));
+      pairs = pairsOf(readAttributes(bytes, start, end).map((pair) => [pair.key, pair.value]));
+      this.#known.set(key, pairs);
     }
     return pairs;
   }
@@ -51,26 +51,10 @@ export class StoredPairs {
 
 const knownMax = 1024;
 
-function decodePairs(bytes: Buffer, start: number, end: number): Pair[] {
-  const list: Pair[] = [];
-  for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
-    if (reader.field !== attributeField) {
-      reader.skip();
-      continue;
-    }
-    const pair: [string, string] = ['', ''];
-    for (const attribute = reader.message(); attribute.next();) {
-      if (attribute.field > 2) attribute.skip();
-      else pair[attribute.field - 1] = bytes.toString('utf8', attribute.range(), attribute.position);
-    }
-    list.push(pair);
-  }
-  return list;
-}
-
 /** The way back: the stored fields for a row's labels and attributes. Equal labels mostly get the same object. */
 export class PairEncoder {
   readonly #known = new Map<string, Uint8Array>();
+  readonly #scratch = new ByteBuffer(1024);
 
   labelsOf(row: Row): Uint8Array {
     return this.#encode(row.exactPairs === null ? row.labels : exactList(row.exactPairs, 0));
@@ -84,12 +68,10 @@ export class PairEncoder {
     let bytes = this.#known.get(json);
     if (bytes !== undefined) return bytes;
     const parsed = JSON.parse(json) as Pair[] | Record<string, string>;
-    const writer = new ProtobufWriter();
-    for (const [key, value] of Array.isArray(parsed) ? parsed : Object.entries(parsed)) {
-      writer.message(attributeField, new ProtobufWriter().string(1, key).string(2, value));
-    }
+    this.#scratch.length = 0;
+    writeAttributes(this.#scratch, Array.isArray(parsed) ? parsed : Object.entries(parsed));
     if (this.#known.size === knownMax) this.#known.clear();
-    this.#known.set(json, (bytes = writer.finish()));
+    this.#known.set(json, (bytes = Buffer.from(this.#scratch.written)));
     return bytes;
   }
 }

@@ -1,10 +1,8 @@
 /** Labels and attributes of stored records, under their LogQL names. */
-import { ProtobufReader } from '../../base/protobuf.js';
+import { readAttributes } from '../../base/records/reader.js';
 import { labelName, topicLabel } from '../common/records.js';
 import type { Labels } from '../common/records.js';
 
-/** In a Record and in a LabelSet. */
-const attributeField = 3;
 const cachedMax = 4096;
 const cachedKeyLengthMax = 2048;
 
@@ -65,18 +63,7 @@ function isSame(known: Known | undefined, labels: Labels, bytes: Buffer, start: 
 }
 
 function readFields(fields: Map<string, string>, taken: Labels, bytes: Buffer, start: number, end: number): Labels {
-  for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
-    if (reader.field !== attributeField) {
-      reader.skip();
-      continue;
-    }
-    let key = '';
-    let value = '';
-    for (const attribute = reader.message(); attribute.next();) {
-      if (attribute.field === 1) key = bytes.toString('utf8', attribute.range(), attribute.position);
-      else if (attribute.field === 2) value = bytes.toString('utf8', attribute.range(), attribute.position);
-      else attribute.skip();
-    }
+  for (const { key, value } of readAttributes(bytes, start, end)) {
     if (value === '') continue;
     let name = names.get(key) ?? remember(names, key, labelName(key));
     while (taken.has(name)) name += '_extracted';

@@ -54,8 +54,8 @@ export class Candidates {
   /** Moves the reader to the next one. */
   next(): boolean {
     const { reader } = this;
-    if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.recordEnd) {
-      this.#place = this.#finder.find(reader.recordEnd);
+    if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.stored.end) {
+      this.#place = this.#finder.find(reader.stored.end);
     }
     return this.#place >= 0 && reader.nextFrom(this.#place, this.#range.fromSeq) && reader.seq < this.#range.toSeq;
   }

@@ -6,7 +6,7 @@ import type { Crc32 } from '../../base/ports/environment.js';
 import { ProtobufError, ProtobufReader } from '../../base/protobuf.js';
 import { declareContentBytes, limitWindow } from '../../zstd/frame.js';
 import type { StreamsLimits } from '../common/limits.js';
-import { checkLabelledRecordSet, checkRecordSet } from './record-walk.js';
+import { checkLabelledRecordSet, checkRecordSet } from '../../base/records/check.js';
 
 /** A RecordBatch message, read but not yet checked against its content. */
 export interface RecordBatch {

@@ -6,8 +6,7 @@ import { Codec, CompressionError } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
 import { encodeUtf8 } from '../../base/bytes.js';
 import { limitWindow, zstdBytesMax } from '../../zstd/frame.js';
-import { LabelledRecords } from '../format/labelled-records.js';
-import { recordOffsets, sliceRecords } from '../format/record-walk.js';
+import { LabelledRecords, recordOffsets, sliceRecords } from '../../base/records/windows.js';
 import type { StoredRecords } from '../format/stored-records.js';
 import type { PageSlice } from '../common/types.js';
 

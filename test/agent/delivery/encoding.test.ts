@@ -2,8 +2,8 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { decodeEntries, SourceEntries } from '../../../src/agent/delivery/checkpoint-entries.js';
 import { defaultLimits, recordLimitsOf } from '../../../src/agent/delivery/limits.js';
-import { BufferPool } from '../../../src/agent/delivery/record-buffer.js';
-import type { RecordBuffer } from '../../../src/agent/delivery/record-buffer.js';
+import { BufferPool } from '../../../src/agent/delivery/buffer-pool.js';
+import type { RecordSetWriter } from '../../../src/base/records/writer.js';
 import { TurnOutput } from '../../../src/agent/delivery/turn-output.js';
 import { loadProcessor } from '../../../src/agent/processing/load-processor.js';
 import { rounds } from '../../support/rounds.js';
@@ -40,9 +40,9 @@ test('turns that are joined into a batch decode to the records that were written
         const texts = attributes.map(([key, text]) => [key, Buffer.from(text).toString()]);
         expected.push([bytes.subarray(1, -1).toString('hex'), timeNanos, Object.entries(labelsOf(source)), texts]);
       }
-      return out.records as RecordBuffer;
-    }) as [RecordBuffer, ...RecordBuffer[]];
-    for (const other of rest) batch.addAll(other);
+      return out.records as RecordSetWriter;
+    }) as [RecordSetWriter, ...RecordSetWriter[]];
+    for (const other of rest) batch.writeAll(other);
     const decoded = decodeRecords(batch).map(({ value, timestampNanos, labels, ownAttributes }) => {
       return [value.toString('hex'), timestampNanos, pairsOf(labels), pairsOf(ownAttributes)];
     });
@@ -60,8 +60,8 @@ test.each([256, 4096, 1024 * 1024])('the largest record that a source may write 
   const value = Buffer.alloc(allowed.recordBytes - 2 * allowed.attributes, 'x');
   out.write({}, value, 0, value.length, -1n);
   expect(out.losses).toEqual([]);
-  expect(out.records?.bytes).toBeLessThanOrEqual(recordBytes);
-  expect(decodeRecords(out.records as RecordBuffer)[0]?.value.equals(value)).toBe(true);
+  expect(out.records?.payloadBytes).toBeLessThanOrEqual(recordBytes);
+  expect(decodeRecords(out.records as RecordSetWriter)[0]?.value.equals(value)).toBe(true);
 });
 
 test('a turn outgrew every batch when its last line ended 200 lines that were no stack trace', async () => {
@@ -94,7 +94,7 @@ test('what the server would refuse is cut down, and counted', () => {
   const out = new TurnOutput(pool, { ...defaultLimits, recordBytes: 124, labelBytes: 20 }, Infinity);
   const value = Buffer.alloc(150, 'x');
   out.write({ host: 'here', long: 'y'.repeat(30) }, value, 0, value.length);
-  const [stored] = decodeRecords(out.records as RecordBuffer);
+  const [stored] = decodeRecords(out.records as RecordSetWriter);
   expect([stored?.value.length, stored?.labels]).toEqual([100, [{ key: 'host', value: 'here' }]]);
   expect(out.losses).toMatchObject([{ cause: 'cut', count: 2, bytes: 34 + 50 }]);
 });

@@ -42,7 +42,7 @@ function batchOf(requestId: number, value: string): OutgoingBatch {
   buffer.measure(value);
   buffer.add(value);
   const { payloadBytes, recordCount } = buffer;
-  const start = header.writeBefore(buffer.bytes, buffer.headroomBytes, {
+  const start = header.writeBefore(buffer.out.bytes, buffer.headroomBytes, {
     requestId,
     firstRecordNumber: 0,
     expectedNextSeq: undefined,
@@ -51,7 +51,7 @@ function batchOf(requestId: number, value: string): OutgoingBatch {
     uncompressedBytes: payloadBytes,
     payloadBytes,
   });
-  return { requestId, payloadBytes, request: buffer.bytes.subarray(start, buffer.position) };
+  return { requestId, payloadBytes, request: buffer.out.bytes.subarray(start, buffer.out.length) };
 }
 
 test('a call that has nothing to do is ended, and the next batch opens another one', async () => {

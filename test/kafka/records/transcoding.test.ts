@@ -10,7 +10,7 @@ import { codeOf } from '../../../src/protocols/kafka/records/refusal.js';
 import { produceTask } from '../../../src/protocols/kafka/records/tasks.js';
 import { toKafka } from '../../../src/protocols/kafka/records/to-kafka.js';
 import { ErrorCode } from '../../../src/protocols/kafka/wire/error-codes.js';
-import { checkLabelledRecordSet, checkRecordSet } from '../../../src/streams/format/record-walk.js';
+import { checkLabelledRecordSet, checkRecordSet } from '../../../src/base/records/check.js';
 import { testLimits } from '../../support/ingest.js';
 import { rounds } from '../../support/rounds.js';
 import { compressions, decodeBatches, encodeBatch, encodeRecords, recordOf, sealed } from '../support/batches.js';
@@ -31,7 +31,12 @@ function store(batch: Buffer, more = {}): Buffer {
 
 function fetched(recordSet: Uint8Array, skip = 0): ReadRecord[] {
   const { length } = recordSet;
-  const batches = [{ codec: 0, uncompressedBytes: length, appendTimeMs, skip, end: length }];
+  const recordCount = checkRecordSet(recordSet, {
+    ...limits,
+    attributesPerRecordMax: Infinity,
+    attributeBytesPerRecordMax: Infinity,
+  });
+  const batches = [{ codec: 0, recordCount, uncompressedBytes: length, appendTimeMs, skip, end: length }];
   const partition = { offset: 100 + skip, bytesMax: 1, batches, payloads: new Uint8Array(recordSet) };
   return decodeBatches(
     Buffer.from(toKafka({ partitions: [partition], bytesMax: 1, firstBatchBytesMax: Infinity }).bytes),
@@ -252,4 +257,17 @@ describe('refusals', () => {
     );
     expect([...outcomes].sort()).toEqual(['refused', 'stored']);
   });
+});
+
+test.each([
+  ['fewer records than its header says', [0x0a, 0], 2, 'it has 1 records, its header says 2'],
+  ['a record that is cut short', [0x0a, 0, 0x0a, 9, 0x0a, 7], 2, '9 bytes declared at byte 3, 2 are left'],
+])('a fetch reports a stored batch with %s', (_, bytes, recordCount, problem) => {
+  const batches = [
+    { codec: 0, recordCount, uncompressedBytes: bytes.length, appendTimeMs, skip: 1, end: bytes.length },
+  ];
+  const partitions = [{ offset: 1, bytesMax: 1000, batches, payloads: Uint8Array.from(bytes) }];
+  expect(toKafka({ partitions, bytesMax: 1000, firstBatchBytesMax: 1000 }).partitions).toMatchObject([
+    { recordCount: 0, damage: `A stored batch cannot be read: ${problem}.` },
+  ]);
 });

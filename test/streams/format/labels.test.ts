@@ -1,7 +1,7 @@
 /** What the server takes as a batch with labels. */
 import { describe, expect, test } from 'vitest';
 import { ProtobufWriter } from '../../../src/base/protobuf.js';
-import { LabelledRecords } from '../../../src/streams/format/labelled-records.js';
+import { LabelledRecords } from '../../../src/base/records/windows.js';
 import { appendCommand, encodeCommand, parseRecordBatch, verifyBatch } from '../../../src/streams/index.js';
 import { encodeLabelled, pairFields, verifyLabelled } from '../support/labelled.js';
 import type { Pairs } from '../support/labelled.js';

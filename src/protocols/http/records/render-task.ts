@@ -1,10 +1,8 @@
 /** Runs in a worker thread: from stored batches to the JSON or the lines of an answer. */
 import { isUtf8 } from 'node:buffer';
-import { LogboomError } from '../../../base/errors.js';
-import { Codec } from '../../../base/ports/compressor.js';
 import { BatchRecords, type LogRecord, type RecordAttribute } from '../../../client/wire/records.js';
 import type { Task } from '../../../platform/worker-pool.js';
-import { decompressZstd } from '../../../zstd/sync.js';
+import { recordSetOf } from '../../../zstd/sync.js';
 import { asBuffer } from '../../../base/byte-buffer.js';
 import type { RenderedChunk, RenderJob, RenderTask } from './rendered-records.js';
 
@@ -30,10 +28,10 @@ export const renderTask: Task<RenderJob, RenderedChunk> & RenderTask = {
 
 function* recordsOf({ slices, isBackward }: RenderJob): Generator<LogRecord> {
   for (const { slice, payload } of slices) {
-    const { batch } = slice;
-    const bytes = batch && batch.codec !== Codec.none ? decompressZstd(payload, batch.uncompressedBytes) : payload;
-    if (bytes === undefined) throw new LogboomError('DATA_CORRUPT', `the batch at seq ${slice.firstSeq} is too long`);
-    yield* new BatchRecords(slice, asBuffer(bytes)).records(isBackward);
+    const bytes = slice.batch
+      ? recordSetOf(slice.batch, payload, (size) => Buffer.allocUnsafe(size))
+      : asBuffer(payload);
+    yield* new BatchRecords(slice, bytes).records(isBackward);
   }
 }
 

@@ -6,12 +6,16 @@
  *
  * The same batch must always give the same bytes, also in later versions: that is how a retry is told from a conflict.
  */
-import { attributeValueTag, recordTag, timestampTag, valueTag } from '../../../base/records/tags.js';
 import { LogboomError } from '../../../base/errors.js';
 import { Codec } from '../../../base/ports/compressor.js';
 import { isUtf8 } from '../../../base/protobuf.js';
-import { ByteBuffer, fieldBytes, fieldHeadBytesMax } from '../../../base/byte-buffer.js';
-import { beginAttribute } from '../../../ingest/record-fields.js';
+import { ByteBuffer } from '../../../base/byte-buffer.js';
+import {
+  beginAttribute,
+  beginAttributeValue,
+  RecordSetWriter,
+  writeTimestampWords,
+} from '../../../base/records/writer.js';
 import { compressZstd } from '../../../zstd/sync.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { headerBytes, readHeader } from './batch-header.js';
@@ -49,7 +53,7 @@ export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allow
 }
 
 // A thread transcodes one batch at a time.
-const out = new ByteBuffer(64 * 1024);
+const out = new RecordSetWriter(64 * 1024);
 /** The timestamp and the attributes of one record. */
 const fields = new ByteBuffer(1024);
 
@@ -82,17 +86,17 @@ class Transcoder {
 
   /** The result is overwritten by the next batch. */
   run(): Buffer {
-    out.length = 0;
+    out.reset();
     for (; this.#index < this.#header.recordCount; this.#index += 1) {
       this.#end = this.#bytes.length;
       const length = this.#length(0);
       this.#end = this.#at + length;
       this.#record();
       if (this.#at !== this.#end) throw this.#malformed('has bytes after its headers');
-      if (out.length > this.#limits.batchBytesMax) throw batchTooLarge(this.#limits.batchBytesMax);
+      if (out.payloadBytes > this.#limits.batchBytesMax) throw batchTooLarge(this.#limits.batchBytesMax);
     }
     if (this.#at !== this.#bytes.length) throw invalidBatch('it has bytes after its last record');
-    return out.written;
+    return out.payload;
   }
 
   #record(): void {
@@ -106,10 +110,11 @@ class Transcoder {
     const valueStart = this.#at;
     if (valueBytes < 0) this.#flag(reserved.nullValue, 0, 0);
     else this.#at += valueBytes;
+    const valueEnd = this.#at;
     for (let headers = this.#length(0); headers > 0; headers -= 1) this.#readHeader();
 
     const { recordBytesMax, attributesPerRecordMax, attributeBytesPerRecordMax } = this.#limits;
-    const length = (valueBytes > 0 ? fieldBytes(valueBytes) : 0) + fields.length;
+    const length = out.recordBytes(0, valueEnd - valueStart, fields.length);
     if (length > recordBytesMax) {
       const message = `Record ${this.#index} of the batch takes ${length} bytes with its key and headers, and limits.recordBytes is ${recordBytesMax}.`;
       throw new LogboomError('RECORD_TOO_LARGE', message);
@@ -117,13 +122,7 @@ class Transcoder {
     if (this.#attributes > attributesPerRecordMax || this.#attributeBytes > attributeBytesPerRecordMax) {
       this.codec = Codec.zstdLabels;
     }
-    out.reserve(fieldHeadBytesMax + length);
-    out.head(recordTag, length);
-    if (valueBytes > 0) {
-      out.head(valueTag, valueBytes);
-      out.copy(this.#bytes, valueStart, valueStart + valueBytes);
-    }
-    out.copy(fields.bytes, 0, fields.length);
+    out.write(0, this.#bytes, valueStart, valueEnd, fields);
   }
 
   #timestamp(): void {
@@ -141,7 +140,7 @@ class Transcoder {
     const high = Math.floor(ms / wordValues);
     const low = (ms - high * wordValues) * 1e6;
     const carry = Math.floor(low / wordValues);
-    fields.words(timestampTag, low - carry * wordValues, high * 1e6 + carry);
+    writeTimestampWords(fields, low - carry * wordValues, high * 1e6 + carry);
   }
 
   #key(): void {
@@ -197,7 +196,7 @@ class Transcoder {
     beginAttribute(fields, nameBytes, valueBytes);
     fields.copy(prefix, 0, prefix.length);
     fields.copy(this.#bytes, nameStart, nameEnd);
-    fields.head(attributeValueTag, valueBytes);
+    beginAttributeValue(fields, valueBytes);
   }
 
   /** A count of what follows in the record. */

@@ -212,7 +212,7 @@ function pack({ offset, bytesMax }: Wanted, page: Page, allowed: number): Fetche
     bytes += uncompressedBytes * (1 - skip / recordCount);
     end += payload.length;
     pieces.push(payload);
-    batches.push({ codec, uncompressedBytes, appendTimeMs, skip, end });
+    batches.push({ codec, recordCount, uncompressedBytes, appendTimeMs, skip, end });
   }
   const payloads = Buffer.allocUnsafeSlow(end);
   pieces.forEach((piece, index) => payloads.set(piece, batches[index - 1]?.end ?? 0));

@@ -1,13 +1,18 @@
 /** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
 import { isLogboomError } from '../../../base/errors.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../base/varint.js';
-import { asBuffer, ByteBuffer } from '../../../base/byte-buffer.js';
+import { ByteBuffer, reusedRoom } from '../../../base/byte-buffer.js';
+import { Codec } from '../../../base/ports/compressor.js';
+import { RecordReader, visitAttributes, type AttributeVisitor } from '../../../base/records/reader.js';
+import { recordSetOf } from '../../../zstd/sync.js';
 import { headerBytes, writeHeader } from './batch-header.js';
 import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
-import { StoredRecords } from './stored-records.js';
-import type { AttributeVisitor, StoredBatch } from './stored-records.js';
 
-export interface FetchedBatch extends StoredBatch {
+export interface FetchedBatch {
+  readonly codec: number;
+  readonly recordCount: number;
+  readonly uncompressedBytes: number;
+  readonly appendTimeMs: number;
   /** Its records before the fetch offset. */
   readonly skip: number;
   /** Where it ends in `payloads`; it begins at the end of the one before. */
@@ -69,9 +74,8 @@ function writePartition(
     for (const batch of batches) {
       const isFirst = writer.start === 0 && writer.recordCount === 0;
       if (!isFirst && out.length >= endMax) break;
-      const records = new StoredRecords(batch, asBuffer(payloads.subarray(start, batch.end)));
-      for (let skipped = 0; skipped < batch.skip; skipped += 1) records.next();
-      if (!writer.addAll(records, isFirst ? job.firstBatchBytesMax : endMax)) break;
+      const recordSet = recordSetOf(batch, payloads.subarray(start, batch.end), room);
+      if (!writer.addAll(batch, recordSet, isFirst ? job.firstBatchBytesMax : endMax)) break;
       start = batch.end;
     }
   } catch (error) {
@@ -82,6 +86,10 @@ function writePartition(
   const recordCount = writer.finish(offset);
   return { start: writer.start, end: out.length, recordCount, damage };
 }
+
+// A thread has one batch open at a time.
+const room = reusedRoom();
+const records = new RecordReader();
 
 // Of one record, as Kafka encodes them.
 const key = new ByteBuffer(256);
@@ -113,8 +121,9 @@ class BatchWriter implements AttributeVisitor {
   }
 
   /** False if a record did not fit. */
-  addAll(records: StoredRecords, endMax: number): boolean {
-    while (records.next()) if (!this.#add(records, endMax)) return false;
+  addAll(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
+    records.open(recordSet, batch.codec === Codec.zstdLabels, batch.recordCount);
+    while (records.next(batch.skip)) if (!this.#add(batch, recordSet, endMax)) return false;
     return true;
   }
 
@@ -139,11 +148,12 @@ class BatchWriter implements AttributeVisitor {
     writeBytes(headers, bytes, start, end);
   }
 
-  #add(records: StoredRecords, endMax: number): boolean {
+  #add(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
     records.enter();
-    const { valueStart, valueEnd, timeMs } = records;
+    const { valueStart, valueEnd } = records;
+    const timeMs = records.timestampMs(batch.appendTimeMs);
     const valueBytes = valueEnd - valueStart;
-    const exactMs = this.#readAttributes(records);
+    const exactMs = this.#readAttributes(recordSet);
     if (key.length === 0) writeLength(key, nullLength, 0);
     if (this.recordCount === 0) this.#baseMs = timeMs;
     const timeDelta = exactMs === undefined ? zigzag(timeMs - this.#baseMs) : bigZigzag(exactMs, this.#baseMs);
@@ -167,11 +177,11 @@ class BatchWriter implements AttributeVisitor {
     bytes[at++] = 0;
     at = typeof timeDelta === 'number' ? writeVarint(bytes, at, timeDelta) : writeBigVarint(bytes, at, timeDelta);
     out.length = writeVarint(bytes, at, zigzag(this.recordCount));
-    out.copy(key.bytes, 0, key.length);
+    out.append(key);
     out.length = writeVarint(bytes, out.length, valueLength);
-    out.copy(records.bytes, valueStart, valueEnd);
+    out.copy(recordSet, valueStart, valueEnd);
     out.length = writeVarint(bytes, out.length, zigzag(this.#headerCount));
-    out.copy(headers.bytes, 0, headers.length);
+    out.append(headers);
 
     this.recordCount += 1;
     if (exactMs === undefined) this.#maxMs = Math.max(this.#maxMs, timeMs);
@@ -180,12 +190,13 @@ class BatchWriter implements AttributeVisitor {
   }
 
   /** Answers the timestamp, if an attribute holds it. */
-  #readAttributes(records: StoredRecords): bigint | undefined {
+  #readAttributes(recordSet: Buffer): bigint | undefined {
     key.length = headers.length = this.#headerCount = 0;
     this.#isValueEmpty = records.valueEnd === records.valueStart;
     this.#isValueNull = false;
     this.#exactMs = undefined;
-    records.visitAttributes(this);
+    if (records.labelSet > 0) visitAttributes(recordSet, records.labelsStart(), records.labelsEnd(), this);
+    if (records.attributesEnd > 0) visitAttributes(recordSet, records.attributesStart, records.attributesEnd, this);
     return this.#exactMs;
   }
 

@@ -3,9 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { isLogboomError, LogboomError } from '../../../src/base/errors.js';
 import { ProtobufWriter } from '../../../src/base/protobuf.js';
 import { defaultStreamsLimits } from '../../../src/streams/index.js';
-import { checkRecordSet, recordOffsets, sliceRecords } from '../../../src/streams/format/record-walk.js';
-import { decodeValues, encodeRecordSet, RecordSetType, textRecord } from '../support/records.js';
-import type { TestRecord } from '../support/records.js';
+import { recordOffsets, sliceRecords } from '../../../src/base/records/windows.js';
+import { checkRecordSet } from '../../../src/base/records/check.js';
+import { decodeValues, encodeRecordSet, RecordSetType, textRecord } from '../../streams/support/records.js';
+import type { TestRecord } from '../../streams/support/records.js';
 import { rounds } from '../../support/rounds.js';
 
 const limits = defaultStreamsLimits;
