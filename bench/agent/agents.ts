@@ -2,7 +2,7 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { apiPortOf, programOf, topic } from '../ingest/servers.js';
+import { apiPortOf, requireProgram, topic } from '../ingest/servers.js';
 import type { ChildProcess } from 'node:child_process';
 import type { NodeProcess } from '../support/node-process.js';
 import type { Input } from './inputs.js';
@@ -38,7 +38,7 @@ export const logboomAgent =
 
 /** It keeps its positions in memory only, which is its default. So is gzip. */
 export function collector(compression: 'gzip' | 'zstd'): StartAgent {
-  const program = programOf('otelcol');
+  const program = requireProgram('otelcol');
   return ({ node, input, glob, directory }) =>
     startWith(program, [], directory, {
       receivers: { file_log: { include: [glob], start_at: 'beginning', ...input.receiver } },

@@ -1,5 +1,5 @@
 /** What the agents read, and how each is told to parse it. */
-import { readText } from '../support/payloads.js';
+import { readText } from '../corpus/corpus.js';
 
 export interface Input {
   /** The text of one record, without its last line feed. */

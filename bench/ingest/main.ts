@@ -3,16 +3,18 @@ import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { freePorts } from '../../test/integration/support/free-ports.js';
+import { corpusUsage, megabytesOption, prepareCorpus } from '../corpus/corpus.js';
 import { ClusterProcesses } from '../support/cluster-process.js';
 import { anonymousBytesOf, peakResidentBytesOf, watchCpu } from '../support/proc.js';
 import { loadOf, protocols, send } from './requests.js';
-import { countRecords, logboomUrl, startLogboom, startVictoriaLogs, topic } from './servers.js';
+import { countRecords, logboomUrl, requireProgram, startLogboom, startVictoriaLogs, topic } from './servers.js';
 import type { Load, Protocol } from './requests.js';
 import type { Server } from './servers.js';
 
-const usage = `usage: npm run bench:ingest -- CORPUS [--protocol ${protocols.join('|')}]... [--no-single] [--no-peer]
+const usage = `usage: npm run bench:ingest -- [CORPUS | --megabytes N] [--protocol ${protocols.join('|')}]... [--no-single] [--no-peer]
          [--no-cluster] [--directory DIR] [--profile DIR]
-CORPUS is a directory of plain log files, one a source. Data goes under DIR; profiles of the node's threads to --profile.`;
+${corpusUsage}
+Data goes under DIR; profiles of the node's threads to --profile.`;
 
 /** A new cluster balances the metadata leader after `leader-return-delay-ms`, and the others as long again after that. */
 const settleMs = 25_000;
@@ -20,6 +22,7 @@ const settleMs = 25_000;
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    megabytes: megabytesOption,
     protocol: { type: 'string', multiple: true, default: [...protocols] },
     'no-single': { type: 'boolean' },
     'no-peer': { type: 'boolean' },
@@ -28,11 +31,12 @@ const { values, positionals } = parseArgs({
     profile: { type: 'string' },
   },
 });
-const [corpus] = positionals;
-if (corpus === undefined || !values.protocol.every((name) => protocols.includes(name as Protocol))) {
+if (positionals.length > 1 || !values.protocol.every((name) => protocols.includes(name as Protocol))) {
   console.error(usage);
   process.exit(2);
 }
+if (!values['no-peer'] && !values['no-single']) requireProgram('victoria-logs');
+const corpus = prepareCorpus(positionals[0], values);
 
 function requireAll(stored: number, { lines }: Load): void {
   if (stored !== lines) throw new Error(`${lines} lines were sent, and ${stored} are stored`);

@@ -64,7 +64,7 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
     '-loggerLevel=ERROR',
     '-search.maxQueryDuration=5m',
   ];
-  const child = spawn(programOf('victoria-logs'), flags, { stdio: ['ignore', 'ignore', 'inherit'] });
+  const child = spawn(requireProgram('victoria-logs'), flags, { stdio: ['ignore', 'ignore', 'inherit'] });
   const exited = once(child, 'exit');
   const ask = async (route: string): Promise<string> =>
     (await fetch(`http://${address}${route}`, { method: 'POST' })).text();
@@ -89,9 +89,12 @@ export async function startVictoriaLogs(parentDirectory: string): Promise<Server
   };
 }
 
-export function programOf(service: string): string {
+/** Returns the program's path, or exits and says how to install it. A benchmark asks before it starts anything. */
+export function requireProgram(service: 'victoria-logs' | 'otelcol' | 'ripgrep'): string {
   const services = path.resolve(import.meta.dirname, '../../scripts/ci-services.mjs');
   const program = execFileSync(process.execPath, [services, '--where', service], { encoding: 'utf8' }).trim();
-  if (program === '') throw new Error(`${service} is missing: run \`node scripts/ci-services.mjs ${service}\``);
-  return program;
+  if (program !== '') return program;
+  const ofPeer = service === 'ripgrep' ? '' : ', which needs Go, or measure Logboom alone with --no-peer';
+  console.error(`${service} is missing: run \`node scripts/ci-services.mjs ${service}\`${ofPeer}`);
+  process.exit(2);
 }

@@ -7,12 +7,12 @@ import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { freePorts } from '../../test/integration/support/free-ports.js';
+import { readText } from '../corpus/corpus.js';
 import { directories } from '../peers/install/directories.js';
 import { ensureInstalled } from '../peers/install/install.js';
 import { endOf, killAll, Servers, watchOver } from '../peers/servers.js';
 import { kafkas } from '../peers/systems/kafka/system.js';
 import { logboom } from '../peers/systems/logboom/system.js';
-import { readText } from '../support/payloads.js';
 import { cpuSecondsOf } from '../support/proc.js';
 import { spreadOf } from '../support/statistics.js';
 import { measureTranscoding } from './transcoding.js';
@@ -133,7 +133,8 @@ async function stopGently(pids: readonly number[]): Promise<void> {
 
 async function compare(systems: readonly System[], text: Buffer): Promise<void> {
   const missing = await ensureInstalled('kafka', console.log);
-  if (missing !== undefined) throw new Error(`Kafka cannot be installed: ${missing}`);
+  if (missing !== undefined)
+    throw new Error(`Kafka cannot be installed: ${missing}. It needs Java 17 and Maven on the PATH.`);
   const parent = mkdtempSync(path.join(values.directory, 'logboom-bench-kafka-'));
   process.on('exit', () => {
     void killAll();

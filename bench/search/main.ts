@@ -3,31 +3,36 @@ import { deepStrictEqual } from 'node:assert';
 import { tmpdir } from 'node:os';
 import { parseArgs } from 'node:util';
 import { LogboomClient } from '../../src/client/index.js';
+import { corpusUsage, megabytesOption, prepareCorpus } from '../corpus/corpus.js';
 import { loadOf, send } from '../ingest/requests.js';
-import { apiPortOf, awaitIndex, logboomUrl, startVictoriaLogs, topic } from '../ingest/servers.js';
+import { apiPortOf, awaitIndex, logboomUrl, requireProgram, startVictoriaLogs, topic } from '../ingest/servers.js';
 import { startNodeProcess, type NodeProcess } from '../support/node-process.js';
 import { watchCpu } from '../support/proc.js';
 import { workloadsOf, type Answer, type Question, type Workload } from './questions.js';
 
-const usage = `usage: npm run bench:search -- CORPUS [--copies N] [--no-peer] [--directory DIR] [--profile DIR]
-CORPUS is a directory of plain log files, with those of Loghub's HDFS. With --copies it is then stored N times.
+const usage = `usage: npm run bench:search -- [CORPUS | --megabytes N] [--copies N] [--no-peer] [--directory DIR] [--profile DIR]
+${corpusUsage}
+With --copies the corpus is then stored N times.
 Data goes under DIR; profiles of the node's threads to --profile.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    megabytes: megabytesOption,
     copies: { type: 'string', default: '1' },
     'no-peer': { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
     profile: { type: 'string' },
   },
 });
-const [corpus] = positionals;
 const copies = Number(values.copies);
-if (corpus === undefined || !Number.isInteger(copies) || copies < 1 || copies > 100) {
+if (positionals.length > 1 || !Number.isInteger(copies) || copies < 1 || copies > 100) {
   console.error(usage);
   process.exit(2);
 }
+requireProgram('ripgrep');
+if (!values['no-peer']) requireProgram('victoria-logs');
+const corpus = prepareCorpus(positionals[0], values);
 
 const hourMs = 3_600_000;
 type Ask = (question: Question) => Promise<Answer>;
@@ -124,7 +129,7 @@ const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(0)} MB`;
 /** Each copy is an hour newer than the one before. */
 async function store(copy: number, urls: readonly string[]): Promise<void> {
   console.log(`storing copy ${copy + 1} of ${copies}`);
-  const load = loadOf('json-lines', corpus as string, Date.now() - (copies - copy) * hourMs);
+  const load = loadOf('json-lines', corpus, Date.now() - (copies - copy) * hourMs);
   for (const url of urls) await send(load, [url]);
 }
 

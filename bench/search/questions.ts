@@ -1,7 +1,7 @@
 /** What both servers are asked, and the answers that ripgrep finds in the corpus. */
 import { execFileSync, spawnSync } from 'node:child_process';
 import path from 'node:path';
-import { programOf, topic } from '../ingest/servers.js';
+import { requireProgram, topic } from '../ingest/servers.js';
 
 export interface Question {
   readonly logQl: string;
@@ -24,11 +24,12 @@ export interface Workload {
 const timedRuns = { quick: 21, scan: 5, slow: 3 };
 const word = 'error';
 const expression = '(?i)failed password for [a-z]+';
+const blockId = String.raw`blk_\d{19}\b`;
 const all = `{topic="${topic}"}`;
 const countOf = (filter: string): string => `sum(count_over_time(${all} ${filter} [7d]))`;
 
 export function workloadsOf(corpus: string): Workload[] {
-  const ripgrep = programOf('ripgrep');
+  const ripgrep = requireProgram('ripgrep');
   const countsByFile = (...flags: string[]): Answer => {
     const { stdout } = spawnSync(ripgrep, ['--count', '--text', ...flags, corpus], { encoding: 'utf8' });
     const rows = [...stdout.matchAll(/^(.*):(\d+)$/gm)];
@@ -37,6 +38,9 @@ export function workloadsOf(corpus: string): Workload[] {
   const count = (...flags: string[]): Answer => ({
     '': Object.values(countsByFile(...flags)).reduce((sum, each) => sum + each, 0),
   });
+  const absent = [blockId, word, expression].find((pattern) => count(pattern)[''] === 0);
+  if (absent !== undefined)
+    throw new Error(`no line of the corpus matches ${absent}: add Loghub's HDFS and OpenSSH logs, or use made-up logs`);
   const ids = rareIds(ripgrep, corpus);
   const repeated = (runs: number, question: Question): Question[] => Array<Question>(runs + 1).fill(question);
   return [
@@ -93,7 +97,8 @@ export function workloadsOf(corpus: string): Workload[] {
       questions: repeated(timedRuns.quick, {
         logQl: `${all} |= "${word}"`,
         logsQl: `${word} | sort by (_time desc) limit 100`,
-        expected: { '': 100 },
+        expected: count('-F', word),
+        expectedOfPeer: { '': Math.min(100, count('-wF', word)[''] ?? 0) },
       }),
     },
   ];
@@ -101,7 +106,7 @@ export function workloadsOf(corpus: string): Workload[] {
 
 /** Ids of HDFS blocks, from all over the corpus. */
 function rareIds(ripgrep: string, corpus: string): string[] {
-  const flags = ['--only-matching', '--no-filename', '--sort=path', String.raw`blk_\d{19}\b`, corpus];
+  const flags = ['--only-matching', '--no-filename', '--sort=path', blockId, corpus];
   const ids = execFileSync(ripgrep, flags, { encoding: 'utf8', maxBuffer: 2 ** 30 }).split('\n');
   return Array.from(
     { length: timedRuns.quick + 1 },

@@ -6,30 +6,33 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { DuckDBInstance } from '@duckdb/node-api';
 import { LogboomClient } from '../../src/client/index.js';
+import { corpusUsage, megabytesOption, prepareCorpus } from '../corpus/corpus.js';
 import { loadOf, send } from '../ingest/requests.js';
 import { apiPortOf, awaitIndex, logboomUrl, topic } from '../ingest/servers.js';
 import { startNodeProcess } from '../support/node-process.js';
 import { appenderRate } from './appender.js';
 
-const usage = `usage: npm run bench:export -- CORPUS [--copies N] [--only-parquet] [--directory DIR] [--profile DIR]
-CORPUS is a directory of plain log files. With --copies it is then stored N times, and exported to Parquet again.
+const usage = `usage: npm run bench:export -- [CORPUS | --megabytes N] [--copies N] [--only-parquet] [--directory DIR] [--profile DIR]
+${corpusUsage}
+With --copies the corpus is then stored N times, and exported to Parquet again.
 Data and files go under DIR; profiles of the node's threads to --profile. The exit code is 1 if the floor is missed.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
+    megabytes: megabytesOption,
     copies: { type: 'string', default: '1' },
     'only-parquet': { type: 'boolean' },
     directory: { type: 'string', default: tmpdir() },
     profile: { type: 'string' },
   },
 });
-const [corpus = ''] = positionals;
 const copies = Number(values.copies);
-if (corpus === '' || !Number.isInteger(copies) || copies < 1 || copies > 100) {
+if (positionals.length > 1 || !Number.isInteger(copies) || copies < 1 || copies > 100) {
   console.error(usage);
   process.exit(2);
 }
+const corpus = prepareCorpus(positionals[0], values);
 
 type Format = 'parquet' | 'csv' | 'json';
 

@@ -5,26 +5,32 @@ import { tmpdir } from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { LogboomClient } from '../../src/client/index.js';
+import { corpusUsage, megabytesOption, prepareCorpus } from '../corpus/corpus.js';
 import { loadOf, send } from '../ingest/requests.js';
 import { apiPortOf, awaitIndex, logboomUrl, topic } from '../ingest/servers.js';
 import { startNodeProcess } from '../support/node-process.js';
 import { peakResidentBytesOf } from '../support/proc.js';
 import { appenderRate } from './appender.js';
 
-const usage = `usage: npm run bench:sql -- CORPUS [--copies N] [--directory DIR]
-CORPUS is a directory of plain log files, with those of Loghub's HDFS. With --copies it is then stored N times.
+const usage = `usage: npm run bench:sql -- [CORPUS | --megabytes N] [--copies N] [--directory DIR]
+${corpusUsage}
+With --copies the corpus is then stored N times.
 Data goes under DIR. The exit code is 1 if a floor is missed.`;
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
-  options: { copies: { type: 'string', default: '1' }, directory: { type: 'string', default: tmpdir() } },
+  options: {
+    megabytes: megabytesOption,
+    copies: { type: 'string', default: '1' },
+    directory: { type: 'string', default: tmpdir() },
+  },
 });
-const [corpus = ''] = positionals;
 const copies = Number(values.copies);
-if (corpus === '' || !Number.isInteger(copies) || copies < 1 || copies > 100) {
+if (positionals.length > 1 || !Number.isInteger(copies) || copies < 1 || copies > 100) {
   console.error(usage);
   process.exit(2);
 }
+const corpus = prepareCorpus(positionals[0], values);
 
 const hourMs = 3_600_000;
 const firstUnixMs = Math.floor(Date.now() / hourMs - copies - 1) * hourMs;
@@ -91,6 +97,7 @@ async function narrowQueries(lines: number): Promise<void> {
     const time = { startNanos: BigInt(startMs) * 1_000_000n, endNanos: BigInt(startMs + 1000) * 1_000_000n };
     seconds.push({ condition: `time >= '${from}' AND time < '${to}'`, logQl: all, time });
   }
+  ok(ids.length > 0, "the corpus has no block ids to look up: add Loghub's HDFS log, or use made-up logs");
   await besideSearch(
     'a rare id',
     ids.map((id) => ({ condition: `contains(line, '${id}')`, logQl: `${all} |= "${id}"` })),

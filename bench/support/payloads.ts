@@ -1,13 +1,8 @@
-/** What is appended: real log text, and bytes that do not compress. */
+/** What is appended: log text, and bytes that do not compress. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
-import path from 'node:path';
+import { readText } from '../corpus/corpus.js';
 
 export type PayloadKind = 'text' | 'random';
-
-const root = path.resolve(import.meta.dirname, '../..');
-/** Real system logs: files that end in `.log`, from where the environment says or beside the checkout. */
-const logDirectory = process.env['LOGBOOM_BENCH_LOGS'] ?? path.resolve(root, '../shared/data/loghub');
 
 export interface Payloads {
   /** What `text` stands for in this run. */
@@ -34,42 +29,4 @@ export function makePayloads(): Payloads {
       return pool.subarray(at, at + bytes);
     },
   };
-}
-
-export function readText(): { readonly source: string; readonly bytes: Buffer } {
-  if (existsSync(logDirectory)) {
-    const files = readdirSync(logDirectory).filter((name) => name.endsWith('.log'));
-    const bytes = Buffer.concat(files.map((name) => readFileSync(path.join(logDirectory, name))));
-    return { source: `${files.length} real system logs, ${(bytes.length / 1e6).toFixed(1)} MB`, bytes };
-  }
-  return { source: 'made-up log lines', bytes: Buffer.from(madeUpLines(40_000)) };
-}
-
-function madeUpLines(count: number): string {
-  const levels = ['INFO', 'INFO', 'INFO', 'WARN', 'ERROR', 'DEBUG'];
-  const words = [
-    'connection',
-    'accepted',
-    'block',
-    'replicated',
-    'session',
-    'opened',
-    'timeout',
-    'retry',
-    'user',
-    'closed',
-  ];
-  let state = 1;
-  const pick = (bound: number): number => {
-    state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-    return (state >>> 8) % bound;
-  };
-  const lines: string[] = [];
-  for (let line = 0; line < count; line += 1) {
-    const text = Array.from({ length: 4 + pick(8) }, () => words[pick(words.length)]).join(' ');
-    lines.push(
-      `2026-01-01T00:00:${String(pick(60)).padStart(2, '0')}Z ${levels[pick(levels.length)]} [worker-${pick(64)}] ${text} id=${pick(1 << 24)}`,
-    );
-  }
-  return lines.join('\n');
 }
