@@ -122,7 +122,6 @@ const layers = {
     'ingest/label-sets.ts',
     'auth/certificates.ts',
     'auth/watched-files.ts',
-    'api/common/budget.ts',
     'transport/common/log-rate.ts',
   ],
   node: [

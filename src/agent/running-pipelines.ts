@@ -1,6 +1,7 @@
 /** The local and the central pipelines as one list, of which only what changes is disturbed. */
 import { LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
+import { Semaphore } from '../base/semaphore.js';
 import type { Pipeline } from '../pipelines/pipeline.js';
 import { canonicalJson } from '../pipelines/schema.js';
 import { escapeGlob } from '../pipelines/values.js';
@@ -31,7 +32,7 @@ export class RunningPipelines {
   /** Of the collectors, by name. */
   #failures: ReadonlyMap<string, Error> = new Map();
   #told: ReadonlySet<string> = new Set();
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Semaphore(1);
 
   constructor(collectors: Pick<Collectors, 'apply' | 'matches'>, logger: Logger) {
     this.#collectors = collectors;
@@ -40,12 +41,12 @@ export class RunningPipelines {
 
   /** @throws LogboomError CONFIGURATION_INVALID when a parser does not load; nothing has changed then */
   setLocal(settings: AgentSettings): Promise<void> {
-    return this.#inTurn(() => this.#run(settings, this.#central));
+    return this.#mutex.run(() => this.#run(settings, this.#central));
   }
 
   /** Starts it, or replaces the one of its name. If it throws, what ran before still runs. */
   runCentral(pipeline: Pipeline): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       const settings = this.#settings;
       if (!settings) throw new Error('the agent is stopping');
       const before = this.#central;
@@ -65,7 +66,7 @@ export class RunningPipelines {
   }
 
   stopCentral(name: string): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       if (this.#settings)
         await this.#run(
           this.#settings,
@@ -76,7 +77,7 @@ export class RunningPipelines {
 
   /** A port may have become free. */
   retry(): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#mutex.run(async () => {
       if (this.#settings && this.#failures.size > 0) await this.#run(this.#settings, this.#central);
     });
   }
@@ -90,13 +91,7 @@ export class RunningPipelines {
 
   /** Waits for a change that is in progress, and makes none after it. */
   close(): Promise<void> {
-    return this.#inTurn(() => Promise.resolve((this.#settings = undefined)));
-  }
-
-  #inTurn<Result>(action: () => Promise<Result>): Promise<Result> {
-    const result = this.#turn.then(action);
-    this.#turn = result.catch(() => {});
-    return result;
+    return this.#mutex.run(() => Promise.resolve((this.#settings = undefined)));
   }
 
   #failureOf({ pipeline, outcome }: Entry): Error | undefined {

@@ -3,6 +3,7 @@ import type { Authenticator } from '../auth/authenticator.js';
 import type { LogboomError } from '../base/errors.js';
 import type { NodeId, PartitionId } from '../base/ids.js';
 import type { Environment } from '../base/ports/environment.js';
+import { Semaphore, waitingReads } from '../base/semaphore.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
@@ -19,7 +20,6 @@ import { VerifyMethod } from './admin/verify-method.js';
 import { AgentMethods, type CheckPipelines } from './agents/agent-service.js';
 import { AppendAdmission } from './common/admission.js';
 import type { ArchiveMethods } from './common/archive-methods.js';
-import { Budget, waitingReads } from './common/budget.js';
 import { Calls } from './common/calls.js';
 import { ErrorReporter } from './common/error-reporter.js';
 import type { ExportMethods } from './common/export-methods.js';
@@ -82,7 +82,7 @@ interface SharedServices extends Pick<ServicesParts, 'queries' | 'sql' | 'groups
   readonly calls: Calls;
   readonly router: Router;
   readonly admission: AppendAdmission;
-  readonly readBudget: Budget;
+  readonly readBudget: Semaphore;
   readonly forwarding: Forwarding;
   /** Whether this node has a replica of a partition, that of the metadata too. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
@@ -144,7 +144,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     inFlightBytesMax: append.inFlightBytes + requestOverheadBytes,
     inFlightItemsMax: append.inFlightItems,
   });
-  const readBudget = new Budget(read.inFlightBytes, waitingReads(read.waitingItems));
+  const readBudget = new Semaphore(read.inFlightBytes, waitingReads(read.waitingItems));
   const isMemoryAwaited = (): boolean => readBudget.isAwaited;
   const hasStreamsReplica = (id: PartitionId): boolean => partitions.replicaOf(id) !== undefined;
   return {

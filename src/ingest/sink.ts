@@ -1,13 +1,13 @@
 /** Where every ingest protocol writes: a body goes in, and the answer comes when its records are durable on a quorum. */
 import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../api/common/admission.js';
-import { Budget } from '../api/common/budget.js';
 import { withAnySignal } from '../base/abort.js';
 import { jitteredBackoffMs } from '../base/backoff.js';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import { secondFeatureLevel } from '../base/feature-level.js';
 import { sleep } from '../base/ports/clock.js';
 import { Codec } from '../base/ports/compressor.js';
+import { Semaphore } from '../base/semaphore.js';
 import { shardName } from '../base/shards.js';
 import { freeBytes, hasOwnMemory } from '../platform/free-bytes.js';
 import { validateStreamName } from '../streams/index.js';
@@ -75,9 +75,9 @@ export class Sink {
   readonly #parts: SinkParts;
   readonly #topics: TopicDirectory;
   readonly #metrics: IngestMetrics;
-  readonly #budget: Budget;
-  readonly #growth: Budget;
-  readonly #turns: Budget;
+  readonly #budget: Semaphore;
+  readonly #growth: Semaphore;
+  readonly #turns: Semaphore;
   readonly #writes = new Set<Promise<unknown>>();
   readonly #stop = new AbortController();
   #isClosed = false;
@@ -88,9 +88,9 @@ export class Sink {
     this.#topics = new TopicDirectory(parts.api, parts.environment.clock);
     this.#metrics = new IngestMetrics(parts.environment);
     // Those who wait are bounded by the listeners' limits on connections.
-    this.#budget = new Budget(parts.inFlightBytes);
-    this.#growth = new Budget(parts.inFlightBytes);
-    this.#turns = new Budget(parts.workerThreads);
+    this.#budget = new Semaphore(parts.inFlightBytes);
+    this.#growth = new Semaphore(parts.inFlightBytes);
+    this.#turns = new Semaphore(parts.workerThreads);
     setMaxListeners(0, this.#stop.signal);
   }
 

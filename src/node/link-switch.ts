@@ -1,5 +1,6 @@
 /** Cuts a node off from the others and lets it back: for clusters on one machine, where no network can be cut. */
 import { LogboomError } from '../base/errors.js';
+import { Semaphore } from '../base/semaphore.js';
 import { Links } from '../transport/index.js';
 import type { NodeId, PartitionId } from '../base/ids.js';
 import type { WireMessage } from '../raft/types.js';
@@ -26,7 +27,7 @@ export class SwitchedLinks implements NodeLinks {
   #links: Links | undefined;
   #isRunning = false;
   /** Cuts and heals one after another. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #switching = new Semaphore(1);
 
   constructor(environment: LinkEnvironment, configuration: LinksConfiguration) {
     this.#environment = environment;
@@ -36,9 +37,7 @@ export class SwitchedLinks implements NodeLinks {
 
   /** Resolves when it is so. @throws LogboomError ADDRESS_IN_USE when another process took the port meanwhile */
   setCut(isCut: boolean): Promise<void> {
-    const done = this.#last.then(() => (isCut ? this.#cut() : this.#heal()));
-    this.#last = done.catch(() => {});
-    return done;
+    return this.#switching.run(() => (isCut ? this.#cut() : this.#heal()));
   }
 
   async #cut(): Promise<void> {
@@ -104,7 +103,7 @@ export class SwitchedLinks implements NodeLinks {
   }
 
   async stop(): Promise<void> {
-    await this.#last;
+    await this.#switching.drained();
     this.#isRunning = false;
     await this.#links?.stop();
   }

@@ -12,7 +12,7 @@ import { orAborted } from '../base/abort.js';
 import type { Clock } from '../base/ports/clock.js';
 import { isDiskError, type Disk, type DiskFile } from '../base/ports/disk.js';
 import { nextIdentity, type Random } from '../base/ports/random.js';
-import { Slots } from '../base/slots.js';
+import { Semaphore } from '../base/semaphore.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
 import { pieces } from './parts.js';
 import { ObjectStoreError, type GetOptions, type ObjectEntry, type ObjectOptions, type ObjectStore } from './types.js';
@@ -53,7 +53,7 @@ export class FileObjectStore implements ObjectStore {
   /** Directories whose own names are known to be durable. */
   readonly #durable = new Set<string>();
   /** Each operation makes one call after another. */
-  readonly #operations = new Slots(operationsMax);
+  readonly #operations = new Semaphore(operationsMax);
   #cleanedMs = Number.NEGATIVE_INFINITY;
 
   private constructor({ directory, disk, clock, random, onlyRead = false }: FileObjectStoreOptions) {
@@ -397,7 +397,7 @@ export class FileObjectStore implements ObjectStore {
   }
 
   async #run<Result>({ signal }: ObjectOptions, work: () => Promise<Result>): Promise<Result> {
-    const release = await this.#operations.take(signal);
+    const release = await this.#operations.acquire(1, signal);
     return orAborted(this.#mapped(async () => work()).finally(release), signal);
   }
 

@@ -6,6 +6,7 @@ import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import { isTransferable } from './free-bytes.js';
+import { Semaphore } from '../base/semaphore.js';
 
 /** Work for a worker. Input and output are copied between threads, so they are plain data; a Buffer arrives as a Uint8Array. */
 export interface Task<Input, Output> {
@@ -95,12 +96,12 @@ export class WorkerPool implements Workers {
   readonly #threads = new Set<Worker>();
   /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
   readonly #idle: { readonly worker: Worker; readonly timer: NodeJS.Timeout }[] = [];
-  readonly #waiting = new Set<() => void>();
-  #running = 0;
+  readonly #turns: Semaphore;
   #isStopped = false;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
+    this.#turns = new Semaphore(options.threads);
   }
 
   async run<Input, Output>(
@@ -110,9 +111,8 @@ export class WorkerPool implements Workers {
     signal?: AbortSignal,
   ): Promise<Output> {
     signal?.throwIfAborted();
-    if (this.#running < this.#options.threads) this.#running += 1;
-    else await this.#turn(signal);
-    const running = this.#runNow({ name, input }, moved, signal).finally(() => this.#passTurn());
+    const release = this.#turns.tryAcquire(1) ?? (await this.#turns.acquire(1, signal));
+    const running = this.#runNow({ name, input }, moved, signal).finally(release);
     const outcome = await orAborted(running, signal);
     if ('output' in outcome) return outcome.output as Output;
     const { reason, message, facts } = outcome.refusal;
@@ -123,27 +123,6 @@ export class WorkerPool implements Workers {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all([...this.#threads].map((worker) => this.#end(worker)));
-  }
-
-  #turn(signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const onTurn = (): void => {
-        signal?.removeEventListener('abort', onAbort);
-        resolve();
-      };
-      const onAbort = (): void => {
-        this.#waiting.delete(onTurn);
-        reject(signal?.reason as Error);
-      };
-      this.#waiting.add(onTurn);
-      signal?.addEventListener('abort', onAbort, { once: true });
-    });
-  }
-
-  #passTurn(): void {
-    const [next] = this.#waiting;
-    if (next === undefined) this.#running -= 1;
-    else if (this.#waiting.delete(next)) next();
   }
 
   async #runNow(job: Job, moved: ArrayBuffer[], signal: AbortSignal | undefined): Promise<Outcome> {

@@ -1,10 +1,10 @@
 /** Runs statements: their turns, their time, their processes and their metrics. */
-import { Budget } from '../api/common/budget.js';
 import type { CallContext } from '../api/common/context.js';
 import { orAborted } from '../base/abort.js';
 import { isLogboomError, LogboomError } from '../base/errors.js';
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../base/ports/metrics.js';
 import { asBuffer } from '../base/byte-buffer.js';
+import { Semaphore } from '../base/semaphore.js';
 import { limitExceeded } from '../query/common/errors.js';
 import { withTimeLimit } from '../query/fan-out/time-limit.js';
 import { invalidStatement } from './common/errors.js';
@@ -25,7 +25,7 @@ export class Statements {
   readonly #parts: TableParts;
   readonly #local: LocalShards;
   readonly #pool: EnginePool;
-  readonly #turns: Budget;
+  readonly #turns: Semaphore;
   readonly #count: Counter;
   readonly #seconds: Histogram;
   readonly #scannedBytes: Counter;
@@ -37,7 +37,7 @@ export class Statements {
     this.#parts = parts;
     this.#local = local;
     this.#pool = new EnginePool(parts);
-    this.#turns = new Budget(concurrent, { max: waiting, setting: 'sql.waiting', what: 'statements' });
+    this.#turns = new Semaphore(concurrent, { max: waiting, setting: 'sql.waiting', what: 'statements' });
     this.#count = metrics.counter(
       'logboom_sql_statements_total',
       'SQL statements that were described or executed, by outcome: complete, partial, or the reason of the error.',

@@ -5,6 +5,7 @@ import type { Clock } from '../base/ports/clock.js';
 import type { Crc32 } from '../base/ports/environment.js';
 import { type Logger, noLogger } from '../base/ports/logger.js';
 import { type MetricLabels, noMetrics } from '../base/ports/metrics.js';
+import { Semaphore } from '../base/semaphore.js';
 import type { IndexEntry, IndexWrite, LogicalView } from '../base/state-machine.js';
 import { type HeldBatch, limitBelow, mergeHeld } from './flush/held-writes.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
@@ -28,7 +29,6 @@ import {
   startOfKeys,
   unsealed,
 } from './common/sealed-values.js';
-import { SerialGate } from './common/serial-gate.js';
 import { PairSnapshot } from './state-snapshot.js';
 import type {
   AppliedBatch,
@@ -94,7 +94,7 @@ export class PairedStateStore implements StateStore {
       records: { ...this.#labels, database: 'records' },
       index: { ...this.#labels, database: 'index' },
     };
-    const gate = new SerialGate();
+    const gate = new Semaphore(1);
     this.#deletions = new PhysicalDeletions({
       records,
       gate,

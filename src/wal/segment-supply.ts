@@ -7,6 +7,7 @@
 import { DiskError, isDiskError, type DiskFile } from '../base/ports/disk.js';
 import type { Environment } from '../base/ports/environment.js';
 import { sleep } from '../base/ports/clock.js';
+import { Semaphore } from '../base/semaphore.js';
 import type { WalMetrics } from './metrics.js';
 import type { WalOptions } from './options.js';
 import { fileNames, newSegmentId, Segment, writeHeader, type OpenSegments } from './segment.js';
@@ -48,9 +49,9 @@ export class SegmentSupply {
   /** When the last step in preparing the awaited segment finished, or when the commit group began to wait. */
   private steppedMs = 0;
   /** The preparation in progress. */
-  private preparing: Promise<void> = Promise.resolve();
+  private readonly preparing = new Semaphore(1);
   /** Directory changes, one after another. */
-  private directoryChanges: Promise<void> = Promise.resolve();
+  private readonly directoryChanges = new Semaphore(1);
 
   constructor(host: SupplyHost, spares: readonly string[], ready: Segment | undefined) {
     this.host = host;
@@ -74,8 +75,8 @@ export class SegmentSupply {
   /** Starts preparing the next segment, unless it is ready. Call once the current segment has a synced group. */
   prepare(sequence: number): void {
     if (this.ready !== undefined) return;
-    this.preparing = this.preparing
-      .then(() => this.makeReady(sequence))
+    this.preparing
+      .run(() => this.makeReady(sequence))
       .catch((error: unknown) => {
         this.host.onFailure(error);
         this.give(undefined);
@@ -117,8 +118,8 @@ export class SegmentSupply {
     this.stopping.abort();
     this.wakeRetry?.();
     this.give(undefined);
-    await this.preparing;
-    await this.directoryChanges;
+    await this.preparing.drained();
+    await this.directoryChanges.drained();
     if (this.ready !== undefined) await this.host.openSegments.close(this.ready);
   }
 
@@ -288,9 +289,7 @@ export class SegmentSupply {
   }
 
   private changeDirectory(change: () => Promise<void>): Promise<void> {
-    const done = this.directoryChanges.then(change);
-    this.directoryChanges = done.catch(() => {});
-    return done;
+    return this.directoryChanges.run(change);
   }
 
   private setSpace(space: 'ok' | 'low'): void {

@@ -3,6 +3,7 @@ import { assert } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';
 import type { PartitionId, ReplicaId } from '../base/ids.js';
 import type { Environment } from '../base/ports/environment.js';
+import { Semaphore } from '../base/semaphore.js';
 import type { ConfState } from '../raft/types.js';
 import { EntryCache } from './entry-cache.js';
 import { EntryIndex } from './entry-index.js';
@@ -58,7 +59,7 @@ export class Wal implements WriteAheadLog {
   private readonly ended: Promise<void>;
   private reportEnd: () => void = () => {};
   /** Footers being written. */
-  private sealing: Promise<void> = Promise.resolve();
+  private readonly sealing = new Semaphore(1);
 
   /**
    * Opens the log in `directory`, which must exist and be used by nothing else. Creates a new log in an empty
@@ -227,7 +228,7 @@ export class Wal implements WriteAheadLog {
     // On a full disk, the wait for another segment might never end. `onSpace` handles a disk that fills up later.
     if (this.space === 'low') await this.supply.stop();
     await this.groupCommit.finish();
-    await this.sealing;
+    await this.sealing.drained();
     this.isClosing = true;
     await this.supply.stop();
     await this.openSegments.end();
@@ -318,7 +319,7 @@ export class Wal implements WriteAheadLog {
   /** Writes the footer in the background. Nothing waits for it: without a footer, recovery scans the whole segment. */
   private seal(segment: Segment): void {
     segment.users++;
-    this.sealing = this.sealing.then(async () => {
+    void this.sealing.run(async () => {
       try {
         if (this.failure !== undefined) return;
         for (const section of segment.index.values()) section.seal();

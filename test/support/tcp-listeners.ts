@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { deflateSync } from 'node:zlib';
 import { onTestFinished } from 'vitest';
-import { Budget } from '../../src/api/common/budget.js';
 import { noLogger } from '../../src/base/ports/logger.js';
 import { noMetrics } from '../../src/base/ports/metrics.js';
+import { Semaphore } from '../../src/base/semaphore.js';
 import { loadConfiguration } from '../../src/config/index.js';
 import { nodeEnvironmentParts } from '../../src/platform/node-environment.js';
 import { nodeReceiver } from '../../src/protocols/common/node-receiver.js';
@@ -26,7 +26,7 @@ export class TestSink {
   /** `REASON: message` of each. */
   readonly refusals: string[] = [];
   readonly drops: Record<string, number> = {};
-  readonly budget: Budget;
+  readonly budget: Semaphore;
   readonly limits;
   writes = 0;
   /** Runs before each write. */
@@ -34,7 +34,7 @@ export class TestSink {
 
   constructor({ bodyBytes, inFlightBytes }: { bodyBytes: number; inFlightBytes: number }) {
     this.limits = { ...testLimits, bodyBytes };
-    this.budget = new Budget(inFlightBytes);
+    this.budget = new Semaphore(inFlightBytes);
   }
 
   get texts(): string[] {

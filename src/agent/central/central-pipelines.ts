@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { backoffMs, withJitter } from '../../base/backoff.js';
 import type { Logger } from '../../base/ports/logger.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { HeartbeatAnswer, LogboomClient } from '../../client/index.js';
 import type { Pipeline } from '../../pipelines/pipeline.js';
 import { parsePipeline } from '../../pipelines/schema.js';
@@ -64,7 +65,7 @@ export class CentralPipelines {
   #round = new AbortController();
   #isClosed = false;
   #beating: Promise<void> | undefined;
-  #lastChange: Promise<void> = Promise.resolve();
+  readonly #changes = new Semaphore(1);
 
   constructor(parts: CentralParts) {
     this.#parts = parts;
@@ -116,7 +117,7 @@ export class CentralPipelines {
     this.#isClosed = true;
     this.#round.abort();
     await this.#beating;
-    await this.#lastChange;
+    await this.#changes.drained();
   }
 
   async #beat(): Promise<void> {
@@ -173,7 +174,7 @@ export class CentralPipelines {
 
   /** Runs `edit` when no other change is in progress, starts what is wanted after it, and saves what is good. */
   #change(edit: () => Promise<void> | undefined): Promise<void> {
-    const change = this.#lastChange.then(async () => {
+    return this.#changes.run(async () => {
       if (this.#isClosed) return;
       await edit();
       for (const slot of this.#slots.values()) await this.#reconcile(slot);
@@ -183,8 +184,6 @@ export class CentralPipelines {
         (error: unknown) => this.#problems.disk.set(`the central pipelines cannot be saved: ${messageOf(error)}`),
       );
     });
-    this.#lastChange = change.catch(() => {});
-    return change;
   }
 
   async #reconcile(slot: Slot): Promise<void> {

@@ -1,6 +1,7 @@
 /** Files of the state directory. The server's disk port is not used, because it loads the storage code. */
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
+import { Semaphore } from '../../base/semaphore.js';
 
 /** Writes are durable when they resolve. One file takes one write at a time. */
 export interface StateFiles {
@@ -43,14 +44,13 @@ async function writeAndSync(path: string, flags: string, text?: string): Promise
 
 /** Group commit: each call is answered by a run of `write` that begins after it. Runs do not overlap. `write` must not reject. */
 export function groupCommit<Result>(write: () => Promise<Result>): () => Promise<Result> {
-  let last: Promise<unknown> = Promise.resolve();
+  const mutex = new Semaphore(1);
   let next: Promise<Result> | undefined;
   return () => {
-    next ??= last.then(() => {
+    next ??= mutex.run(() => {
       next = undefined;
       return write();
     });
-    last = next;
     return next;
   };
 }

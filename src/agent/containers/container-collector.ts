@@ -1,3 +1,4 @@
+import { Semaphore } from '../../base/semaphore.js';
 import { encodingNamed } from '../../tailer/content/encoding.js';
 import type { CollectorParts } from '../common/parts.js';
 import type { Collector, Labels, Loss, SourceHandle } from '../common/source.js';
@@ -32,7 +33,7 @@ interface Tracked {
   problem?: string | undefined;
   /** Its pipeline depends on an answer of the server, so its log is not open yet. */
   isUndecided?: boolean;
-  work: Promise<void>;
+  readonly work: Semaphore;
 }
 
 /** Runs the pipelines whose source is containers: their output, or files inside them. */
@@ -50,7 +51,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   #runtimes: Runtime[] = [];
   #downtime: { readonly pipeline: ContainersPipeline; readonly handle: SourceHandle } | undefined;
   #settledAtMs = -Infinity;
-  #applying: Promise<unknown> = Promise.resolve();
+  readonly #applying = new Semaphore(1);
 
   constructor(parts: CollectorParts, options: ContainerOptions, resources: FileResources, timings = defaultTimings) {
     this.#parts = { ...parts, resources, hostRoot: options.hostRoot ?? '/', claims: new Set() };
@@ -61,9 +62,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
 
   /** Resolves when the runtimes have been asked once. One that does not answer is asked again, and shows in `problems`. */
   apply(pipelines: readonly ContainersPipeline[]): Promise<ReadonlyMap<string, Error>> {
-    const failures = this.#applying.then(() => this.#apply(pipelines));
-    this.#applying = failures.catch(() => {});
-    return failures;
+    return this.#applying.run(() => this.#apply(pipelines));
   }
 
   /** Those that belong to no source. */
@@ -99,7 +98,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     if (pipelines.length === 0) await this.#stop();
     else if (isFirst) await Promise.all(this.#runtimes.map((runtime) => runtime.start()));
     else for (const tracked of this.#tracked.values()) this.#route(tracked, true);
-    await Promise.all([...this.#tracked.values()].map(({ work }) => work));
+    await Promise.all([...this.#tracked.values()].map(({ work }) => work.drained()));
     await this.#placeDowntime();
     return failures;
   }
@@ -108,7 +107,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     await Promise.all(this.#runtimes.splice(0).map((runtime) => runtime.close()));
     const all = [...this.#tracked.values(), ...this.#draining.values()];
     for (const known of [this.#tracked, this.#draining, this.#lists]) known.clear();
-    await Promise.all(all.map((tracked) => tracked.work));
+    await Promise.all(all.map((tracked) => tracked.work.drained()));
     await Promise.all(all.flatMap(({ output, files }) => [output?.remove(), files?.close()]).filter((each) => !!each));
   }
 
@@ -135,11 +134,12 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   }
 
   #onSeen(container: Container): void {
-    const tracked = this.#tracked.get(container.key) ?? { container, filePipelines: [], work: Promise.resolve() };
+    const tracked = this.#tracked.get(container.key) ?? { container, filePipelines: [], work: new Semaphore(1) };
     this.#tracked.set(container.key, tracked);
     tracked.container = container;
     this.#route(tracked, false);
-    if (container.key.startsWith(dockerKeyPrefix)) void tracked.work.then(() => this.#downtime?.handle.wake());
+    if (container.key.startsWith(dockerKeyPrefix))
+      void tracked.work.drained().then(() => this.#downtime?.handle.wake());
   }
 
   #onRemoved(key: string): void {
@@ -195,7 +195,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
   }
 
   #inOrder(tracked: Tracked, work: () => Promise<void>): void {
-    tracked.work = tracked.work.then(work).catch((error: Error) => {
+    tracked.work.run(work).catch((error: Error) => {
       const fields = { ...tracked.container.recordLabels, cause: error.message };
       this.#parts.logger.error('container collection failed to start', fields);
     });

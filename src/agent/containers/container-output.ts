@@ -1,6 +1,7 @@
 import { readdir, readlink } from 'node:fs/promises';
 import path from 'node:path';
 import { assert } from '../../base/assert.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type {
   Checkpoint,
@@ -60,7 +61,7 @@ export class ContainerOutput implements Source {
   #ownLabels: Labels;
   #handle: SourceHandle | undefined;
   #watch: Watch | undefined;
-  #searches = Promise.resolve();
+  readonly #searches = new Semaphore(1);
   #limits: RecordLimits | undefined;
   #current: { readonly restart: number; readonly log: Log; readonly origin: Buffer } | undefined;
   /** The logs of earlier restarts are stored. */
@@ -108,9 +109,9 @@ export class ContainerOutput implements Source {
 
   /** Looks for the logs of new restarts. */
   search(): Promise<void> {
-    if (!this.#watch || this.#isFinished) return this.#searches;
+    if (!this.#watch || this.#isFinished) return this.#searches.drained();
     if (!this.#watch.isActive) this.#watch.renew();
-    return (this.#searches = this.#searches.then(async () => {
+    return this.#searches.run(async () => {
       for (const name of await readdir(this.#directory).catch(() => [])) {
         const restart = Number(/^(\d+)\.log(\.|$)/.exec(name)?.[1] ?? -1);
         if (restart < this.#firstNeeded || this.#logs.has(restart)) continue;
@@ -122,7 +123,7 @@ export class ContainerOutput implements Source {
         this.#open(restart, linked, target.endsWith('-json.log') ? 'docker' : 'cri');
         this.#handle?.wake();
       }
-    }));
+    });
   }
 
   finish(): void {

@@ -2,6 +2,7 @@
 import { request } from 'node:http';
 import path from 'node:path';
 import { sleep } from '../../base/ports/clock.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import type { Labels } from '../common/source.js';
 import type { Container, ContainerEvents, ContainerFacts, Runtime } from './container.js';
@@ -53,8 +54,8 @@ export class Docker implements Runtime {
   readonly #known = new Map<string, { readonly container: Container; readonly state: string }>();
   /** Those that were started and have not been inspected since. */
   readonly #started = new Map<string, DockerEvent['Actor']>();
-  /** The last task of each container. One container's tasks run in order, so a late answer cannot bring it back. */
-  readonly #tasks = new Map<string, Promise<void>>();
+  /** One container's tasks run in order, so a late answer cannot bring it back. */
+  readonly #tasks = new Map<string, Semaphore>();
   #dataDirectory = '';
   #lastEventMs: number | undefined;
   #running: Promise<void> | undefined;
@@ -89,7 +90,7 @@ export class Docker implements Runtime {
   async close(): Promise<void> {
     this.#closing.abort();
     await this.#running;
-    await Promise.all(this.#tasks.values());
+    await Promise.all([...this.#tasks.values()].map((mutex) => mutex.drained()));
   }
 
   #report(error: Error | undefined): void {
@@ -175,10 +176,11 @@ export class Docker implements Runtime {
   }
 
   #inOrder(id: string, task: () => Promise<void>): Promise<void> {
-    const done = (this.#tasks.get(id) ?? Promise.resolve()).then(task);
-    const forget = (): void => void (this.#tasks.get(id) === last && this.#tasks.delete(id));
-    const last = done.then(forget, forget);
-    this.#tasks.set(id, last);
+    const mutex = this.#tasks.get(id) ?? new Semaphore(1);
+    this.#tasks.set(id, mutex);
+    const done = mutex.run(task);
+    const forget = (): void => void (this.#tasks.get(id)?.used === 0 && this.#tasks.delete(id));
+    done.then(forget, forget);
     return done;
   }
 }

@@ -1,6 +1,7 @@
 /** The log files inside one container. */
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
+import { Semaphore } from '../../base/semaphore.js';
 import type { ContainersSource } from '../../pipelines/pipeline.js';
 import { encodingNamed } from '../../tailer/content/encoding.js';
 import { isAbsence } from '../../tailer/paths.js';
@@ -36,7 +37,7 @@ export class InnerFiles {
   #running = 0;
   #layout = '';
   #mayWrite = true;
-  #work = Promise.resolve();
+  readonly #work = new Semaphore(1);
   #onDrained: (() => void) | undefined;
 
   constructor(container: Container, parts: ContainerParts) {
@@ -108,12 +109,12 @@ export class InnerFiles {
   }
 
   #inOrder(work: () => Promise<void>): Promise<void> {
-    return (this.#work = this.#work.then(work).catch((error: Error) => {
+    return this.#work.run(work).catch((error: Error) => {
       this.#parts.logger.error("collection of a container's files failed to start", {
         ...this.#labels,
         cause: error.message,
       });
-    }));
+    });
   }
 
   #ruleOf(pipeline: ContainersPipeline): FileRule {

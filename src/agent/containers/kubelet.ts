@@ -1,6 +1,7 @@
 /** Finds containers by the kubelet's log directories, `NAMESPACE_POD_UID/CONTAINER`, and gives them their pod's metadata. */
 import { readdir } from 'node:fs/promises';
 import path from 'node:path';
+import { Semaphore } from '../../base/semaphore.js';
 import { isAbsence } from '../../tailer/paths.js';
 import type { DirectoryWatcher, Watch } from '../files/watcher.js';
 import type { Container, ContainerEvents, Runtime } from './container.js';
@@ -39,7 +40,7 @@ export class Kubelet implements Runtime {
   readonly #found = new Map<string, Found>();
   readonly #watches = new Map<string, Watch>();
   #scanProblem: string | undefined;
-  #scans = Promise.resolve();
+  readonly #scans = new Semaphore(1);
   #isScanQueued = false;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -61,14 +62,14 @@ export class Kubelet implements Runtime {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearInterval(this.#timer);
-    await Promise.all([this.#pods?.close(), this.#scans]);
+    await Promise.all([this.#pods?.close(), this.#scans.drained()]);
     for (const watch of this.#watches.values()) watch.close();
   }
 
   #scanSoon(): Promise<void> {
-    if (this.#isScanQueued || this.#isClosed) return this.#scans;
+    if (this.#isScanQueued || this.#isClosed) return this.#scans.drained();
     this.#isScanQueued = true;
-    return (this.#scans = this.#scans.then(async () => {
+    return this.#scans.run(async () => {
       this.#isScanQueued = false;
       try {
         await this.#scan();
@@ -79,7 +80,7 @@ export class Kubelet implements Runtime {
         this.#scanProblem = problem;
       }
       this.#announce();
-    }));
+    });
   }
 
   async #scan(): Promise<void> {

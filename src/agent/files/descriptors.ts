@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { Semaphore } from '../../base/semaphore.js';
 
 /** Keeps the files of one log open. */
 export interface Holder {
@@ -24,45 +25,37 @@ export function defaultOpenFilesMax(): number {
  * unread lines stays open regardless, and a holder at work opens all rotated files that it needs.
  */
 export class Descriptors {
-  readonly #workersMax: number;
+  readonly #workers: Semaphore;
   readonly #keptMax: number;
   /** The holders that are not at work, with their open files; least recently used first. */
   readonly #resting = new Map<Holder, number>();
-  readonly #work = new WeakMap<Holder, Promise<unknown>>();
-  readonly #waiting = new Set<() => void>();
-  #workers = 0;
+  readonly #work = new WeakMap<Holder, Semaphore>();
   #kept = 0;
 
   constructor(openFilesMax: number) {
-    this.#workersMax = Math.max(1, Math.min(16, openFilesMax >> 2));
-    this.#keptMax = openFilesMax - this.#workersMax;
+    const workersMax = Math.max(1, Math.min(16, openFilesMax >> 2));
+    this.#keptMax = openFilesMax - workersMax;
+    this.#workers = new Semaphore(workersMax);
   }
 
   /** Runs `work` after the holder's earlier work, and not while its files are being released. */
   use<Result>(holder: Holder, work: () => Promise<Result>): Promise<Result> {
     return this.#inOrder(holder, async () => {
-      if (this.#workers < this.#workersMax) this.#workers += 1;
-      else await new Promise<void>((resolve) => this.#waiting.add(resolve));
+      const release = await this.#workers.acquire(1);
       this.#remove(holder);
       try {
         return await work();
       } finally {
         await this.#makeRoom(holder);
-        const [next] = this.#waiting;
-        if (next && this.#waiting.delete(next)) next();
-        else this.#workers -= 1;
+        release();
       }
     });
   }
 
   #inOrder<Result>(holder: Holder, work: () => Promise<Result>): Promise<Result> {
-    const result = (this.#work.get(holder) ?? Promise.resolve()).then(work);
-    const done = result.then(
-      () => this.#work.get(holder) === done && this.#work.delete(holder),
-      () => this.#work.get(holder) === done && this.#work.delete(holder),
-    ) as Promise<unknown>;
-    this.#work.set(holder, done);
-    return result;
+    const mutex = this.#work.get(holder) ?? new Semaphore(1);
+    this.#work.set(holder, mutex);
+    return mutex.run(work);
   }
 
   #remove(holder: Holder): void {
@@ -85,7 +78,8 @@ export class Descriptors {
 
   /** One that waits for its turn cannot be asked: it would wait for the worker that asks. */
   #leastNeeded(): Holder | undefined {
-    for (const holder of this.#resting.keys()) if (holder.isCaughtUp && !this.#work.has(holder)) return holder;
+    for (const holder of this.#resting.keys())
+      if (holder.isCaughtUp && this.#work.get(holder)?.used === 0) return holder;
     return undefined;
   }
 }

@@ -1,3 +1,4 @@
+import { Semaphore } from '../../base/semaphore.js';
 import type { FilesSource } from '../../pipelines/pipeline.js';
 import { encodingNamed } from '../../tailer/content/encoding.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
@@ -17,7 +18,7 @@ export class FileCollector implements Collector<FilesPipeline> {
   readonly #rules = new WeakMap<FilesPipeline, FileRule>();
   /** By the name of the pipeline. */
   readonly #firstRuns = new Map<string, FirstRun>();
-  #applying: Promise<unknown> = Promise.resolve();
+  readonly #applying = new Semaphore(1);
 
   constructor(parts: CollectorParts, resources: FileResources) {
     this.#parts = parts;
@@ -26,9 +27,7 @@ export class FileCollector implements Collector<FilesPipeline> {
 
   /** Resolves when the files that are there are open. */
   apply(pipelines: readonly FilesPipeline[]): Promise<ReadonlyMap<string, Error>> {
-    const failures = this.#applying.then(() => this.#apply(pipelines));
-    this.#applying = failures.catch(() => {});
-    return failures;
+    return this.#applying.run(() => this.#apply(pipelines));
   }
 
   /** Directories and files that match and cannot be read, and have no source to say so. */
@@ -47,7 +46,7 @@ export class FileCollector implements Collector<FilesPipeline> {
   }
 
   async close(): Promise<void> {
-    await this.#applying;
+    await this.#applying.drained();
     await this.#set.close();
     await Promise.all([...this.#firstRuns.values()].map(({ handle }) => handle.remove()));
     this.#firstRuns.clear();

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import type { Logger } from '../../base/ports/logger.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { hostFiles } from '../../tailer/file-system.js';
 import type { FileSystem } from '../../tailer/file-system.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
@@ -75,7 +76,7 @@ export class FileSet {
   #appliedAtMs = 0;
   /** The rules whose first search is in progress. */
   #newRules: readonly FileRule[] = [];
-  #work: Promise<unknown> = Promise.resolve();
+  readonly #work = new Semaphore(1);
   #isFinished = false;
   #isClosed = false;
 
@@ -137,16 +138,14 @@ export class FileSet {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#finder?.close();
-    await this.#work;
+    await this.#work.drained();
     await Promise.all([...this.#running].map(([live, running]) => this.#stop(live, running)));
   }
 
   #inOrder(work: () => Promise<void>): Promise<void> {
-    return (this.#work = this.#work
-      .then(() => (this.#isClosed ? undefined : work()))
-      .catch((error: Error) =>
-        this.#options.logger.error('file collection failed to start', { cause: error.message }),
-      ));
+    return this.#work
+      .run(() => (this.#isClosed ? undefined : work()))
+      .catch((error: Error) => this.#options.logger.error('file collection failed to start', { cause: error.message }));
   }
 
   #ruleFor(live: string, real: string | undefined): FileRule | undefined {

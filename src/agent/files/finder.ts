@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { Semaphore } from '../../base/semaphore.js';
 import { hostFiles } from '../../tailer/file-system.js';
 import type { FileSystem } from '../../tailer/file-system.js';
 import { isAbsence } from '../../tailer/paths.js';
@@ -38,7 +39,7 @@ export class FileFinder {
   readonly #problems = new Map<string, string>();
   /** Paths that events have named; with a final slash, directories in which anything may have changed. */
   readonly #announced = new Set<string>();
-  #work: Promise<void> = Promise.resolve();
+  readonly #work = new Semaphore(1);
   #searchId = 0;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -76,12 +77,12 @@ export class FileFinder {
   async close(): Promise<void> {
     this.#isClosed = true;
     clearTimeout(this.#timer);
-    await this.#work;
+    await this.#work.drained();
     for (const directory of this.#visited.keys()) this.#leave(directory);
   }
 
   #inOrder(work: () => Promise<void>): Promise<void> {
-    return (this.#work = this.#work.then(() => (this.#isClosed ? undefined : work())));
+    return this.#work.run(() => (this.#isClosed ? undefined : work()));
   }
 
   /** The base of each glob or, while that is absent, the nearest directory above it. */

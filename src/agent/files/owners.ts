@@ -3,6 +3,7 @@
  * that had it first owns it and reads it, wherever it goes. The others keep track of it without reading, tell the owner where it
  * is, and go on at the owner's position if that one lets go of it.
  */
+import { Semaphore } from '../../base/semaphore.js';
 import type { Generation, GenerationRecord, NewRecord } from '../../tailer/generation.js';
 import type { LogFile } from '../../tailer/log-file.js';
 import type { Entry } from '../../tailer/paths.js';
@@ -28,7 +29,7 @@ export class Owners {
   readonly #lent = new Map<string, Map<string, Entry[]>>();
   /** Where the owner stands, also after it has dropped the generation. */
   readonly #originals = new WeakMap<GenerationRecord, GenerationRecord>();
-  #judging: Promise<unknown> = Promise.resolve();
+  readonly #judging = new Semaphore(1);
 
   /** @param onLent another log has seen a file of this one change */
   join(source: string, onLent: () => void): void {
@@ -82,9 +83,7 @@ export class Owners {
    * Where `source` begins in a file that is new to it, if another log knows the file. Otherwise the file is its own from now on.
    */
   judge(source: string, file: LogFile): Promise<NewRecord | undefined> {
-    const start = this.#judging.then(() => this.#judge(source, file));
-    this.#judging = start.catch(() => {});
-    return start;
+    return this.#judging.run(() => this.#judge(source, file));
   }
 
   /** Before a scan: moves the positions in the files of others, and takes over those that their owners have let go. */

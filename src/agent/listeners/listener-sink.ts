@@ -1,6 +1,6 @@
 /** Where a listener of the agent writes: bodies go to its source, and what it has to drop goes to the ledger. */
-import { Budget } from '../../api/common/budget.js';
 import { isLogboomError } from '../../base/errors.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { nodeClock } from '../../platform/node-clock.js';
 import { LogRate } from '../../transport/common/log-rate.js';
 import { MessageSource } from './message-source.js';
@@ -30,7 +30,7 @@ export class ListenerSink implements ReceiverSink {
   readonly #labels: Labels;
   readonly #source: MessageSource;
   readonly #handle: SourceHandle;
-  readonly #memory = new Budget(receiverLimits.bodyBytes);
+  readonly #memory = new Semaphore(receiverLimits.bodyBytes);
   readonly #logRate = new LogRate(reportMs);
   /** Not in the ledger yet, by their cause. */
   readonly #drops = new Map<string, { messages: number; bytes: number }>();

@@ -3,11 +3,11 @@ import { withAnySignal } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../base/feature-level.js';
 import { sleep } from '../../base/ports/clock.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { systemStreams } from '../../base/shards.js';
 import type { CheckedPipeline, NewPipeline } from '../../pipelines/central.js';
 import type * as messages from '../../proto/generated/logboom/v1/agents.js';
 import type { AppendAdmission } from '../common/admission.js';
-import { Budget } from '../common/budget.js';
 import type { CallContext } from '../common/context.js';
 import type { SystemStreamParts } from '../streams/system-stream.js';
 import { SystemTable } from '../streams/system-table.js';
@@ -40,7 +40,7 @@ export class AgentMethods {
   readonly #parts: AgentServiceParts;
   readonly #table: SystemTable<StoredVersion>;
   readonly #waiters = new Set<Waiter>();
-  readonly #checks = new Budget(1, { max: 100, setting: 'a fixed limit', what: 'checks of pipelines' });
+  readonly #checks = new Semaphore(1, { max: 100, setting: 'a fixed limit', what: 'checks of pipelines' });
   #history: PipelineHistory | undefined;
   #heard: { readonly term: number; readonly agents: AgentRegistry } | undefined;
 

@@ -1,6 +1,7 @@
 /** Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
 import { asBuffer } from '../../base/byte-buffer.js';
 import type { Init } from '../../proto/codec.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { ReadCheckpointRequest, ReadCheckpointResponse } from '../../proto/generated/logboom/v1/streams.js';
 import {
   checkpointPageBytesMax,
@@ -15,7 +16,6 @@ import { encodeGetContextResponse, encodeReadResponse } from '../wire/responses.
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter } from '../../base/ports/metrics.js';
 import type { PageSlice } from '../../streams/index.js';
-import { Budget } from '../common/budget.js';
 import type { MinLsn } from '../wire/read-bound.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
@@ -26,7 +26,7 @@ import type { StreamsReplica } from '../../cluster/common/partitions.js';
 export interface ReaderParts {
   readonly environment: Environment;
   readonly router: Router;
-  readonly budget: Budget;
+  readonly budget: Semaphore;
   readonly bounds: ReadBounds;
   /** Records of a page, at most what the API allows. */
   readonly pageRecordsMax: number;
@@ -57,12 +57,12 @@ export class Pages {
   readonly #readers = new WeakMap<StreamsReplica, PageReader>();
   readonly #records: Counter;
   readonly #bytes: Counter;
-  readonly #loads: Budget;
+  readonly #loads: Semaphore;
 
   /** @param loadsMax pages that are read from stores at a time */
   constructor(environment: Environment, loadsMax: number) {
     // Whoever waits here has a share of the read budget or is a tail, and both are limited.
-    this.#loads = new Budget(loadsMax);
+    this.#loads = new Semaphore(loadsMax);
     this.#environment = environment;
     const { metrics } = environment;
     this.#records = metrics.counter('logboom_read_records_total', 'Records sent to readers.');

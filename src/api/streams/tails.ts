@@ -9,6 +9,7 @@
  * as long as it likes. A larger one, of a single record or batch, takes a share of the read budget under the rules of a page.
  */
 import { LogboomError } from '../../base/errors.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import { readLimits } from '../../streams/index.js';
 import { decodeTailRequest } from '../wire/requests.js';
 import { encodeTailResponse } from '../wire/responses.js';
@@ -16,7 +17,6 @@ import type { Clock } from '../../base/ports/clock.js';
 import type { Gauge, Metrics } from '../../base/ports/metrics.js';
 import type { Page } from '../../streams/index.js';
 import { sizeOf, type Pages, type PageSize } from './reads.js';
-import type { Budget } from '../common/budget.js';
 import type { ReadBounds } from './read-bounds.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
@@ -28,7 +28,7 @@ export interface TailsParts {
   readonly metrics: Metrics;
   readonly router: Router;
   readonly pages: Pages;
-  readonly budget: Budget;
+  readonly budget: Semaphore;
   readonly bounds: ReadBounds;
   readonly tailsMax: number;
   readonly messageBytesMax: number;

@@ -1,9 +1,9 @@
 /** ReadTopic and TailTopic. The node that is asked merges; the shards are read where they are. */
 import { LogboomError } from '../../base/errors.js';
 import type { Clock } from '../../base/ports/clock.js';
+import { Semaphore, waitingReads } from '../../base/semaphore.js';
 import { readTopicResponse, tailTopicResponse } from '../../proto/hot-messages.js';
 import { pageBytes, pageLimit } from '../../streams/index.js';
-import { Budget, waitingReads } from '../common/budget.js';
 import type { CallContext, MessageSink } from '../common/context.js';
 import { decodeReadRequest, decodeTailRequest } from '../wire/requests.js';
 import type { ReadRequest, TailRequest } from '../wire/requests.js';
@@ -16,7 +16,7 @@ import { encodeTopicToken, isOfSeveralShards } from './topic-token.js';
 
 export interface TopicReadsParts extends ShardCallsParts {
   readonly clock: Clock;
-  readonly budget: Budget;
+  readonly budget: Semaphore;
   /** The node's `read` settings. */
   readonly settings: {
     readonly inFlightBytes: number;
@@ -34,12 +34,12 @@ const oneShard = readTopicResponse.encode({ shardCount: 1 });
 export class TopicReads {
   readonly #parts: TopicReadsParts;
   /** Of pages that are being merged. Apart from the read budget, which they wait for while they hold this. */
-  readonly #merging: Budget;
+  readonly #merging: Semaphore;
 
   constructor(parts: TopicReadsParts) {
     this.#parts = parts;
     const { inFlightBytes, waitingItems } = parts.settings;
-    this.#merging = new Budget(inFlightBytes, waitingReads(waitingItems));
+    this.#merging = new Semaphore(inFlightBytes, waitingReads(waitingItems));
   }
 
   async read(bytes: Buffer, context: CallContext): Promise<Buffer> {

@@ -1,4 +1,5 @@
 import { LogboomError } from '../../base/errors.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { methods } from '../../proto/methods.js';
 import { callCoordinator } from '../admin/groups.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
@@ -19,7 +20,7 @@ const commitsPerCallMax = 256;
 /** Stores the processed positions of a member's leases, one call at a time. */
 export class Committer {
   readonly #parts: CommitterParts;
-  #running: Promise<unknown> = Promise.resolve();
+  readonly #running = new Semaphore(1);
   /** The commit that has not begun: all who ask meanwhile share it. */
   #waiting: Promise<void> | undefined;
 
@@ -30,13 +31,12 @@ export class Committer {
   /** Resolves when all that is processed by now is stored, or its lease has ended. */
   flush(): Promise<void> {
     if (this.#waiting) return this.#waiting;
-    const waiting = this.#running.then(async () => {
+    const waiting = this.#running.run(async () => {
       this.#waiting = undefined;
       const due = this.#parts.leases().filter((lease) => lease.processedSeq > lease.committedSeq);
       for (let at = 0; at < due.length; at += commitsPerCallMax)
         await this.#send(due.slice(at, at + commitsPerCallMax));
     });
-    this.#running = waiting.catch(() => {});
     return (this.#waiting = waiting);
   }
 

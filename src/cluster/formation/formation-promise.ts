@@ -8,6 +8,7 @@
  */
 import { z } from 'zod';
 import { asNodeId } from '../../base/ids.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../platform/checksummed-json.js';
 import type { NodeId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
@@ -58,7 +59,7 @@ export class FormationPromise {
   /** True while a new promise is being written. The node must not start founding meanwhile. */
   #isChanging = false;
   /** Serializes decisions, because each depends on the promise that the previous one wrote. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #deciding = new Semaphore(1);
 
   private constructor(parts: FormationPromiseParts, promisedTo: NodeId | undefined) {
     this.#parts = parts;
@@ -82,9 +83,7 @@ export class FormationPromise {
 
   /** Resolves with undefined once the promise is durable, or with the reason why it is not given. @throws DiskError */
   give(founder: NodeId): Promise<string | undefined> {
-    const given = this.#last.then(() => this.#give(founder));
-    this.#last = given.catch(() => {});
-    return given;
+    return this.#deciding.run(() => this.#give(founder));
   }
 
   /** Tries to start founding the cluster. Once this returns true, the node no longer yields to another founder. */

@@ -1,6 +1,5 @@
 /** Reads what exports have stored: pages for the API, batches for SQL. Any node can, for all see the same locations. */
 import type { ArchiveMethods } from '../../api/common/archive-methods.js';
-import { Budget, waitingReads } from '../../api/common/budget.js';
 import type { CallContext } from '../../api/common/context.js';
 import { withTimeout } from '../../api/common/timeout.js';
 import { forEachShard } from '../../api/topic-reads/each-shard.js';
@@ -9,6 +8,7 @@ import { decodeReadArchiveRequest } from '../../api/wire/requests.js';
 import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
 import type { Environment } from '../../base/ports/environment.js';
+import { Semaphore, waitingReads } from '../../base/semaphore.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../base/shards.js';
 import type { Configuration } from '../../config/index.js';
 import type { Workers } from '../../platform/worker-pool.js';
@@ -26,7 +26,7 @@ export interface ArchiveServiceParts {
   readonly workers: Workers;
   readonly environment: Pick<Environment, 'clock' | 'compressor' | 'crc32'>;
   readonly configuration: Pick<Configuration, 'read' | 'limits' | 'export'>;
-  readonly readBudget: Budget;
+  readonly readBudget: Semaphore;
 }
 
 const mib = 1024 * 1024;
@@ -37,16 +37,16 @@ export class ArchiveService implements ArchiveMethods, Archives {
   readonly #parts: ArchiveServiceParts;
   readonly #shared: Pick<ShardArchiveParts, 'workers' | 'loads' | 'listings' | 'entries' | 'pieces'>;
   /** Of pages that are being made. Apart from the read budget: a slow store must not hold up live reads. */
-  readonly #making: Budget;
+  readonly #making: Semaphore;
 
   constructor(parts: ArchiveServiceParts) {
     const { clock } = parts.environment;
     const { inFlightBytes, waitingItems } = parts.configuration.read;
     this.#parts = parts;
-    this.#making = new Budget(inFlightBytes, waitingReads(waitingItems));
+    this.#making = new Semaphore(inFlightBytes, waitingReads(waitingItems));
     this.#shared = {
       workers: parts.workers,
-      loads: new Budget(loadsMax, waitingReads(waitingItems)),
+      loads: new Semaphore(loadsMax, waitingReads(waitingItems)),
       // Objects never change, but old ones may be deleted.
       listings: new Recent(clock, { bytesMax: 8 * mib, ageMsMax: 10_000 }),
       entries: new Recent(clock, { bytesMax: 8 * mib, ageMsMax: 600_000 }),

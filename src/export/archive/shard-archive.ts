@@ -1,6 +1,6 @@
 /** One shard of an export, read piece by piece. */
-import type { Budget } from '../../api/common/budget.js';
 import { asSeq } from '../../base/ids.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import { isObjectStoreError } from '../../object-store/index.js';
 import type { TaskName, Workers } from '../../platform/worker-pool.js';
 import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
@@ -22,7 +22,7 @@ export interface ShardArchiveParts extends ShardIndexParts {
   readonly spec: FileSpec;
   readonly workers: Workers;
   /** Turns to fetch and decode a piece. */
-  readonly loads: Budget;
+  readonly loads: Semaphore;
   readonly pieces: Recent<readonly Batch[]>;
 }
 

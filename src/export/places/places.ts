@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
-import { Slots } from '../../base/slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { Configuration } from '../../config/index.js';
 import {
   isObjectStoreError,
@@ -58,7 +58,7 @@ export class Places {
   readonly #own: readonly ObjectStoreLocation[];
   readonly #stores = new Map<string, Promise<ObjectStore>>();
   /** By the entry's directory. */
-  readonly #linkChecks = new Map<string, Slots>();
+  readonly #linkChecks = new Map<string, Semaphore>();
   readonly #stopping: AbortSignal;
 
   constructor(parts: PlacesParts, stopping: AbortSignal) {
@@ -175,11 +175,11 @@ export class Places {
     const open = (): Promise<ObjectStore> =>
       this.#parts.openStore(location, { withoutProbe: access === 'read', probePrefix, signal });
     if (location.kind !== 'file' || entry.kind !== 'file') return open();
-    const slots = this.#linkChecks.get(entry.directory) ?? new Slots(linkChecksMax);
+    const slots = this.#linkChecks.get(entry.directory) ?? new Semaphore(linkChecksMax);
     this.#linkChecks.set(entry.directory, slots);
     const check: Check = async (name, options) => {
       const until = options?.signal ?? signal;
-      const release = await slots.take(until);
+      const release = await slots.acquire(1, until);
       await orAborted(this.#requireNoLink(entry.directory, `${location.directory}/${name}`).finally(release), until);
     };
     await check('.staging');

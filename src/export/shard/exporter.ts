@@ -6,8 +6,8 @@ import { isLogboomError } from '../../base/errors.js';
 import { asPartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { Counter } from '../../base/ports/metrics.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { shardIndexOf } from '../../base/shards.js';
-import { Slots } from '../../base/slots.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import type { Leaders } from '../../cluster/leadership/leaders.js';
 import type { Order, Report, Step } from '../common/calls.js';
@@ -42,7 +42,7 @@ interface Job {
 interface LocalExport {
   readonly name: string;
   /** Its share of the node's files, so that a store that hangs does not hold up other exports. */
-  readonly slots: Slots;
+  readonly slots: Semaphore;
   /** By stream. */
   readonly jobs: Map<string, Job>;
   orderedMs: number;
@@ -55,13 +55,13 @@ const failureCharactersMax = 1000;
 
 export class Exporter {
   readonly #parts: ExporterParts;
-  readonly #slots: Slots;
+  readonly #slots: Semaphore;
   readonly #exports = new Map<number, LocalExport>();
   readonly #counters: Readonly<Record<'objects' | 'bytes' | 'records' | 'failures', Counter>>;
 
   constructor(parts: ExporterParts) {
     this.#parts = parts;
-    this.#slots = new Slots(parts.concurrentFiles);
+    this.#slots = new Semaphore(parts.concurrentFiles);
     const { metrics } = parts.environment;
     this.#counters = {
       objects: metrics.counter('logboom_export_objects_total', 'Data objects that this node has written, by export.'),
@@ -100,7 +100,7 @@ export class Exporter {
     const share = Math.max(1, Math.floor(concurrentFiles / 2));
     const local = this.#exports.get(id) ?? {
       name,
-      slots: new Slots(share),
+      slots: new Semaphore(share),
       jobs: new Map<string, Job>(),
       orderedMs: 0,
     };
@@ -138,7 +138,7 @@ export class Exporter {
     try {
       // An order that was read while a step was stored is older than the step's result.
       for (let state: ShardState | undefined = job.task.state; ;) {
-        const release = await local.slots.take(signal);
+        const release = await local.slots.acquire(1, signal);
         try {
           const ordered = job.task.state;
           const newest: ShardState = ordered.progress.revision > state.progress.revision ? ordered : state;
@@ -164,7 +164,7 @@ export class Exporter {
     if (task.definition.isPaused || !replica.isLeader) return undefined;
     if (!(await isDue(replica.machine.streamByName(task.stream)))) return undefined;
     const store = await places.open(task.definition, 'write', signal);
-    const release = await this.#slots.take(signal);
+    const release = await this.#slots.acquire(1, signal);
     try {
       await replica.awaitLinearizable(signal);
       const stream = replica.machine.streamByName(task.stream);

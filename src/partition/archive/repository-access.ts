@@ -4,7 +4,7 @@ import { LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
 import type { Environment } from '../../base/ports/environment.js';
-import { Slots } from '../../base/slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { PartitionArchive, SnapshotRepository } from '../../snapshot/index.js';
 
 export interface RepositoryAccess {
@@ -45,7 +45,7 @@ export class RepositoryConnection implements RepositoryAccess {
   readonly #environment: Environment;
   readonly #options: RepositoryConnectionOptions;
   readonly #stopping = new AbortController();
-  readonly #slots: Slots;
+  readonly #slots: Semaphore;
   #repository: SnapshotRepository | undefined;
   /** One archive per partition is kept, because it remembers the chunks that this process has uploaded. */
   readonly #archives = new Map<PartitionId, PartitionArchive>();
@@ -57,7 +57,7 @@ export class RepositoryConnection implements RepositoryAccess {
   constructor(environment: Environment, options: RepositoryConnectionOptions) {
     this.#environment = environment;
     this.#options = options;
-    this.#slots = new Slots(options.snapshotsMax);
+    this.#slots = new Semaphore(options.snapshotsMax);
   }
 
   run(): void {
@@ -104,7 +104,7 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   takeSlot(signal: AbortSignal): Promise<() => void> {
-    return this.#slots.take(signal);
+    return this.#slots.acquire(1, signal);
   }
 
   async stop(): Promise<void> {

@@ -6,6 +6,7 @@ import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type ReplicaId } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
 import type { Environment } from '../../base/ports/environment.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { StateReader } from '../../base/state-machine.js';
 import { membersOf, isQuorum } from '../../raft/index.js';
 import type { ConfState } from '../../raft/types.js';
@@ -49,7 +50,7 @@ export class StateAgreement {
   readonly reports = new CheckpointReports();
   readonly #parts: StateAgreementParts;
   /** Serializes `confirmState` and `requireNoOther`, so that they ask about one checkpoint at a time. */
-  #agreeing: Promise<void> = Promise.resolve();
+  readonly #agreeing = new Semaphore(1);
 
   constructor(parts: StateAgreementParts) {
     this.#parts = parts;
@@ -77,9 +78,7 @@ export class StateAgreement {
    * @throws LogboomError STATE_DIVERGED, STATE_DISPUTED, SNAPSHOT_NOT_CONFIRMED
    */
   confirmState(lsn: Lsn, signal: AbortSignal): Promise<void> {
-    const agreed = this.#agreeing.then(() => this.#agree(lsn, signal));
-    this.#agreeing = agreed.catch(() => {});
-    return agreed;
+    return this.#agreeing.run(() => this.#agree(lsn, signal));
   }
 
   /**
@@ -108,9 +107,7 @@ export class StateAgreement {
    * @throws LogboomError SNAPSHOT_NOT_CONFIRMED
    */
   requireNoOther(signal: AbortSignal): Promise<void> {
-    const heard = this.#agreeing.then(() => this.#hearOthers(signal));
-    this.#agreeing = heard.catch(() => {});
-    return heard;
+    return this.#agreeing.run(() => this.#hearOthers(signal));
   }
 
   async #hearOthers(signal: AbortSignal): Promise<void> {

@@ -3,24 +3,24 @@
  * up the free space that it has checked for.
  */
 import type { PartitionId } from '../../base/ids.js';
-import { Slots } from '../../base/slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 
 /**
  * An import releases its permit while it waits to retry, so that one partition's unavailable source does not block the
  * others. Its partial data stays on disk. `isInTheWay` tells when that data may keep other imports from finishing.
  */
 export class ImportPermits {
-  readonly #slots: Slots;
+  readonly #slots: Semaphore;
   /** Partitions with a partial import on disk. */
   readonly #begun = new Set<PartitionId>();
 
   constructor(max: number) {
-    this.#slots = new Slots(max);
+    this.#slots = new Semaphore(max);
   }
 
   /** Grants permits in call order, and returns the release function. Rejects with the reason of an aborted signal. */
   take(signal: AbortSignal): Promise<() => void> {
-    return this.#slots.take(signal);
+    return this.#slots.acquire(1, signal);
   }
 
   begun(partitionId: PartitionId): void {

@@ -9,8 +9,8 @@
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asLsn, type Lsn, type NodeId, type PartitionId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { LogicalView, StateScan } from '../../base/state-machine.js';
-import { Slots } from '../../base/slots.js';
 import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
 import type { SnapshotFacts } from '../../snapshot/common/types.js';
 import type { Checkpoint } from '../archive/archiver.js';
@@ -30,7 +30,7 @@ export interface SnapshotSenderParts {
   readonly pin: (signal: AbortSignal) => Promise<Checkpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
   /** Limits how many states the node offers at once. */
-  readonly slots: Slots;
+  readonly slots: Semaphore;
   readonly sizes: SnapshotSizes;
   readonly bytesPerSecondMax: number;
   /** An offer is released after this long without a request. */
@@ -57,7 +57,7 @@ interface Offered {
   /** Releases the node's offer slot. */
   readonly release: () => void;
   /** Limits how many chunks are built at once. */
-  readonly making: Slots;
+  readonly making: Semaphore;
   readonly abort: AbortController;
   underWay: number;
   /** Nodes that received the offer and have not closed it. It is released when the last one closes it, or when idle. */
@@ -179,7 +179,7 @@ export class SnapshotSender {
     const { partitionId, clusterId, environment, facts, slots, sizes, bytesPerSecondMax, pin, logicalView } =
       this.#parts;
     const { signal } = preparing.abort;
-    const release = await slots.take(signal);
+    const release = await slots.acquire(1, signal);
     try {
       const { state, lsn, term, confState } = await pin(signal);
       preparing.lsn = lsn;
@@ -204,7 +204,7 @@ export class SnapshotSender {
       this.#offered = {
         snapshot,
         release,
-        making: new Slots(sizes.chunksInFlightMax),
+        making: new Semaphore(sizes.chunksInFlightMax),
         abort: new AbortController(),
         underWay: 0,
         receivers: new Set(),
@@ -236,7 +236,7 @@ export class SnapshotSender {
     offered.underWay += 1;
     const ending = AbortSignal.any([signal, offered.abort.signal]);
     try {
-      const release = await offered.making.take(ending);
+      const release = await offered.making.acquire(1, ending);
       try {
         return await offered.snapshot.chunk(name);
       } catch (error) {
@@ -258,15 +258,14 @@ export class SnapshotSender {
     const offered = this.#offered;
     if (offered === undefined) return;
     this.#offered = undefined;
-    const { partitionId, environment, sizes } = this.#parts;
+    const { partitionId, environment } = this.#parts;
     const gone = new LogboomError(
       'SNAPSHOT_NOT_FOUND',
       `the snapshot of partition ${partitionId} is not offered any more`,
     );
     offered.abort.abort(gone);
     const close = async (): Promise<void> => {
-      const none = new AbortController().signal;
-      for (let slot = 0; slot < sizes.chunksInFlightMax; slot += 1) await offered.making.take(none);
+      await offered.making.drained();
       await offered.snapshot.close();
     };
     const closing = close()

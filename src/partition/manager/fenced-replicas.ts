@@ -6,6 +6,7 @@
 import { LogboomError } from '../../base/errors.js';
 import type { PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { readRows, writeRows, type ReplicaFileParts } from './replica-file.js';
 import type { FencingReason } from '../common/state-errors.js';
 
@@ -19,7 +20,7 @@ export class FencedReplicas {
   readonly #file: ReplicaFileParts;
   readonly #fences: Map<PartitionId, Fence>;
   /** Serializes writes, because each replaces the whole file. */
-  #writing: Promise<void> = Promise.resolve();
+  readonly #writing = new Semaphore(1);
   /** The last write failed, so the file is out of date, and no write is pending. */
   #isBehind = false;
 
@@ -80,12 +81,12 @@ export class FencedReplicas {
 
   /** Resolves when nothing is being written. */
   async settled(): Promise<void> {
-    await this.#writing;
+    await this.#writing.drained();
   }
 
   #write(): Promise<void> {
     this.#isBehind = false;
-    const written = this.#writing.then(() => {
+    const written = this.#writing.run(() => {
       const rows = [...this.#fences].map(([partition, { replicaId: replica, reason, message }]) => ({
         partition,
         replica,
@@ -94,7 +95,7 @@ export class FencedReplicas {
       }));
       return writeRows(this.#file, 'fenced', rows);
     });
-    this.#writing = written.catch(() => {
+    written.catch(() => {
       this.#isBehind = true;
     });
     return written;

@@ -3,6 +3,7 @@ import { assert } from '../../base/assert.js';
 import { LogboomError } from '../../base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { StateMachine } from '../../base/state-machine.js';
 import type { WireMessage } from '../../raft/types.js';
 import { FlushScheduler } from '../../state-store/index.js';
@@ -34,8 +35,8 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   readonly #trimWarnings: TrimWarnings;
   readonly #turnQueue = new TurnQueue();
   readonly #replicas = new Map<PartitionId, Replica<Result, Machine>>();
-  /** Serializes additions and removals of replicas. Settles when the last one has finished. */
-  #adding: Promise<unknown> = Promise.resolve();
+  /** Serializes additions and removals of replicas. */
+  readonly #changes = new Semaphore(1);
   #logFailure: Error | undefined;
   #stopping: Promise<void> | undefined;
 
@@ -169,7 +170,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     this.#scheduler.stop();
     const failures: unknown[] = [];
     const attempt = (work: () => Promise<void>): Promise<void> => work().catch((error) => void failures.push(error));
-    await this.#adding;
+    await this.#changes.drained();
     // Start this now, but await it only after the replicas have stopped: their applies may be waiting for its flushes.
     const flushed = attempt(() => this.#flushScheduler.stop());
     for (const replica of this.replicas) await attempt(() => replica.stop());
@@ -209,7 +210,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
    * @throws LogboomError WAL_CORRUPT, STATE_STORE_CORRUPT, DISK_FULL, SHUTTING_DOWN
    */
   addReplica(placement: ReplicaPlacement): Promise<Replica<Result, Machine>> {
-    const added = this.#adding.then(async () => {
+    return this.#changes.run(async () => {
       if (this.#stopping !== undefined) throw shuttingDown();
       assert(
         !this.wasRemoved(placement),
@@ -222,8 +223,6 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       }
       return this.replicaOf(placement.partitionId);
     });
-    this.#adding = added.catch(() => {});
-    return added;
   }
 
   /** Whether this replica, or a later one of the partition, was removed from this node. If so, it cannot be added. */
@@ -238,7 +237,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
    * @throws LogboomError SHUTTING_DOWN, WAL_FAILED; DiskError
    */
   removeReplica(partitionId: PartitionId, replicaId: ReplicaId): Promise<void> {
-    const gone = this.#adding.then(async () => {
+    return this.#changes.run(async () => {
       if (this.#stopping !== undefined) throw shuttingDown();
       await this.#storage.beginRemoval(partitionId, replicaId);
       const replica = this.#replicas.get(partitionId);
@@ -253,8 +252,6 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
       this.#environment.metrics.forget({ partition: String(partitionId) });
       this.#environment.logger.info('the replica was removed', { partition: partitionId, replica: replicaId });
     });
-    this.#adding = gone.catch(() => {});
-    return gone;
   }
 
   async #openReplica(placement: ReplicaPlacement): Promise<void> {

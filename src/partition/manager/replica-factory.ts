@@ -1,6 +1,6 @@
 /** Opens the replicas of a node with its options, and with the limits on snapshots that all of them share. */
 import type { Environment } from '../../base/ports/environment.js';
-import { Slots } from '../../base/slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { StateMachine } from '../../base/state-machine.js';
 import { defaultSnapshotSizes, restoreSnapshot } from '../../snapshot/index.js';
 import { openStateStore } from '../../state-store/index.js';
@@ -19,7 +19,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
   readonly #environment: Environment;
   readonly #options: PartitionManagerOptions<Result, Machine>;
   readonly #storage: ReplicaStorage;
-  readonly #offerSlots: Slots;
+  readonly #offerSlots: Semaphore;
   readonly #importPermits: ImportPermits;
   readonly #throttle: SnapshotThrottle;
 
@@ -39,7 +39,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       ...options.replica,
       reads: { leaseClock, ...options.replica?.reads },
     };
-    this.#offerSlots = new Slots(options.offersMax ?? 1);
+    this.#offerSlots = new Semaphore(options.offersMax ?? 1);
     this.#importPermits = new ImportPermits(options.importsMax ?? 1);
     this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
   }

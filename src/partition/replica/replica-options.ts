@@ -1,8 +1,8 @@
 /** A replica's options, and its dependencies on the node. */
 import type { NodeId, ReplicaId } from '../../base/ids.js';
 import type { Environment } from '../../base/ports/environment.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import type { LogicalView, StateMachine, StateScan } from '../../base/state-machine.js';
-import type { Slots } from '../../base/slots.js';
 import type { ChunkSource, Manifest, SnapshotProgress, SnapshotSizes } from '../../snapshot/index.js';
 import type { StateStore, StateStoreOptions } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -72,7 +72,7 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   /** Chunk sizes for the snapshots that replicas send to each other. */
   readonly snapshotSizes: SnapshotSizes;
   /** Limits how many states the node's replicas offer at once. */
-  readonly offerSlots: Slots;
+  readonly offerSlots: Semaphore;
   readonly importPermits: ImportPermits;
   /** Shared by the snapshots of all replicas of the node. */
   readonly throttle: SnapshotThrottle;

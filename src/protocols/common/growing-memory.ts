@@ -5,14 +5,14 @@
  */
 import { sleep } from '../../base/ports/clock.js';
 import type { Clock } from '../../base/ports/clock.js';
-import type { Slots } from '../../base/slots.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import type { ReceiverSink } from './receiver.js';
 
 export interface GrowingMemoryParts {
   readonly sink: Pick<ReceiverSink, 'reserve'>;
   readonly clock: Clock;
   /** One slot for all connections. */
-  readonly overdraft: Slots;
+  readonly overdraft: Semaphore;
 }
 
 /** A shorter wait is ordinary load. */
@@ -36,7 +36,7 @@ export class GrowingMemory {
     const takeShare = async (): Promise<void> => void this.#releases.push(await sink.reserve(bytes, signal));
     const takeOverdraft = async (): Promise<void> => {
       await sleep(clock, overdraftAfterMs, signal);
-      this.#releases.push(await overdraft.take(signal));
+      this.#releases.push(await overdraft.acquire(1, signal));
       this.#hasOverdraft = true;
     };
     const attempts = [takeShare(), takeOverdraft()];

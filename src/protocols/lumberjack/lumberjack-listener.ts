@@ -3,7 +3,7 @@
  * failure the connection is closed, and the sender sends again what was not acknowledged.
  */
 import { Rounds } from '../../base/rounds.js';
-import { Slots } from '../../base/slots.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { formatAddress } from '../../platform/listen.js';
 import { GrowingMemory } from '../common/growing-memory.js';
 import { StallWatch } from '../common/stall-watch.js';
@@ -25,7 +25,7 @@ const unreadAckBytesMax = 4096;
 export class LumberjackListener implements Listener {
   readonly #parts: ReceiverParts;
   readonly #tcp: TcpServer;
-  readonly #overdraft = new Slots(1);
+  readonly #overdraft = new Semaphore(1);
   #isDraining = false;
 
   constructor(parts: ReceiverParts) {

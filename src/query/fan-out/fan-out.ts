@@ -1,10 +1,10 @@
 /** Query, ListSources and SearchShard: their turns, their time, their messages and their metrics. */
-import { Budget } from '../../api/common/budget.js';
 import type { CallContext, MessageSink } from '../../api/common/context.js';
 import type { QueryMethods } from '../../api/common/query-methods.js';
 import { orAborted } from '../../base/abort.js';
 import { isLogboomError } from '../../base/errors.js';
 import { latencyBoundsSeconds, type Counter, type Gauge, type Histogram } from '../../base/ports/metrics.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { Init } from '../../proto/codec.js';
 import { ResultType, type QueryRequest, type QueryResponse } from '../../proto/generated/logboom/v1/query.js';
 import { encodeColdResponse } from '../../api/wire/cold-responses.js';
@@ -66,7 +66,7 @@ async function answerQuery(
 class QueryRuns {
   readonly #parts: QueryParts;
   readonly #searches: RoutedSearches;
-  readonly #turns: Budget;
+  readonly #turns: Semaphore;
   readonly #count: Counter;
   readonly #seconds: Histogram;
   readonly #scannedBytes: Counter;
@@ -77,7 +77,7 @@ class QueryRuns {
     const { concurrent, waiting } = parts.configuration.query;
     this.#parts = parts;
     this.#searches = searches;
-    this.#turns = new Budget(concurrent, { max: waiting, setting: 'query.waiting', what: 'queries' });
+    this.#turns = new Semaphore(concurrent, { max: waiting, setting: 'query.waiting', what: 'queries' });
     this.#count = metrics.counter(
       'logboom_query_requests_total',
       'Calls of Query and ListSources, by outcome: complete, partial, or the reason of the error.',

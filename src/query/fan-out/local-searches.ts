@@ -1,8 +1,8 @@
 /** Searches of the replicas on this node, for its own queries and for those of other nodes (SearchShard). */
-import { Budget } from '../../api/common/budget.js';
 import type { CallContext, MessageSink } from '../../api/common/context.js';
 import { orAborted } from '../../base/abort.js';
 import type { Gauge } from '../../base/ports/metrics.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { SearchShardRequest } from '../../proto/generated/logboom/v1/query.js';
 import type { Init } from '../../proto/codec.js';
 import { methods, type ResponseOf } from '../../proto/methods.js';
@@ -25,7 +25,7 @@ export class LocalSearches {
   readonly #parts: QueryParts;
   readonly #searcher: ShardSearcher;
   /** Not the turns of queries: who holds one of these waits for no other node's, so nodes cannot wait for each other. */
-  readonly #turns: Budget;
+  readonly #turns: Semaphore;
   readonly #runningGauge: Gauge;
   #running = 0;
 
@@ -33,7 +33,11 @@ export class LocalSearches {
     const { concurrent, waiting } = parts.configuration.query;
     this.#parts = parts;
     this.#searcher = searcher;
-    this.#turns = new Budget(concurrent * shardsAtOnce, { max: waiting, setting: 'query.waiting', what: 'searches' });
+    this.#turns = new Semaphore(concurrent * shardsAtOnce, {
+      max: waiting,
+      setting: 'query.waiting',
+      what: 'searches',
+    });
     this.#runningGauge = parts.environment.metrics.gauge(
       'logboom_query_shards_running',
       "Searches of a shard on this node, for its own queries and for other nodes'.",

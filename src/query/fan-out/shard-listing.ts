@@ -6,6 +6,7 @@ import { requireTopicName, topicNotFound } from '../../api/topics/topic-catalog.
 import { linkAbort, orAborted } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { isSystemStream, shardName, topicOfStream } from '../../base/shards.js';
 import { leaderWaitMs } from '../../cluster/leadership/leaders.js';
 import type { Gap } from '../../proto/generated/logboom/v1/query.js';
@@ -80,7 +81,7 @@ class Lister {
   /** A partition is waited for once, not for each of its shards. */
   readonly #failed = new Map<PartitionId, LogboomError>();
   readonly #unlisted: Gap[] = [];
-  #lastTurn: Promise<void> = Promise.resolve();
+  readonly #turns = new Semaphore(1);
 
   constructor(parts: ListingParts, context: CallContext) {
     this.#parts = parts;
@@ -175,7 +176,7 @@ class Lister {
     let pageToken = '';
     do {
       // One page in each turn of the event loop: together, those of all partitions would hold up consensus.
-      await (this.#lastTurn = this.#lastTurn.then(() => setImmediate()));
+      await this.#turns.run(() => setImmediate());
       const asked = request.encode({ partition, prefix, limit: readLimits.listMax, pageToken });
       const page = response.decode(await send(asked, context));
       for (const stream of page.streams) {

@@ -4,13 +4,13 @@
  */
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
-import { Budget } from '../../api/common/budget.js';
 import type { CallContext, MessageSink } from '../../api/common/context.js';
 import type { QueryMethods } from '../../api/common/query-methods.js';
 import { linkAbort, orAborted, withAnySignal } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { asSeq } from '../../base/ids.js';
 import { sleep } from '../../base/ports/clock.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { Gap, TailQueryRequest } from '../../proto/generated/logboom/v1/query.js';
 import { methods } from '../../proto/methods.js';
 import { encodePageToken } from '../../streams/index.js';
@@ -63,7 +63,7 @@ class FilteredTail {
   readonly #ended = new AbortController();
   /** By stream. A position moves only within a turn, together with the message that tells of it. */
   readonly #positions = new Map<string, TailPosition>();
-  readonly #turn = new Budget(1);
+  readonly #turn = new Semaphore(1);
   #sentMs = 0;
 
   constructor(parts: QueryParts, request: TailQueryRequest, sink: MessageSink<Buffer>, context: CallContext) {

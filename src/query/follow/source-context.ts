@@ -1,10 +1,10 @@
 /** GetSourceContext. Records that lie close together are looked for together, so that their pages are read once. */
-import { Budget } from '../../api/common/budget.js';
 import type { CallContext } from '../../api/common/context.js';
 import type { QueryMethods } from '../../api/common/query-methods.js';
 import { requireTopicName } from '../../api/topics/topic-catalog.js';
 import { orAborted } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { shardName, topicShardsMax } from '../../base/shards.js';
 import type { TaskName } from '../../platform/worker-pool.js';
 import type { GetSourceContextRequest } from '../../proto/generated/logboom/v1/query.js';
@@ -41,7 +41,7 @@ interface Context {
 
 export function sourceContexts(parts: QueryParts): QueryMethods['getSourceContext'] {
   const { concurrent, waiting, resultBytes } = parts.configuration.query;
-  const turns = new Budget(concurrent, { max: waiting, setting: 'query.waiting', what: 'searches for context' });
+  const turns = new Semaphore(concurrent, { max: waiting, setting: 'query.waiting', what: 'searches for context' });
   return async (request, sink, context) => {
     requireValid(request);
     const send = async (seqs: readonly number[]): Promise<void> => {

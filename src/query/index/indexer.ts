@@ -6,6 +6,7 @@ import { isDiskError } from '../../base/ports/disk.js';
 import type { Environment } from '../../base/ports/environment.js';
 import type { LogFields } from '../../base/ports/logger.js';
 import { Rounds } from '../../base/rounds.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { StateReader } from '../../base/state-machine.js';
 import { resumeMarkBytes } from '../../cluster/common/partition-options.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
@@ -80,7 +81,7 @@ export class Indexer implements BlockIndex {
   readonly #busy = new Map<Followed, number>();
   #surveyAtMs = 0;
   #sweepAtMs = 0;
-  #underWay = Promise.resolve();
+  readonly #underWay = new Semaphore(1);
   #isStopped = false;
 
   constructor(parts: IndexerParts) {
@@ -114,7 +115,7 @@ export class Indexer implements BlockIndex {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#rounds.stop();
-    await this.#underWay;
+    await this.#underWay.drained();
   }
 
   /** Looks at all streams and folders now, and resolves when all is done that can be. */
@@ -144,10 +145,9 @@ export class Indexer implements BlockIndex {
   }
 
   #inTurn(looksAtAll: boolean): Promise<void> {
-    this.#underWay = this.#underWay
-      .then(() => this.#round(looksAtAll))
+    return this.#underWay
+      .run(() => this.#round(looksAtAll))
       .catch((error: unknown) => this.#warn('search indexer pass failed', { error }));
-    return this.#underWay;
   }
 
   async #round(looksAtAll: boolean): Promise<void> {

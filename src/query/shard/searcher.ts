@@ -1,8 +1,8 @@
 /** Searches a range of one local shard. The main thread chooses and loads; workers read the index and the records. */
-import { Budget } from '../../api/common/budget.js';
 import { linkAbort, orAborted } from '../../base/abort.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { Clock } from '../../base/ports/clock.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { shardIndexOf, topicOfStream } from '../../base/shards.js';
 import type { Configuration } from '../../config/index.js';
 import type { Workers } from '../../platform/worker-pool.js';
@@ -48,7 +48,7 @@ const progressMs = 100;
 
 export class Searcher implements ShardSearcher {
   readonly #options: SearcherOptions;
-  readonly #loads = new Budget(loadsAtOnce);
+  readonly #loads = new Semaphore(loadsAtOnce);
 
   constructor(options: SearcherOptions) {
     this.#options = options;

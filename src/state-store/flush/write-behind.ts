@@ -2,6 +2,7 @@ import { assert } from '../../base/assert.js';
 import type { Lsn } from '../../base/ids.js';
 import type { Clock, Timer } from '../../base/ports/clock.js';
 import type { Crc32 } from '../../base/ports/environment.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import type { IndexWrite } from '../../base/state-machine.js';
 import { type Generation, type HeldBatch, HeldWrites } from './held-writes.js';
 import type { OrderedStore, StoreOperation } from '../common/ordered-store.js';
@@ -16,7 +17,6 @@ import {
   recordsEntryBytes,
   seal,
 } from '../common/sealed-values.js';
-import type { SerialGate } from '../common/serial-gate.js';
 
 interface WriteBehindOptions {
   /** Bytes that may be buffered for the databases. Above this limit, writers wait. */
@@ -78,7 +78,7 @@ export class WriteBehind {
   readonly #index: OrderedStore;
   readonly #clock: Clock;
   readonly #crc32: Crc32;
-  readonly #gate: SerialGate;
+  readonly #gate: Semaphore;
   readonly #options: WriteBehindOptions;
   readonly #events: WriteBehindEvents;
   /** Readers look here first. */
@@ -104,7 +104,7 @@ export class WriteBehind {
     clock: Clock;
     crc32: Crc32;
     /** Gives exclusive write access to the records. */
-    gate: SerialGate;
+    gate: Semaphore;
     options: WriteBehindOptions;
     appliedLsn: Lsn;
     events: WriteBehindEvents;
@@ -238,13 +238,12 @@ export class WriteBehind {
     for (;;) {
       const writes = this.held.peekRecords(lsn, portionBytes, portionOperations);
       if (writes.length === 0) return;
-      const turn = this.#gate.enter();
-      if (turn !== undefined) await turn;
+      const release = this.#gate.tryAcquire(1) ?? (await this.#gate.acquire(1));
       try {
         this.#throwFailure();
         await this.#records.put(writes);
       } finally {
-        this.#gate.leave();
+        release();
       }
       const bytes = writes.reduce((sum, { pieces }) => sum + recordsEntryBytes(bytesOfAll(pieces)), 0);
       this.#events.onWritten('records', bytes);

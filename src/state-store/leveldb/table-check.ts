@@ -9,6 +9,7 @@
 import { type Clock, sleep } from '../../base/ports/clock.js';
 import { type Disk, isDiskError } from '../../base/ports/disk.js';
 import type { Logger } from '../../base/ports/logger.js';
+import { Semaphore } from '../../base/semaphore.js';
 import { StoreCorruption } from '../common/ordered-store.js';
 import { fileNumber } from './table-sync.js';
 
@@ -40,7 +41,7 @@ export class TableCheck {
   #waitMsLeft: number;
   #hasWarned = false;
   /** Databases are read one after another. */
-  #background: Promise<void> = Promise.resolve();
+  readonly #background = new Semaphore(1);
   #tablesLeft = 0;
   #reportedMs = 0;
 
@@ -102,7 +103,7 @@ export class TableCheck {
     const { disk, clock, logger } = this.#surroundings;
     if (this.#tablesLeft === 0) this.#reportedMs = -Infinity;
     this.#tablesLeft += paths.length;
-    this.#background = this.#background.then(async () => {
+    void this.#background.run(async () => {
       for (const path of paths) {
         if (!closed.aborted) {
           const startedMs = clock.monotonicMs();

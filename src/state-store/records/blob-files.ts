@@ -2,9 +2,9 @@ import { assert } from '../../base/assert.js';
 import { asLsn, type Lsn } from '../../base/ids.js';
 import { type Disk, DiskError, type DiskFile } from '../../base/ports/disk.js';
 import type { Crc32 } from '../../base/ports/environment.js';
+import { Semaphore } from '../../base/semaphore.js';
 import type { BlobSizes } from '../common/options.js';
 import { bytesOfAll } from '../common/pieces.js';
-import { SerialGate } from '../common/serial-gate.js';
 import type { RecordsWrite } from '../common/types.js';
 import {
   blobLsnsMax,
@@ -62,7 +62,7 @@ export class BlobFiles {
   /** Ascending. */
   readonly #files: BlobFile[];
   /** Serializes changes to the directory and to the newest file. */
-  readonly #gate = new SerialGate();
+  readonly #gate = new Semaphore(1);
   readonly #padding: Uint8Array;
   #newest: { readonly file: BlobFile; readonly handle: DiskFile; isSynced: boolean } | undefined;
   /** The kernel reports a lost write only once, and a later sync would succeed. So the first failure is kept. */

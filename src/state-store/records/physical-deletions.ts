@@ -1,8 +1,8 @@
 import type { Lsn } from '../../base/ids.js';
 import type { Clock } from '../../base/ports/clock.js';
+import type { Semaphore } from '../../base/semaphore.js';
 import { RangeReclaimer } from './range-reclaimer.js';
 import type { RecordsStore } from './records-store.js';
-import type { SerialGate } from '../common/serial-gate.js';
 
 /** A few small deletions wait for more, or for the store to be idle. After this long, the next flush sweeps them. */
 const sweepAgeMs = 60_000;
@@ -31,7 +31,7 @@ const quickFlushAttempts = 4;
  */
 export class PhysicalDeletions {
   readonly #records: RecordsStore;
-  readonly #gate: SerialGate;
+  readonly #gate: Semaphore;
   readonly #clock: Clock;
   readonly #onDone: (lsns: readonly Lsn[]) => void;
   readonly #onSwept: (count: number) => void;
@@ -52,7 +52,7 @@ export class PhysicalDeletions {
 
   constructor(parts: {
     records: RecordsStore;
-    gate: SerialGate;
+    gate: Semaphore;
     clock: Clock;
     /** This many requests justify the short write stall of a sweep. */
     sweepDeletionsMin: number;

@@ -11,10 +11,10 @@ import { settleLater } from '../../../cluster-sim/simulated-clock.js';
 import { LogboomError } from '../../../src/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../src/base/ids.js';
 import { ProtobufWriter } from '../../../src/base/protobuf.js';
-import { Budget, waitingReads } from '../../../src/api/common/budget.js';
 import { Forwarding } from '../../../src/api/forwarding/forwarding.js';
 import { makeNodeChannels } from '../../../src/api/forwarding/node-channels.js';
 import { RemoteCalls } from '../../../src/api/forwarding/remote-calls.js';
+import { Semaphore, waitingReads } from '../../../src/base/semaphore.js';
 import type { Carriers, Leaders } from '../../../src/cluster/leadership/leaders.js';
 import type { ForwardingParts } from '../../../src/api/forwarding/forwarding.js';
 import type { CallContext } from '../../../src/api/common/context.js';
@@ -46,7 +46,7 @@ test('an append that was passed on counted as in flight until its client took th
 
 test('a read that comes back to this node, which has come to lead, does not wait for its own share of the memory', async () => {
   const node = { nodeId: asNodeId(2), address: 'n2:7400' };
-  const budget = new Budget(100, waitingReads(10));
+  const budget = new Semaphore(100, waitingReads(10));
   const forwarding = new Forwarding({
     leaders: {
       run: (_partition: unknown, _call: unknown, { remote, local }: Carriers<Buffer>) => remote(node).catch(local),

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../src/base/errors.js';
 import { asLsn, asNodeId, asPartitionId } from '../../../src/base/ids.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
+import { Semaphore, waitingReads } from '../../../src/base/semaphore.js';
 import { AppliedReads } from '../../../src/partition/apply/applied-reads.js';
-import { Budget, waitingReads } from '../../../src/api/common/budget.js';
 import { Forwarding } from '../../../src/api/forwarding/forwarding.js';
 import { Pages, Reads } from '../../../src/api/streams/reads.js';
 import { ReadBounds } from '../../../src/api/streams/read-bounds.js';
@@ -119,7 +119,7 @@ function servicesOf(replica: Follower, pageRecordsMax = 1000) {
   const bounds = new ReadBounds({ clock, confirm: (_replica, signal) => replica.awaitLinearizable(signal) });
   const pages = new Pages(environment, 2);
   // Of one page.
-  const budget = new Budget(1 << 20, waitingReads(10));
+  const budget = new Semaphore(1 << 20, waitingReads(10));
   const reads = new Reads({ environment, router, budget, bounds, pageRecordsMax, recordBytesMax: 1024 }, pages);
   const read = async (request: object, context = contextOf()): Promise<PageMessage> => {
     const { encodeRequest, decodeResponse } = streamCodecs('Read');

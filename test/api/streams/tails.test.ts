@@ -5,12 +5,12 @@ import { runInNewContext } from 'node:vm';
 import { beforeEach, expect, onTestFinished, test } from 'vitest';
 import { isLogboomError, LogboomError } from '../../../src/base/errors.js';
 import { noMetrics } from '../../../src/base/ports/metrics.js';
-import { Budget, waitingReads } from '../../../src/api/common/budget.js';
 import { Calls } from '../../../src/api/common/calls.js';
 import { LocalCall } from '../../../src/api/local-call.js';
 import { Pages } from '../../../src/api/streams/reads.js';
 import { ReadBounds } from '../../../src/api/streams/read-bounds.js';
 import { Tails } from '../../../src/api/streams/tails.js';
+import { Semaphore, waitingReads } from '../../../src/base/semaphore.js';
 import { TestPartition } from '../../streams/support/partition.js';
 import { crc, testCompressor } from '../../streams/support/records.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -26,7 +26,7 @@ const { encodeRequest, decodeResponse } = streamCodecs('Tail');
 
 let partition: TestPartition;
 let tails: Tails;
-let budget: Budget;
+let budget: Semaphore;
 let hearsLeader: boolean;
 
 beforeEach(async () => {
@@ -48,7 +48,7 @@ beforeEach(async () => {
     watch: () => () => {},
     awaitLinearizable: async () => {},
   } as unknown as StreamsReplica;
-  budget = new Budget(10_000, waitingReads(0));
+  budget = new Semaphore(10_000, waitingReads(0));
   tails = new Tails({
     clock,
     metrics: noMetrics,

@@ -1,8 +1,8 @@
 /** Exports that a test writes by itself into a store in memory, and the archive over them. */
-import { Budget } from '../../../src/api/common/budget.js';
 import type { CallContext } from '../../../src/api/common/context.js';
 import type { Caller } from '../../../src/auth/authenticator.js';
 import { LogboomError } from '../../../src/base/errors.js';
+import { Semaphore } from '../../../src/base/semaphore.js';
 import { ArchiveService, type ArchiveServiceParts } from '../../../src/export/archive/archive-service.js';
 import type { ExportedShard, ExportedTopic } from '../../../src/export/archive/types.js';
 import { objectName } from '../../../src/export/files/names.js';
@@ -123,7 +123,7 @@ export function archiveService(
       },
     },
     configuration,
-    readBudget: new Budget(configuration.read.inFlightBytes),
+    readBudget: new Semaphore(configuration.read.inFlightBytes),
     ...more,
   });
 }

@@ -4,10 +4,10 @@ import { connect } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import type { Socket } from 'node:net';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { Budget } from '../../../src/api/common/budget.js';
 import { openAuthenticator } from '../../../src/auth/authenticator.js';
 import { errorRegistry, LogboomError, type Reason } from '../../../src/base/errors.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
+import { Semaphore } from '../../../src/base/semaphore.js';
 import type { Route } from '../../../src/protocols/http/server/exchange.js';
 import { HttpServer, type HttpServerParts } from '../../../src/protocols/http/server/http-server.js';
 import { seededRandom } from '../../state-store/support.js';
@@ -143,7 +143,7 @@ describe('bodies', () => {
   });
 
   it('that fill the budget while half read do not wait for each other', async () => {
-    const budget = new Budget(2 * 2 ** 20);
+    const budget = new Semaphore(2 * 2 ** 20);
     const { port } = await start({ bodyBytesMax: 2 ** 23, reserve: (bytes, signal) => budget.acquire(bytes, signal) });
     const texts = ['a', 'b', 'c'].map((letter) => letter.repeat(3_000_000));
     const echoed = async (body: string) =>
@@ -154,7 +154,7 @@ describe('bodies', () => {
   });
 
   it('that stall hold at most twice what has arrived, and only until another waits for it', async () => {
-    const budget = new Budget(140_000);
+    const budget = new Semaphore(140_000);
     const { open, clock, seen } = await start({
       bodyBytesMax: 2 ** 23,
       reserve: (bytes, signal) => budget.acquire(bytes, signal),

@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 
 import { noStoreFaults, SimulatedStoreProvider } from '../../../cluster-sim/simulated-ordered-store.js';
 import { asLsn, type Lsn } from '../../../src/base/ids.js';
+import { Semaphore } from '../../../src/base/semaphore.js';
 import { PhysicalDeletions } from '../../../src/state-store/records/physical-deletions.js';
 import { RecordsStore } from '../../../src/state-store/records/records-store.js';
 import { recordsKey } from '../../../src/state-store/common/sealed-values.js';
-import { SerialGate } from '../../../src/state-store/common/serial-gate.js';
 import { bytes, crc32, realClock, seededRandom } from '../support.js';
 import { eventually } from '../../support/patience.js';
 
@@ -26,7 +26,7 @@ async function deletionsOf(
   const removedRequests: Lsn[] = [];
   const deletions = new PhysicalDeletions({
     records: await RecordsStore.open({ directory: '', provider: { open: () => Promise.resolve(store) }, crc32 }),
-    gate: new SerialGate(),
+    gate: new Semaphore(1),
     clock: realClock,
     sweepDeletionsMin,
     reclaimBytesMin,

@@ -1,5 +1,5 @@
 /** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
-import { Budget, waitingReads } from '../../../api/common/budget.js';
+import { Semaphore, waitingReads } from '../../../base/semaphore.js';
 import { PageEnd } from '../../../proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../../proto/hot-messages.js';
 import type { ResponseOf } from '../../../proto/methods.js';
@@ -122,7 +122,7 @@ class HttpReads {
     this.#budget ??= new SendBudget(
       environment.clock,
       sendTimeoutMs,
-      new Budget(inFlightBytes, waitingReads(waitingItems)),
+      new Semaphore(inFlightBytes, waitingReads(waitingItems)),
     );
     return this.#budget.hold(exchange, maxBytes + chunkBytes, async (onSending) => {
       const { batches, facts } = await read();

@@ -1,6 +1,6 @@
 /** Calls QueryService for a route. Hits, series and sources stay bytes on this thread: the query pool renders them. */
-import { Budget } from '../../../api/common/budget.js';
 import { ProtobufReader } from '../../../base/protobuf.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import type { Task } from '../../../platform/worker-pool.js';
 import {
   GetSourceContextResponse,
@@ -101,7 +101,7 @@ export class Searches {
     const { read, query } = configuration;
     // An answer that waits is in memory already, so few may.
     const waiting = { max: query.concurrent, setting: 'query.concurrent', what: 'answers' };
-    this.#budget ??= new SendBudget(environment.clock, read.sendTimeoutMs, new Budget(read.inFlightBytes, waiting));
+    this.#budget ??= new SendBudget(environment.clock, read.sendTimeoutMs, new Semaphore(read.inFlightBytes, waiting));
     await this.#budget.hold(exchange, bytes, (onSending) => {
       onSending();
       return work();

@@ -2,10 +2,10 @@
 import type { IncomingMessage } from 'node:http';
 import type { Readable } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Budget } from '../../../api/common/budget.js';
 import { withAnySignal } from '../../../base/abort.js';
 import { LogboomError } from '../../../base/errors.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import { bodyTooLarge } from '../../../ingest/errors.js';
 import { freeBytes } from '../../../platform/free-bytes.js';
 import { StallWatch } from '../../common/stall-watch.js';
@@ -44,7 +44,7 @@ const unreservedBytes = 64 * 1024;
  */
 export class BodyReader {
   readonly #parts: BodyReaderParts;
-  readonly #overdraft = new Budget(1);
+  readonly #overdraft = new Semaphore(1);
 
   constructor(parts: BodyReaderParts) {
     this.#parts = parts;

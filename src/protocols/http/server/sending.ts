@@ -1,6 +1,6 @@
 /** Sends long answers to callers that may be slow. */
-import type { Budget } from '../../../api/common/budget.js';
 import type { Clock, Timer } from '../../../base/ports/clock.js';
+import type { Semaphore } from '../../../base/semaphore.js';
 import type { Exchange } from './exchange.js';
 
 /** Resolves when the connection has taken the bytes. */
@@ -21,9 +21,9 @@ export function write({ response, signal }: Exchange, bytes: Uint8Array | string
 export class SendBudget {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  readonly #budget: Budget;
+  readonly #budget: Semaphore;
 
-  constructor(clock: Clock, timeoutMs: number, budget: Budget) {
+  constructor(clock: Clock, timeoutMs: number, budget: Semaphore) {
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
     this.#budget = budget;

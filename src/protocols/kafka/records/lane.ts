@@ -2,6 +2,7 @@
 import { isLogboomError } from '../../../base/errors.js';
 import { secondFeatureLevel } from '../../../base/feature-level.js';
 import { asBuffer } from '../../../base/byte-buffer.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
 import type { RequestContext } from '../../../api/api.js';
@@ -42,7 +43,7 @@ export class Lane {
   readonly #parts: Pick<KafkaParts, 'api' | 'featureLevel'>;
   readonly #pipeline: Pipeline;
   readonly #stream: string;
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #mutex = new Semaphore(1);
   #numbering: Numbering | undefined;
   /** The sequence of the batch that failed first since one was confirmed; NaN if it could not be read. */
   #failedSequence: number | undefined;
@@ -61,17 +62,11 @@ export class Lane {
   async append(transcoded: () => Promise<ProducedBatch>, context: Context): Promise<Appended> {
     this.users += 1;
     try {
-      const { stored } = await this.#inTurn(async () => this.#send(await this.#noteRefusal(transcoded()), context));
+      const { stored } = await this.#mutex.run(async () => this.#send(await this.#noteRefusal(transcoded()), context));
       return await stored;
     } finally {
       this.users -= 1;
     }
-  }
-
-  #inTurn<Result>(step: () => Promise<Result>): Promise<Result> {
-    const done = this.#turn.then(step);
-    this.#turn = done.catch(() => {});
-    return done;
   }
 
   async #noteRefusal(batch: Promise<ProducedBatch>): Promise<ProducedBatch> {
@@ -103,7 +98,7 @@ export class Lane {
           return appended;
         },
         (error: unknown) => {
-          if (isSurprise(error)) return this.#inTurn(() => this.#appendAlone(batch, sequence, context));
+          if (isSurprise(error)) return this.#mutex.run(() => this.#appendAlone(batch, sequence, context));
           this.#failedSequence ??= sequence.first;
           throw error;
         },

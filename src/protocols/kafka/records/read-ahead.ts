@@ -2,7 +2,7 @@
  * Stored batches that a connection's next fetches will ask for. Clients limit a partition's uncompressed bytes, so one page of the
  * store fills several answers, and reading it costs more than a small answer does.
  */
-import { Budget } from '../../../api/common/budget.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { ShardState } from './shards.js';
 import type { Page } from './watches.js';
@@ -21,14 +21,14 @@ const batchOverheadBytes = 512;
 
 export class ReadAhead {
   readonly #parts: KafkaParts;
-  readonly #memory: Budget;
+  readonly #memory: Semaphore;
   /** By the signal of the connection, and then by stream. */
   readonly #pages = new WeakMap<AbortSignal, Map<string, KeptPage>>();
   readonly #drops = new Set<() => void>();
 
   constructor(parts: KafkaParts) {
     this.#parts = parts;
-    this.#memory = new Budget(parts.configuration.read.inFlightBytes / 4);
+    this.#memory = new Semaphore(parts.configuration.read.inFlightBytes / 4);
     parts.stopped.addEventListener('abort', () => this.#drops.forEach((drop) => drop()));
   }
 

@@ -1,7 +1,7 @@
 /** Reads the records of a fetch and has them transcoded, within the node's memory for reads. */
-import { Budget } from '../../../api/common/budget.js';
 import { LogboomError } from '../../../base/errors.js';
 import { nextInteger } from '../../../base/ports/random.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import { freeBytes } from '../../../platform/free-bytes.js';
 import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
@@ -34,8 +34,8 @@ const damageLogMs = 60_000;
 export class RecordLoader {
   readonly #parts: KafkaParts;
   readonly #ahead: ReadAhead;
-  readonly #loading: Budget;
-  readonly #sending: Budget;
+  readonly #loading: Semaphore;
+  readonly #sending: Semaphore;
   /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
   readonly #recordBytes = new Map<string, number>();
   #nextLogMs = -Infinity;
@@ -45,8 +45,8 @@ export class RecordLoader {
     this.#parts = parts;
     this.#ahead = ahead;
     // Those who wait are bounded by the limit on connections, each of which has one fetch at a time.
-    this.#loading = new Budget(inFlightBytes / 2);
-    this.#sending = new Budget(inFlightBytes / 2);
+    this.#loading = new Semaphore(inFlightBytes / 2);
+    this.#sending = new Semaphore(inFlightBytes / 2);
   }
 
   /** Gives `records` or a failure to those of the partitions that have records, as far as the limits go. */

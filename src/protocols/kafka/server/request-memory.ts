@@ -1,8 +1,7 @@
 /** The memory of the requests of all connections, from their first byte until they are served. */
-import { Budget } from '../../../api/common/budget.js';
 import { linkAbort } from '../../../base/abort.js';
 import { LogboomError } from '../../../base/errors.js';
-import { Slots } from '../../../base/slots.js';
+import { Semaphore } from '../../../base/semaphore.js';
 import type { GrowingMemoryParts } from '../../common/growing-memory.js';
 import type { KafkaParts } from '../wire/handler.js';
 
@@ -20,7 +19,7 @@ export interface RequestMemory {
 const otherBytesMax = 32 * 2 ** 20;
 
 export function requestMemory({ sink, configuration, environment: { clock } }: KafkaParts): RequestMemory {
-  const budget = new Budget(otherBytesMax);
+  const budget = new Semaphore(otherBytesMax);
   const own = {
     async reserve(bytes: number, signal?: AbortSignal): Promise<() => void> {
       const over = new AbortController();
@@ -37,7 +36,10 @@ export function requestMemory({ sink, configuration, environment: { clock } }: K
       return budget.isAwaited;
     },
   };
-  return { produce: { sink, clock, overdraft: new Slots(1) }, other: { sink: own, clock, overdraft: new Slots(1) } };
+  return {
+    produce: { sink, clock, overdraft: new Semaphore(1) },
+    other: { sink: own, clock, overdraft: new Semaphore(1) },
+  };
 }
 
 function noMemory(): LogboomError {
