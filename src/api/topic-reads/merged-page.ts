@@ -4,10 +4,11 @@
  * A shard is first asked for its share of the page, and for twice as much whenever it runs out. A position tells when the shard's
  * next record was appended, so on later pages a shard is not read before it is its turn.
  */
+import { inParallel } from '../../base/in-parallel.js';
 import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 import { Codec } from '../../base/ports/compressor.js';
 import type { Direction } from '../../streams/index.js';
-import { forEachShard } from './each-shard.js';
+import { shardsAtOnce } from './each-shard.js';
 import { firstOf, ShardQueue, sliceBytes } from './shard-queue.js';
 import type { ReadShard, ShardPage, ShardPosition, ShardStart } from './shard-queue.js';
 
@@ -39,10 +40,11 @@ export async function readMergedPage(read: ReadShard, request: MergeRequest): Pr
   const batches: BatchSliceMessage[] = [];
   let recordsLeft = limit;
   let bytesLeft = maxBytes;
-  const refill = async (queue: ShardQueue): Promise<void> => {
+  const refill = async (queue: ShardQueue, signal?: AbortSignal): Promise<void> => {
     const share = shares[queue.shard] ?? 1;
     shares[queue.shard] = 2 * share;
     const page = await read(queue.shard, {
+      signal,
       start: queue.start,
       direction,
       limit: Math.min(recordsLeft, share * Math.max(shareRecordsMin, Math.ceil(limit / queues.length))),
@@ -51,8 +53,9 @@ export async function readMergedPage(read: ReadShard, request: MergeRequest): Pr
     queue.fill(withWholeBatches(page, direction));
     dropLatest(queues, direction, queuedPagesMax * maxBytes);
   };
-  await forEachShard(
+  await inParallel(
     queues.filter((queue) => !queue.isDone && queue.nextTimeMs === undefined),
+    { width: shardsAtOnce },
     refill,
   );
   for (let queue = firstOf(queues, direction); queue && recordsLeft > 0; queue = firstOf(queues, direction)) {

@@ -5,8 +5,9 @@
  * those, so the `step` records of its shard belong to the N. That takes about S · log(N / S) reads of one batch.
  */
 import { isLogboomError } from '../../base/errors.js';
+import { inParallel } from '../../base/in-parallel.js';
 import { readLimits, type Direction } from '../../streams/index.js';
-import { forEachShard, shardIndexes } from './each-shard.js';
+import { shardsAtOnce, shardIndexes } from './each-shard.js';
 import type { ReadShard, ShardPage, ShardPosition } from './shard-queue.js';
 
 /** How often the search begins anew because retention was faster. */
@@ -21,9 +22,11 @@ export async function positionsOfNewest(
   direction: Direction,
 ): Promise<ShardPosition[]> {
   for (let restarts = 0; ; restarts++) {
-    const shards = await forEachShard(
+    const shards = await inParallel(
       shardIndexes(shardCount),
-      async (shard) => new Search(read, shard, await read(shard, { ...probe, start: { type: 'last', count: 0 } })),
+      { width: shardsAtOnce },
+      async (shard, signal) =>
+        new Search(read, shard, await read(shard, { ...probe, signal, start: { type: 'last', count: 0 } })),
     );
     try {
       await select(shards, count);
@@ -43,7 +46,7 @@ async function select(shards: readonly Search[], count: number): Promise<void> {
     }
     // A power of two stays the same for many turns, in which only the shard that has moved is read again.
     const step = 2 ** Math.floor(Math.log2(Math.ceil(left / open.length)));
-    const times = await forEachShard(open, (shard) => shard.timeBack(step));
+    const times = await inParallel(open, { width: shardsAtOnce }, (shard, signal) => shard.timeBack(step, signal));
     left -= open[times.lastIndexOf(Math.max(...times))]?.take(step) ?? left;
   }
 }
@@ -75,11 +78,12 @@ class Search {
     return taken;
   }
 
-  async timeBack(count: number): Promise<number> {
+  async timeBack(count: number, signal: AbortSignal): Promise<number> {
     const seq = this.#seq - Math.min(count, this.remaining);
     if (seq < this.#known.from || seq >= this.#known.to) {
       const position = { epoch: this.#end.start.epoch, seq, boundSeq: 0 };
-      const [slice] = (await this.#read(this.#shard, { ...probe, start: { type: 'position', position } })).batches;
+      const [slice] = (await this.#read(this.#shard, { ...probe, signal, start: { type: 'position', position } }))
+        .batches;
       // A replica that lags has nothing there yet: the record is later than all that it has.
       if (slice === undefined) return Number.POSITIVE_INFINITY;
       const { firstSeq, batch, appendTimeUnixMs } = slice;

@@ -1,4 +1,5 @@
 /** Read and Tail of a topic's shards, on behalf of one call: with its token, wherever each shard is led. */
+import { withAnySignal } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import { Codec } from '../../base/ports/compressor.js';
 import type { Crc32 } from '../../base/ports/environment.js';
@@ -55,7 +56,10 @@ export class ShardCalls {
       maxBytes,
     });
     try {
-      return this.#pageOf(shard, readResponse.decode(await this.#parts.read(bytes, this.#context)), direction);
+      const read = (signal: AbortSignal): Promise<Buffer> => this.#parts.read(bytes, { ...this.#context, signal });
+      const { signal } = this.#context;
+      const answer = await (request.signal ? withAnySignal([signal, request.signal], read) : read(signal));
+      return this.#pageOf(shard, readResponse.decode(answer), direction);
     } catch (error) {
       throw this.#failure(shard, error);
     }

@@ -26,6 +26,8 @@ export interface ShardPage {
 }
 
 export interface ShardRequest {
+  /** Aborts when the page is no longer needed, though the call goes on. */
+  readonly signal?: AbortSignal | undefined;
   readonly start: ShardStart;
   readonly direction: Direction;
   readonly limit: number;

@@ -1,5 +1,6 @@
 /** Calls about one shard, made on behalf of a caller, and carried out where the shard's partition is led. */
 import { setMaxListeners } from 'node:events';
+import { inParallel } from '../../base/in-parallel.js';
 import type { Init } from '../../proto/codec.js';
 import { methods, type Method, type RequestInit, type ResponseOf } from '../../proto/methods.js';
 import type { CallContext } from '../common/context.js';
@@ -30,20 +31,14 @@ export async function callLeaderOf<Name extends ShardMethodName>(
 const shardsAtOnce = 32;
 
 /** Calls `visit` for shards 1 to `count` - 1. After a failure no call is in progress any more. */
-export async function eachFurtherShard<Result>(
+export function eachFurtherShard<Result>(
   count: number,
   { signal }: CallContext,
   visit: (index: number) => Promise<Result>,
 ): Promise<Result[]> {
   // Node takes more than ten listeners for a leak.
   if (count > 1) setMaxListeners(0, signal);
-  const results: Result[] = [];
-  for (let from = 1; from < count; from += shardsAtOnce) {
-    const calls = Array.from({ length: Math.min(shardsAtOnce, count - from) }, (_, offset) => visit(from + offset));
-    for (const outcome of await Promise.allSettled(calls)) {
-      if (outcome.status === 'rejected') throw outcome.reason;
-      results.push(outcome.value);
-    }
-  }
-  return results;
+  const further = Array.from({ length: count - 1 }, (_, index) => index + 1);
+  // The calls are not aborted: a change that was sent would go on without anybody waiting for it.
+  return inParallel(further, { width: shardsAtOnce }, (index) => visit(index));
 }

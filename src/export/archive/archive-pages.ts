@@ -1,11 +1,12 @@
 /** ReadArchive. Shards are merged, and tokens made, by the code that does so for ReadTopic. */
-import { forEachShard, shardIndexes } from '../../api/topic-reads/each-shard.js';
+import { shardsAtOnce, shardIndexes } from '../../api/topic-reads/each-shard.js';
 import { readMergedPage } from '../../api/topic-reads/merged-page.js';
 import { recordsOf, type ReadShard, type ShardPosition, type ShardStart } from '../../api/topic-reads/shard-queue.js';
 import { refuseFieldsOfOneShard } from '../../api/topic-reads/topic-reads.js';
 import { shardStarts } from '../../api/topic-reads/topic-start.js';
 import { encodeTopicToken, isOfSeveralShards } from '../../api/topic-reads/topic-token.js';
 import type { ReadRequest } from '../../api/wire/requests.js';
+import { inParallel } from '../../base/in-parallel.js';
 import { Codec } from '../../base/ports/compressor.js';
 import type { Environment } from '../../base/ports/environment.js';
 import { shardIndexOf } from '../../base/shards.js';
@@ -112,7 +113,7 @@ async function startsOfLastRows(
     starts = positions.map(at);
     left -= recordsOf(batches);
     if (left > 0 && !isAtEnd) continue;
-    return forEachShard(positions, async ({ epoch, seq }, shard) =>
+    return inParallel(positions, { width: shardsAtOnce }, async ({ epoch, seq }, _, shard) =>
       direction === 'forward'
         ? { epoch, seq, boundSeq: 0 }
         : { epoch, seq: (await source.shard(shard)).stream.nextSeq, boundSeq: seq },

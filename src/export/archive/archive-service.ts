@@ -2,11 +2,12 @@
 import type { ArchiveMethods } from '../../api/common/archive-methods.js';
 import type { CallContext } from '../../api/common/context.js';
 import { withTimeout } from '../../api/common/timeout.js';
-import { forEachShard } from '../../api/topic-reads/each-shard.js';
+import { shardsAtOnce } from '../../api/topic-reads/each-shard.js';
 import { queuedPagesMax } from '../../api/topic-reads/merged-page.js';
 import { decodeReadArchiveRequest } from '../../api/wire/requests.js';
 import { orAborted } from '../../base/abort.js';
 import { LogboomError } from '../../base/errors.js';
+import { inParallel } from '../../base/in-parallel.js';
 import type { Environment } from '../../base/ports/environment.js';
 import { Semaphore, waitingReads } from '../../base/semaphore.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../base/shards.js';
@@ -99,9 +100,11 @@ export class ArchiveService implements ArchiveMethods, Archives {
         },
       };
     };
-    const shards = await forEachShard([...exported.shards.keys()], open).catch((error: unknown) => {
-      throw storeFailure(name, error);
-    });
+    const shards = await inParallel([...exported.shards.keys()], { width: shardsAtOnce }, open).catch(
+      (error: unknown) => {
+        throw storeFailure(name, error);
+      },
+    );
     return { topic: exported.topic, filter: exported.spec.filter, shards };
   }
 

@@ -1,12 +1,14 @@
 /** One run of a query over its shards: the searches, their stats, and what is missing from the answer. */
+import { setMaxListeners } from 'node:events';
+import { setImmediate } from 'node:timers/promises';
 import type { CallContext } from '../../api/common/context.js';
 import { isLogboomError, type LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
+import { inParallel } from '../../base/in-parallel.js';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Gap, QueryStats, ResultType } from '../../proto/generated/logboom/v1/query.js';
 import type { SeqRange } from '../common/records.js';
 import { noWork, type ShardResult, type ShardSearch } from '../common/shard-search.js';
-import { inParallel } from './in-parallel.js';
 import { shardsAtOnce } from './local-searches.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
@@ -82,7 +84,7 @@ export class QueryRun {
     const jobs = all.filter(({ shard }) => recordsOf(shard) > 0);
     this.#shards = new Set(jobs.map(({ shard }) => shard)).size;
     for (const { shard } of jobs) this.#tally.expect(recordsOf(shard));
-    await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal }, (job, signal) =>
+    await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal, pause: setImmediate }, (job, signal) =>
       this.#do(job, signal),
     );
     // A right may have been withdrawn meanwhile.
@@ -90,6 +92,8 @@ export class QueryRun {
   }
 
   async #do(job: ShardJob, signal: AbortSignal): Promise<void> {
+    // A search listens once for each of its loads and scans.
+    setMaxListeners(0, signal);
     const { shard } = job;
     const { authorization, deadlineUnixMs } = this.context;
     const search = job.search();

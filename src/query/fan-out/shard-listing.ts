@@ -6,6 +6,7 @@ import { requireTopicName, topicNotFound } from '../../api/topics/topic-catalog.
 import { linkAbort, orAborted } from '../../base/abort.js';
 import { isLogboomError, LogboomError } from '../../base/errors.js';
 import type { PartitionId } from '../../base/ids.js';
+import { inParallel } from '../../base/in-parallel.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { isSystemStream, shardName, topicOfStream } from '../../base/shards.js';
 import { leaderWaitMs } from '../../cluster/leadership/leaders.js';
@@ -17,7 +18,6 @@ import { leavesOf } from '../logql/leaves.js';
 import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
-import { inParallel } from './in-parallel.js';
 import { invalidField } from './requests.js';
 import { compareShards, gapOf, isUnreachable, lastWordOn, shardOf, shardsMax, type PinnedShard } from './shards.js';
 
@@ -150,21 +150,25 @@ class Lister {
     if (!this.#streams.has(stream)) this.#missed.set(stream, failure);
   }
 
-  #getStreams(names: readonly string[]): Promise<void> {
+  async #getStreams(names: readonly string[]): Promise<void> {
     const { forwarding, router, streams } = this.#parts.services;
-    return inParallel(names, { width: callsAtOnce, signal: this.#context.signal }, async (name, signal) => {
-      const failure = await this.#ask(router.partitionOf(name), signal, async (context) => {
-        const request = { name, bound: undefined };
-        const call = { method: 'GetStream', request, context } as const;
-        try {
-          const { stream } = await callLeaderOf(forwarding, call, () => streams.getStream(request, context));
-          if (stream !== undefined) this.#add(stream);
-        } catch (error) {
-          if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
-        }
-      });
-      if (failure !== undefined) this.#miss(name, failure);
-    });
+    await inParallel(
+      names,
+      { width: callsAtOnce, signal: this.#context.signal, pause: setImmediate },
+      async (name, signal) => {
+        const failure = await this.#ask(router.partitionOf(name), signal, async (context) => {
+          const request = { name, bound: undefined };
+          const call = { method: 'GetStream', request, context } as const;
+          try {
+            const { stream } = await callLeaderOf(forwarding, call, () => streams.getStream(request, context));
+            if (stream !== undefined) this.#add(stream);
+          } catch (error) {
+            if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+          }
+        });
+        if (failure !== undefined) this.#miss(name, failure);
+      },
+    );
   }
 
   async #listPartition(partition: PartitionId, prefix: string, context: CallContext): Promise<void> {

@@ -1,6 +1,7 @@
 /** What the requests about topics share. A Kafka topic has the name of ours, and partition N is shard N. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogboomError } from '../../../base/errors.js';
+import { inParallel } from '../../../base/in-parallel.js';
 import { errorCodeOf, errorMessageOf } from '../wire/error-codes.js';
 import type { RequestContext } from '../../../api/api.js';
 import type { Stream } from '../../../proto/generated/logboom/v1/streams.js';
@@ -55,20 +56,16 @@ export const shardCountOf = ({ shardCount }: Stream): number => Math.max(1, shar
 const concurrentTopics = 32;
 
 /** Serves each topic once, a few at a time, and lets other work run in between. */
-export async function eachTopic<Item, Result>(
+export function eachTopic<Item, Result>(
   items: readonly Item[],
   keyOf: (item: Item) => string,
   { context }: KafkaCall,
   serve: (item: Item) => Promise<Result>,
 ): Promise<Result[]> {
   const distinct = [...new Map(items.map((item) => [keyOf(item), item])).values()];
-  const results: Result[] = [];
-  for (let from = 0; from < distinct.length; from += concurrentTopics) {
-    if (from > 0) await nextTurn();
-    context.signal.throwIfAborted();
-    results.push(...(await Promise.all(distinct.slice(from, from + concurrentTopics).map(serve))));
-  }
-  return results;
+  return inParallel(distinct, { width: concurrentTopics, signal: context.signal, pause: nextTurn }, (item) =>
+    serve(item),
+  );
 }
 
 export function failureOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {

@@ -3,11 +3,11 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Api, RequestContext } from '../../../api/api.js';
 import { LogboomError } from '../../../base/errors.js';
 import type { Reason } from '../../../base/errors.js';
+import { inParallel } from '../../../base/in-parallel.js';
 import { topicShardsMax } from '../../../base/shards.js';
 import type { ExternalCommit } from '../../../groups/external-groups.js';
 import { commitsMax, groupLimits } from '../../../groups/table/limits.js';
 import type { CommitResult, GroupCheckpoint } from '../../../proto/generated/logboom/v1/groups.js';
-import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { currentState, streamOf } from '../records/shards.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
@@ -130,7 +130,7 @@ async function resolveStarts(
 ): Promise<void> {
   const starts = all.filter(({ code, checkpoint }) => code === undefined && checkpoint.nextSeq === earliest);
   if (starts.length === 0) return;
-  await inParallel(starts, { width: looksAtOnce, signal: stopped }, async (start) => {
+  await inParallel(starts, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (start) => {
     const { checkpoint } = start;
     try {
       const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);

@@ -1,7 +1,8 @@
 /** Fetch: finds where each shard ends, waits for enough records, and answers them. There are no fetch sessions. */
+import { setImmediate } from 'node:timers/promises';
 import { withAnySignal } from '../../../base/abort.js';
 import { LogboomError } from '../../../base/errors.js';
-import { inParallel } from '../../../query/fan-out/in-parallel.js';
+import { inParallel } from '../../../base/in-parallel.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { fail, longPoll } from './long-poll.js';
@@ -64,7 +65,7 @@ async function lookAt(
   call: KafkaCall,
 ): Promise<void> {
   const context = { ...call.context, deadlineUnixMs: parts.environment.clock.wallMs() + shardTimeoutMs };
-  await inParallel(all, { width: looksAtOnce, signal: parts.stopped }, async (wanted) => {
+  await inParallel(all, { width: looksAtOnce, signal: parts.stopped, pause: setImmediate }, async (wanted) => {
     try {
       const stream = streamOf(wanted.topic, wanted.partition);
       const kept = ahead.find(call, stream, wanted.offset);

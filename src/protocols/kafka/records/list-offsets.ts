@@ -1,5 +1,6 @@
 /** ListOffsets: the ends of a shard, or its first record whose event time is at or after a time. */
-import { inParallel } from '../../../query/fan-out/in-parallel.js';
+import { setImmediate } from 'node:timers/promises';
+import { inParallel } from '../../../base/in-parallel.js';
 import { handler } from '../wire/handler.js';
 import { listOffsetsApi } from './messages.js';
 import { codeOf } from './refusal.js';
@@ -31,7 +32,7 @@ export function listOffsetsHandler({ api, environment, stopped }: KafkaParts): H
     }));
     const all = topics.flatMap(({ asked }) => asked);
     const width = all.every(({ timestamp }) => timestamp < 0) ? looksAtOnce : searchesAtOnce;
-    await inParallel(all, { width, signal: stopped }, async ({ name, timestamp, answer }) => {
+    await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, timestamp, answer }) => {
       try {
         const shard = await currentState(api, streamOf(name, answer.partitionIndex), context);
         Object.assign(answer, await find(api, shard, timestamp, context));

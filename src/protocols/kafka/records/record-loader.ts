@@ -1,9 +1,10 @@
 /** Reads the records of a fetch and has them transcoded, within the node's memory for reads. */
+import { setImmediate } from 'node:timers/promises';
 import { LogboomError } from '../../../base/errors.js';
+import { inParallel } from '../../../base/in-parallel.js';
 import { nextInteger } from '../../../base/ports/random.js';
 import { Semaphore } from '../../../base/semaphore.js';
 import { freeBytes } from '../../../platform/free-bytes.js';
-import { inParallel } from '../../../query/fan-out/in-parallel.js';
 import { fail, learn, storedBytesFrom } from './long-poll.js';
 import { asStored } from './watches.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
@@ -142,7 +143,7 @@ export class RecordLoader {
       bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
       return { wanted, shard: known, page, partition };
     };
-    await inParallel(ready, { width: readsAtOnce, signal }, async (wanted, _, index) => {
+    await inParallel(ready, { width: readsAtOnce, signal, pause: setImmediate }, async (wanted, _, index) => {
       const { shard } = wanted;
       if (shard === undefined || bytesLeft <= 0) return;
       try {
