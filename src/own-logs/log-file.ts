@@ -5,6 +5,7 @@
 import { spawn } from 'node:child_process';
 import { readSync, writeSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { backoffMs } from '../base/backoff.js';
 import { arrangeFatalReport } from './fatal-report.js';
 import { answerFd, farewell } from './writer-protocol.js';
 import type { ChildProcess } from 'node:child_process';
@@ -15,7 +16,7 @@ import type { LogFileOptions, WriterAnswer } from './writer-protocol.js';
 
 /** The same from src/ and dist/. */
 const writerModule = fileURLToPath(new URL('../../dist/own-logs/writer.js', import.meta.url));
-const restartMs = { min: 1000, max: 60_000 };
+const restartLimits = { minMs: 1000, maxMs: 60_000 };
 /** How long a process that ends waits for its last lines. */
 const closeMs = 2000;
 const sendCharacters = 64 * 1024;
@@ -36,7 +37,7 @@ export class LogFile {
   readonly #reportFd = arrangeFatalReport();
   #writer: Writer | undefined;
   #restart: NodeJS.Timeout | undefined;
-  #restartMs = restartMs.min;
+  #restarts = 0;
   #isFailing = false;
   #isClosed = false;
 
@@ -132,7 +133,7 @@ export class LogFile {
       case 'written':
         writer.sentLines -= answer.lines;
         this.#queue.remove(answer.lines);
-        this.#restartMs = restartMs.min;
+        this.#restarts = 0;
         if (this.#isFailing) this.#logger.warn('the log file is written again', { file });
         this.#isFailing = false;
         return;
@@ -157,8 +158,7 @@ export class LogFile {
     if (this.#isClosed) return;
     this.#writer = undefined;
     this.#logger.error('log file writer exited; restarting it', { cause });
-    this.#restart = setTimeout(() => this.start(), this.#restartMs).unref();
-    this.#restartMs = Math.min(2 * this.#restartMs, restartMs.max);
+    this.#restart = setTimeout(() => this.start(), backoffMs(restartLimits, ++this.#restarts)).unref();
   }
 }
 

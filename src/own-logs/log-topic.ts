@@ -1,5 +1,6 @@
 /** Stores the lines of a log in a topic, at least once. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '../base/backoff.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { LineQueue } from './line-queue.js';
 
@@ -16,7 +17,7 @@ export interface TopicStore {
 }
 
 const gatherMs = 250;
-const retryMsMax = 15_000;
+const retryLimits = { minMs: 500, maxMs: 15_000 };
 const batchCharacters = 64 * 1024;
 const stopMs = 1000;
 
@@ -74,7 +75,7 @@ export class LogTopic {
         if (failures === 0)
           this.#logger.warn('the log topic cannot be written; buffering lines', { cause: (error as Error).message });
         failures += 1;
-        await pause(Math.min(gatherMs * 2 ** failures, retryMsMax), this.#stopping.signal);
+        await pause(backoffMs(retryLimits, failures), this.#stopping.signal);
       }
     }
     this.#running = undefined;

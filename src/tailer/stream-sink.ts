@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs } from '../base/backoff.js';
 import { isLogboomError } from '../base/errors.js';
 import { encodeLabels } from '../client/append/labels.js';
 import { isRetryable } from '../client/common/errors.js';
@@ -61,7 +62,7 @@ export async function withRetries<Result>(
 ): Promise<Result> {
   const startedMs = performance.now();
   let isTold = false;
-  for (let pauseMs = 50; ; pauseMs = Math.min(2 * pauseMs, 2000))
+  for (let failures = 1; ; failures++)
     try {
       const result = await call();
       if (isTold) policy.onResumption();
@@ -75,7 +76,7 @@ export async function withRetries<Result>(
         isTold = true;
         policy.onInterruption(error as Error);
       }
-      await sleep(pauseMs, undefined, { signal });
+      await sleep(backoffMs({ minMs: 50, maxMs: 2000 }, failures), undefined, { signal });
     }
 }
 

@@ -1,5 +1,6 @@
 /** Builds the block index of every replica of this node behind the appends, one task at a time, and deletes what is not needed. */
 import { basename, dirname } from 'node:path';
+import { backoffMs } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
 import { sleep } from '../../base/ports/clock.js';
 import { isDiskError } from '../../base/ports/disk.js';
@@ -316,7 +317,10 @@ export class Indexer implements BlockIndex {
       return hasMore;
     } catch (error) {
       if (this.#isStopped || passes(error)) return false;
-      const waitMs = this.#intervalMs * Math.min(intervals.retryMax, 2 ** followed.failures++);
+      const waitMs = backoffMs(
+        { minMs: this.#intervalMs, maxMs: intervals.retryMax * this.#intervalMs },
+        ++followed.failures,
+      );
       followed.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
       this.#metrics.failures.add(1);
       this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
