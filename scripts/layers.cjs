@@ -159,7 +159,7 @@ const layers = {
     'zstd',
     'agent',
     'operator',
-    'platform/pino-logger.ts',
+    'platform',
     'own-logs',
     'pipelines',
     'client',

@@ -142,7 +142,7 @@ class Agent {
     this.#status = status;
     if (settings.metrics !== undefined) {
       const { listenForMetrics } = await import('./status/metrics-listener.js');
-      const listener = await listenForMetrics(settings.metrics, status, log?.dropped);
+      const listener = await listenForMetrics(settings.metrics, status, logger, log?.dropped);
       this.#closers.push(() => listener.close());
       logger.info('serving metrics', { url: `http://${listener.address}/metrics` });
     }

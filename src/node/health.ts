@@ -2,7 +2,12 @@
 import type { Lsn, NodeId, PartitionId } from '../base/ids.js';
 import type { Clock } from '../base/ports/clock.js';
 import { Rounds } from '../base/rounds.js';
-import type { HealthReport } from '../protocols/http/monitoring-server.js';
+
+export interface HealthReport {
+  readonly healthy: boolean;
+  /** Empty when healthy; otherwise constant beginnings, details behind a colon. */
+  readonly reasons: readonly string[];
+}
 
 /** Longer than any apply, flush or compaction keeps a healthy partition from moving. */
 const stalledAfterMs = 30_000;

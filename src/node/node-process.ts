@@ -9,9 +9,9 @@ import { makeLogger } from '../platform/pino-logger.js';
 import { nodeEnvironmentParts } from '../platform/node-environment.js';
 import { PromMetrics } from '../platform/prom-metrics.js';
 import { ServerZstd } from '../zstd/server-zstd.js';
-import { MonitoringServer } from '../protocols/http/monitoring-server.js';
 import { formatAddress } from '../platform/listen.js';
 import { loadS3 } from '../object-store/index.js';
+import { monitoringServer } from './monitoring-server.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../protocols/grpc/grpc-server.js';
 import { ArchiveService } from '../export/archive/archive-service.js';
@@ -282,7 +282,7 @@ class NodeProcess implements RunningNode {
   async #startHttp(): Promise<void> {
     const { port, httpHost, httpPort } = this.#configuration;
     const { logger } = this.#environment;
-    const http = new MonitoringServer({
+    const http = monitoringServer({
       host: httpHost,
       port: httpPort ?? (port === 0 ? 0 : port + 1),
       health: this.#started.health,

@@ -7,7 +7,6 @@ import { sleep } from '../base/ports/clock.js';
 import type { AgentInfo } from '../client/index.js';
 import { nodeClock } from '../platform/node-clock.js';
 import { PromMetrics } from '../platform/prom-metrics.js';
-import type { Health } from './health-listener.js';
 import { keyOf, Resources } from './resources.js';
 import type { Resource, Status } from './resources.js';
 import { Round } from './round.js';
@@ -22,7 +21,7 @@ export interface OperatorOptions extends RoundOptions {
 
 const stuckAfterMs = 15 * 60_000;
 
-export class Operator implements Health {
+export class Operator {
   readonly #options: OperatorOptions;
   readonly #resources: Resources;
   readonly #problems: Readonly<Record<'server' | 'status', Problem>>;

@@ -10,7 +10,7 @@ import { AppendAdmission } from '../../src/api/common/admission.js';
 import { FreeSpaceMonitor } from '../../src/node/free-space-monitor.js';
 import { ApplyProgress, Health } from '../../src/node/health.js';
 import type { ObservedReplica } from '../../src/node/health.js';
-import { MonitoringServer } from '../../src/protocols/http/monitoring-server.js';
+import { monitoringServer } from '../../src/node/monitoring-server.js';
 import { formatAddress } from '../../src/platform/listen.js';
 import { ManualClock } from '../support/manual-clock.js';
 import { resumeMarkBytes } from '../../src/cluster/common/partition-options.js';
@@ -170,7 +170,7 @@ describe('disk watch', () => {
 describe('http', () => {
   async function start(replicas: () => ObservedReplica[]): Promise<{ url: string; health: Health }> {
     const { health } = makeHealth(replicas);
-    const server = new MonitoringServer({
+    const server = monitoringServer({
       host: '127.0.0.1',
       port: 0,
       health,
@@ -211,7 +211,7 @@ describe('http', () => {
     await new Promise((resolve) => other.once('listening', resolve));
     const { port } = other.address() as AddressInfo;
     const { health } = makeHealth(() => []);
-    const server = new MonitoringServer({
+    const server = monitoringServer({
       host: '127.0.0.1',
       port,
       health,

@@ -1,35 +1,35 @@
 /** The agent's metrics and health over HTTP. They are made from its status when somebody asks, and cost nothing otherwise. */
-import { once } from 'node:events';
-import { createServer } from 'node:http';
-import { LogboomError } from '../../base/errors.js';
+import type { Logger } from '../../base/ports/logger.js';
 import type { Metrics } from '../../base/ports/metrics.js';
+import { HealthServer, listeningAt, type ProbeResult } from '../../platform/health-server.js';
 import { PromMetrics } from '../../platform/prom-metrics.js';
 import { problemsOf } from './status.js';
 import type { AgentStatus } from './status.js';
 
 export interface MetricsListener {
   readonly address: string;
-  close(): void;
+  close(): Promise<void>;
 }
+
+const ok: ProbeResult = { isHealthy: true, body: 'ok' };
 
 /** @param address HOST:PORT */
 export async function listenForMetrics(
   address: string,
   status: () => AgentStatus,
+  logger: Logger,
   droppedLogLines: ReadonlyMap<string, number> = new Map(),
 ): Promise<MetricsListener> {
   const processMetrics = new PromMetrics();
-  const answer = async (route: string | undefined): Promise<[number, string]> => {
-    if (route === '/healthz') return [200, 'ok\n'];
-    if (route === '/readyz') {
-      const { lanes, pipelines } = status();
-      const count = [...lanes, ...pipelines].filter(({ problem }) => problem !== undefined).length;
-      // The reasons name paths and addresses, and this listener asks for no token.
-      return count === 0
-        ? [200, 'ok\n']
-        : [503, `topics and pipelines that fail: ${count}; see logboom agent status\n`];
-    }
-    if (route !== '/metrics') return [404, 'there are /metrics, /healthz and /readyz\n'];
+  const readiness = (): ProbeResult => {
+    const { lanes, pipelines } = status();
+    const count = [...lanes, ...pipelines].filter(({ problem }) => problem !== undefined).length;
+    // The reasons name paths and addresses, and this listener asks for no token.
+    return count === 0
+      ? ok
+      : { isHealthy: false, body: `topics and pipelines that fail: ${count}; see logboom agent status` };
+  };
+  const metricsText = async (): Promise<string> => {
     const metrics = new PromMetrics({ processMetrics: false });
     record(metrics, status());
     const dropped = metrics.counter(
@@ -39,33 +39,15 @@ export async function listenForMetrics(
     for (const [destination, lines] of droppedLogLines) dropped.add(lines, { destination });
     const own = metrics.registry.getMetricsAsArray().filter(({ name }) => name.includes('_agent_'));
     const texts = await Promise.all(own.map(({ name }) => metrics.registry.getSingleMetricAsString(name)));
-    return [200, `${texts.join('\n')}\n${await processMetrics.text()}`];
+    return `${texts.join('\n')}\n${await processMetrics.text()}`;
   };
-  const server = createServer((request, response) => {
-    answer(request.url?.split('?')[0]).then(
-      ([code, body]) =>
-        response.writeHead(code, { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' }).end(body),
-      () => response.writeHead(500).end(),
-    );
-  });
-  server.maxConnections = 16;
-  server.timeout = 30_000;
-  const host = address.slice(0, address.lastIndexOf(':'));
-  try {
-    await once(server.listen(Number(address.slice(host.length + 1)), host.replace(/^\[(.*)\]$/, '$1')), 'listening');
-  } catch (cause) {
+  const listening = listeningAt(address, 'metrics');
+  const server = new HealthServer({ ...listening, logger, liveness: () => ok, readiness, metricsText });
+  const port = await server.run().catch((error: unknown) => {
     processMetrics.close();
-    const problem = `metrics: cannot listen on ${address} (${(cause as Error).message}); choose another address`;
-    throw new LogboomError('CONFIGURATION_INVALID', problem, { cause });
-  }
-  server.on('error', () => {});
-  return {
-    address: `${host}:${(server.address() as { port: number }).port}`,
-    close() {
-      server.close().closeAllConnections();
-      processMetrics.close();
-    },
-  };
+    throw error;
+  });
+  return { address: `${listening.host}:${port}`, close: () => server.stop().finally(() => processMetrics.close()) };
 }
 
 function record(metrics: Metrics, status: AgentStatus): void {

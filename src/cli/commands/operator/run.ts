@@ -1,9 +1,9 @@
 import { findApiServer, isHttpUrl } from '../../../agent/containers/api-server.js';
-import { listenForHealth } from '../../../operator/health-listener.js';
 import { Operator } from '../../../operator/operator.js';
 import { groupLengthMax } from '../../../operator/wanted.js';
 import { Field } from '../../../pipelines/field.js';
 import { readListenAddress, readName, readTopic } from '../../../pipelines/values.js';
+import { HealthServer, listeningAt, type ProbeResult } from '../../../platform/health-server.js';
 import { makeLogger } from '../../../platform/pino-logger.js';
 import { withClient } from '../../common/context.js';
 import type { CommonOptions } from '../../common/context.js';
@@ -22,6 +22,12 @@ interface OperatorFlags extends CommonOptions {
   readonly apiCa?: string;
   readonly metrics?: string;
 }
+
+/** The causes are left out: they name addresses, and the listener asks for no token. */
+const probeResult = (isHealthy: boolean): ProbeResult => ({
+  isHealthy,
+  body: isHealthy ? 'ok' : "see the operator's log",
+});
 
 export async function run(io: CommandIo, flags: OperatorFlags): Promise<void> {
   const read = (flag: string, value: string | undefined, reader: (field: Field) => string): string | undefined => {
@@ -51,8 +57,18 @@ export async function run(io: CommandIo, flags: OperatorFlags): Promise<void> {
   const settings = { group, restTopic, retentionAgeMs, perNamespaceMax, intervalMs, apiServer };
   await withClient(flags, async (client) => {
     const operator = new Operator({ ...settings, client, logger, signal: io.interrupted });
-    const listener = metrics === undefined ? undefined : await listenForHealth(metrics, operator);
-    logger.info('the operator runs', { group, apiServer: apiServer.url, metricsPort: listener?.port });
-    await operator.run().finally(() => listener?.close());
+    const listener =
+      metrics === undefined
+        ? undefined
+        : new HealthServer({
+            ...listeningAt(metrics, '--metrics'),
+            logger,
+            liveness: () => probeResult(operator.isAlive),
+            readiness: () => probeResult(operator.isReady),
+            metricsText: () => operator.metricsText(),
+          });
+    const metricsPort = await listener?.run();
+    logger.info('the operator runs', { group, apiServer: apiServer.url, metricsPort });
+    await operator.run().finally(() => listener?.stop());
   });
 }
