@@ -159,6 +159,7 @@ const layers = {
     'zstd',
     'agent',
     'operator',
+    'parsers',
     'platform',
     'own-logs',
     'pipelines',

@@ -3,7 +3,7 @@ import { parseCalendarTime, type LocalZone } from '../base/calendar-time.js';
 import { skipDigits } from './fields.js';
 import type { TimeZone } from './time-zone.js';
 
-const utc: LocalZone = { offsetMs: () => 0, initials: () => 'utc' };
+export const utc: LocalZone = { offsetMs: () => 0, initials: () => 'utc' };
 /** A signed 64-bit count of nanoseconds reaches from 1677 to 2262. */
 export const secondsMax = 9_223_372_035;
 /** Longer text is not tried as a time. */

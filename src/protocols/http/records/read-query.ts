@@ -1,10 +1,8 @@
 /** What a request for records asks for. */
-import { parseCalendarTime } from '../../../base/calendar-time.js';
 import { Codec } from '../../../base/ports/compressor.js';
 import { shardIndexOf, shardName, topicShardsMax } from '../../../base/shards.js';
-import { parseDurationMs } from '../../../base/units.js';
 import type { RequestInit } from '../../../proto/methods.js';
-import { badParameter, type Query } from '../server/query.js';
+import { badParameter, timeParameter, type Query } from '../server/query.js';
 import type { Rendering } from './rendered-records.js';
 
 export const sourceParameters = ['shard', 'format', 'stale'] as const;
@@ -38,25 +36,14 @@ export function startOf(query: Query<(typeof startParameters)[number]>, nowMs: n
   if (second !== undefined) throw badParameter(second, `cannot be used with ${first}: a read begins at one place`);
   const since = query.text('since');
   return {
-    sinceUnixMs: since === undefined ? query.count('since_unix_ms') : timeOf(since, nowMs),
+    sinceUnixMs:
+      since === undefined
+        ? query.count('since_unix_ms')
+        : Math.floor(timeParameter('since', since, nowMs, 'required').unixMs),
     last: query.count('last'),
     fromSeq: query.count('from_seq'),
     pageToken: query.text('page_token'),
   };
-}
-
-function timeOf(text: string, nowMs: number): number {
-  // A bare number could be either.
-  if (!/^[\d.]*$/.test(text)) {
-    const timeMs = parseCalendarTime(text);
-    if (typeof timeMs === 'number') return Math.floor(timeMs);
-    const agoMs = parseDurationMs(text);
-    if (typeof agoMs === 'number') return Math.floor(nowMs - agoMs);
-  }
-  throw badParameter(
-    'since',
-    'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m',
-  );
 }
 
 /** `?follow`, `?follow=true` and `?follow=1` say the same. */

@@ -1,13 +1,13 @@
 /** The range of event times that a request asks for. */
 import { parseDurationMs } from '../../../base/units.js';
-import { TimeParser } from '../../../parsers/time.js';
-import { badParameter, type Query } from '../server/query.js';
+import { parseRequestDate, type RequestTime } from '../../../parsers/request-time.js';
+import { badParameter, timeParameter, type Query } from '../server/query.js';
 
 export const timeParameters = ['since', 'since_unix_nanos', 'until', 'until_unix_nanos'] as const;
 
 export interface AskedTime {
   readonly fields: { readonly startUnixNanos: string | undefined; readonly endUnixNanos: string | undefined };
-  /** A bound was given as how long ago. */
+  /** A bound depends on the current time. */
   readonly isRelative: boolean;
 }
 
@@ -20,10 +20,12 @@ export function asField(nanos: bigint): string {
 
 export const nanosOfMs = (ms: number): bigint => BigInt(Math.round(ms)) * 1_000_000n;
 
-/** Of RFC 3339 and the other dates of docs/reference/values.md. */
+const nanosOf = ({ unixMs, extraNanos }: RequestTime): bigint => nanosOfMs(unixMs) + BigInt(extraNanos);
+
+/** Reads RFC 3339 and the other dates of docs/reference/values.md. */
 export function nanosOfDate(text: string): bigint | undefined {
-  const parser = new TimeParser();
-  return Number.isNaN(Number(text)) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
+  const time = parseRequestDate(text, 'utc');
+  return time !== undefined && 'unixMs' in time ? nanosOf(time) : undefined;
 }
 
 export function timeOf(query: Query<(typeof timeParameters)[number]>, nowMs: number): AskedTime {
@@ -37,22 +39,16 @@ export function timeOf(query: Query<(typeof timeParameters)[number]>, nowMs: num
       return asField(BigInt(number));
     }
     if (text === undefined) return undefined;
-    const nanos = nanosOfDate(text);
-    if (nanos !== undefined) return asField(nanos);
-    const agoMs = durationMsOf(text);
-    if (agoMs === undefined)
-      throw badParameter(
-        name,
-        'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m',
-      );
-    isRelative = true;
-    return asField(nanosOfMs(nowMs - agoMs));
+    // A search takes a bare 0 as a duration.
+    const time = timeParameter(name, text.replace(/^0+$/, '0s'), nowMs, 'utc');
+    isRelative ||= time.isRelative;
+    return asField(nanosOf(time));
   };
   const fields = { startUnixNanos: bound('since'), endUnixNanos: bound('until') };
   return { fields, isRelative };
 }
 
-/** Of `500ms`, `10m` or `1h30m`. */
+/** Reads `500ms`, `10m` or `1h30m`. */
 export function durationMsOf(text: string): number | undefined {
   const ms = text.length > 100 ? undefined : parseDurationMs(text);
   return typeof ms === 'number' ? ms : undefined;

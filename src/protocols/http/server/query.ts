@@ -1,5 +1,6 @@
 /** The parameters in the URL of a request. */
 import { LogboomError } from '../../../base/errors.js';
+import { parseRequestTime, type DefaultZone, type RequestTime } from '../../../parsers/request-time.js';
 
 export function badParameter(name: string, problem: string): LogboomError {
   const parameter = name.slice(0, 100);
@@ -42,4 +43,12 @@ export class Query<Name extends string> {
       throw badParameter(name, `must be a whole number from 0 to ${max}`);
     return Number(value);
   }
+}
+
+/** @throws LogboomError INVALID_ARGUMENT, also for a bare number: Unix time has parameters that name its unit */
+export function timeParameter(name: string, text: string, nowMs: number, zone: DefaultZone): RequestTime {
+  // `+0` arrives with a space, and is a duration.
+  const time = /^[\d.]*$/.test(text) ? undefined : parseRequestTime(text.trim().replace(/^0+$/, '0s'), nowMs, zone);
+  if (time !== undefined && 'unixMs' in time) return time;
+  throw badParameter(name, 'must be a time such as 2026-01-31T12:00:00Z (write + as %2B), or a duration such as 10m');
 }
