@@ -1,5 +1,5 @@
 /** Hands each pipeline to the collector of its source. A collector's code is loaded when a pipeline first needs it. */
-import type { ContainersSource, FilesSource, ListenerSource, Pipeline } from '../pipelines/pipeline.js';
+import type { ContainersSource, FilesSource, ListenerSource, PipelineSpec } from '../pipelines/pipeline.js';
 import type { CollectorParts, PreparedPipeline } from './common/parts.js';
 import type { AgentSettings } from './config/settings.js';
 import type { ContainerCollector } from './containers/container-collector.js';
@@ -25,7 +25,7 @@ export class Collectors {
 
   /** @returns why a pipeline cannot run, by its name */
   async apply(pipelines: readonly PreparedPipeline[]): Promise<Map<string, Error>> {
-    const having = <Source extends Pipeline['source']>(...types: Source['type'][]): PreparedPipeline<Source>[] =>
+    const having = <Source extends PipelineSpec['source']>(...types: Source['type'][]): PreparedPipeline<Source>[] =>
       pipelines.filter((pipeline): pipeline is PreparedPipeline<Source> => types.includes(pipeline.source.type));
     const containers = having<ContainersSource>('containers');
     const listeners = having<ListenerSource>('syslog', 'lumberjack');
@@ -46,7 +46,7 @@ export class Collectors {
   }
 
   /** How many of the files that are followed each glob of the pipeline matches. */
-  matches({ source }: Pipeline): Map<string, number> {
+  matches({ source }: PipelineSpec): Map<string, number> {
     if (source.type !== 'files') return new Map();
     const { paths } = this.#files;
     const count = (globs: Globs): number => paths.filter((file) => globs.matches(file)).length;

@@ -1,7 +1,7 @@
 /** Shows what records the sources would become, with no server and no state. */
 import { hostname } from 'node:os';
 import { noLogger } from '../base/ports/logger.js';
-import type { Pipeline } from '../pipelines/pipeline.js';
+import type { PipelineSpec } from '../pipelines/pipeline.js';
 import { escapeGlob } from '../pipelines/values.js';
 import { Collectors } from './collectors.js';
 import type { AgentSettings } from './config/settings.js';
@@ -23,7 +23,7 @@ export async function dryRun(
   const labels = { host: settings.name ?? hostname() };
   const collectors = new Collectors({ registry, logger: noLogger, labels }, settings);
   const running = new RunningPipelines(collectors, noLogger);
-  const pipelines = settings.pipelines.flatMap((pipeline): Pipeline[] => {
+  const pipelines = settings.pipelines.flatMap((pipeline): PipelineSpec[] => {
     const { source } = pipeline;
     if ('listen' in source) return [];
     return [source.type === 'files' ? { ...pipeline, source: { ...source, start: 'beginning' } } : pipeline];
@@ -47,7 +47,7 @@ export async function dryRun(
 }
 
 /** The pipeline with these files in the place of its source. */
-export function overSamples(pipeline: Pipeline, files: readonly string[]): Pipeline {
+export function overSamples(pipeline: PipelineSpec, files: readonly string[]): PipelineSpec {
   const encoding = 'encoding' in pipeline.source ? pipeline.source.encoding : undefined;
   return {
     ...pipeline,

@@ -1,7 +1,7 @@
 /** What a pipeline may read. Whoever can write central pipelines must not thereby get at every file of every machine. */
 import { realpath } from 'node:fs/promises';
 import path from 'node:path';
-import type { Pipeline } from '../pipelines/pipeline.js';
+import type { PipelineSpec } from '../pipelines/pipeline.js';
 import { escapeGlob } from '../pipelines/values.js';
 import type { AgentSettings } from './config/settings.js';
 import { globMatcher, Globs, isWithin } from './files/globs.js';
@@ -12,7 +12,7 @@ export interface ReadPolicy {
   /** @param what a real path, `container:stdout`, `container:PATH` or `listen:HOST:PORT` */
   readonly mayRead: (what: string) => boolean;
   /** @throws when the pipeline could read nothing at all */
-  check(pipeline: Pipeline): Promise<void>;
+  check(pipeline: PipelineSpec): Promise<void>;
 }
 
 /** All but the agent's own state and secrets. */
@@ -46,7 +46,7 @@ export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly st
     if (what.startsWith('listen:')) return ports.some((port) => port.test(what.slice('listen:'.length)));
     return hostFiles(what) && local.mayRead(what);
   };
-  const refused = async ({ source }: Pipeline): Promise<string | undefined> => {
+  const refused = async ({ source }: PipelineSpec): Promise<string | undefined> => {
     if ('listen' in source) return mayRead(`listen:${source.listen}`) ? undefined : `listen:${source.listen}`;
     if (source.type === 'containers') {
       if (source.paths.length === 0) return mayRead('container:stdout') ? undefined : 'container:stdout';

@@ -2,7 +2,7 @@
 import { LogboomError } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import { Semaphore } from '../base/semaphore.js';
-import type { Pipeline } from '../pipelines/pipeline.js';
+import type { PipelineSpec } from '../pipelines/pipeline.js';
 import { canonicalJson } from '../pipelines/schema.js';
 import { escapeGlob } from '../pipelines/values.js';
 import type { Collectors } from './collectors.js';
@@ -18,7 +18,7 @@ type Origin = PipelineStatus['origin'];
 interface Entry {
   readonly origin: Origin;
   /** As it was given. */
-  readonly pipeline: Pipeline;
+  readonly pipeline: PipelineSpec;
   readonly key: string;
   readonly outcome: PreparedPipeline | Error;
 }
@@ -27,7 +27,7 @@ export class RunningPipelines {
   readonly #collectors: Pick<Collectors, 'apply' | 'matches'>;
   readonly #logger: Logger;
   #settings: AgentSettings | undefined;
-  #central: readonly Pipeline[] = [];
+  #central: readonly PipelineSpec[] = [];
   #entries: readonly Entry[] = [];
   /** Of the collectors, by name. */
   #failures: ReadonlyMap<string, Error> = new Map();
@@ -45,7 +45,7 @@ export class RunningPipelines {
   }
 
   /** Starts it, or replaces the one of its name. If it throws, what ran before still runs. */
-  runCentral(pipeline: Pipeline): Promise<void> {
+  runCentral(pipeline: PipelineSpec): Promise<void> {
     return this.#mutex.run(async () => {
       const settings = this.#settings;
       if (!settings) throw new Error('the agent is stopping');
@@ -98,7 +98,7 @@ export class RunningPipelines {
     return outcome instanceof Error ? outcome : this.#failures.get(pipeline.name);
   }
 
-  async #run(settings: AgentSettings, central: readonly Pipeline[]): Promise<void> {
+  async #run(settings: AgentSettings, central: readonly PipelineSpec[]): Promise<void> {
     const entries: Entry[] = [];
     const local = await localPolicy(settings);
     for (const pipeline of settings.pipelines) {
@@ -122,14 +122,14 @@ export class RunningPipelines {
     return centralPolicy(await localPolicy(settings), settings.allowedPaths);
   }
 
-  async #prepareCentral(pipeline: Pipeline, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
+  async #prepareCentral(pipeline: PipelineSpec, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
     if (!settings.pipelines.some(({ name }) => name === pipeline.name))
       return this.#prepare('central', pipeline, settings, policy);
     const outcome = new Error("a pipeline in the agent's own configuration has the same name; rename one of them");
     return { origin: 'central', pipeline, key: '', outcome };
   }
 
-  async #prepare(origin: Origin, pipeline: Pipeline, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
+  async #prepare(origin: Origin, pipeline: PipelineSpec, settings: AgentSettings, policy: ReadPolicy): Promise<Entry> {
     let { source } = pipeline;
     // The policy refuses these files too, by any name, but each of them would be listed as a problem.
     if (source.type === 'files') source = { ...source, exclude: [...source.exclude, escapeGlob(settings.stateDir)] };

@@ -28,7 +28,7 @@ import { Driver } from './control/driver.js';
 import { stepEdits } from './control/export-table.js';
 import { findingsOf } from './control/findings.js';
 import { OperatorMethods } from './control/methods.js';
-import { Surveyor } from './control/survey.js';
+import { ShardPoller } from './control/survey.js';
 import { Places } from './places/places.js';
 import { Exporter } from './shard/exporter.js';
 
@@ -77,7 +77,7 @@ export class Exports {
       ...parts,
       places,
       signal,
-      surveyor: new Surveyor(router, order),
+      poller: new ShardPoller(router, order),
       isCoordinator: () => this.#isCoordinator,
       requireCoordinator: () => this.#requireCoordinator(),
       partitionId: () => this.#partitionId,

@@ -6,7 +6,7 @@ import type { GroupCheckpoint, GroupShard } from '../proto/generated/logboom/v1/
 import type { GroupView } from './coordination.js';
 import { seqIn, type ShardFacts } from './shards/positions.js';
 import { isReport, type Question, type ShardAnswer, type ShardProbe } from './shards/shard-probe.js';
-import type { GroupEntries, Checkpoint } from './table/group-entries.js';
+import type { GroupEntries, CommittedPosition } from './table/group-entries.js';
 
 export interface Lag {
   readonly lagRecords: number;
@@ -18,7 +18,7 @@ type OfShard = Pick<GroupShard, 'topic' | 'shard'>;
 export const byShard = (one: OfShard, other: OfShard): number =>
   one.topic === other.topic ? one.shard - other.shard : one.topic < other.topic ? -1 : 1;
 
-const messageOf = (stream: string, { seq, epoch, metadata = '', timeMs }: Checkpoint): GroupCheckpoint => ({
+const messageOf = (stream: string, { seq, epoch, metadata = '', timeMs }: CommittedPosition): GroupCheckpoint => ({
   topic: topicOfStream(stream),
   shard: shardIndexOf(stream),
   nextSeq: seq,
@@ -31,7 +31,7 @@ const messageOf = (stream: string, { seq, epoch, metadata = '', timeMs }: Checkp
 export function checkpointIn(
   stream: string,
   shard: ShardFacts,
-  stored: Checkpoint | undefined,
+  stored: CommittedPosition | undefined,
 ): GroupCheckpoint | undefined {
   const seq = seqIn(shard, stored);
   if (stored === undefined || seq === undefined) return undefined;
@@ -51,7 +51,7 @@ export function totalLag(shards: readonly GroupShard[]): Lag | undefined {
 
 interface Row {
   readonly stream: string;
-  readonly stored: Checkpoint | undefined;
+  readonly stored: CommittedPosition | undefined;
   readonly memberId: string;
   /** The shards of its group. */
   readonly into: GroupShard[];

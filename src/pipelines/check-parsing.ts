@@ -15,9 +15,9 @@ import { begins, continues, traceRules } from '../parsers/traces.js';
 import type { LineRule } from '../parsers/traces.js';
 import { FieldError } from './field.js';
 import type { FieldPath } from './field.js';
-import type { EventTime, Multiline, Parser, Pipeline } from './pipeline.js';
+import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
 
-export type Parsing = Pick<Pipeline, 'multiline' | 'parser' | 'time'>;
+export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time'>;
 
 export interface CompiledTime {
   readonly field: string;

@@ -1,6 +1,6 @@
 /** A pipeline, as it is after validation: a source, how its lines become records, and a topic. */
 
-export interface Pipeline {
+export interface PipelineSpec {
   readonly name: string;
   readonly topic: string;
   /** Added to the labels of its sources. */

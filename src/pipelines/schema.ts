@@ -1,7 +1,7 @@
 /** The written form of pipelines (docs/send/agent.md): from plain data to `Pipeline`. */
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
-import type { EventTime, Multiline, Parser, Pipeline } from './pipeline.js';
+import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
 import { readContainersSource, readFilesSource, readListenerSource } from './sources.js';
 import { readLabels, readName, readPath, readTopic } from './values.js';
 import type { LocalPlace } from './values.js';
@@ -22,13 +22,13 @@ const pipelineHints = {
  * @param place of an agent's own configuration. Without one, paths must be absolute and no module can be named.
  * @throws LogboomError CONFIGURATION_INVALID, whose message begins with the field
  */
-export function parsePipeline(value: unknown, place?: LocalPlace): Pipeline {
+export function parsePipeline(value: unknown, place?: LocalPlace): PipelineSpec {
   return readPipeline(new Field(value), place);
 }
 
 /** Pipelines that are to run together. */
-export function readPipelines(fields: readonly Field[], place?: LocalPlace): Pipeline[] {
-  const pipelines: Pipeline[] = [];
+export function readPipelines(fields: readonly Field[], place?: LocalPlace): PipelineSpec[] {
+  const pipelines: PipelineSpec[] = [];
   for (const field of fields) {
     const pipeline = readPipeline(field, place);
     const { name, source } = pipeline;
@@ -43,14 +43,14 @@ export function readPipelines(fields: readonly Field[], place?: LocalPlace): Pip
   return pipelines;
 }
 
-function readPipeline(field: Field, place: LocalPlace | undefined): Pipeline {
+function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec {
   const fields = field.fields(pipelineKeys, pipelineHints);
   const { name, topic, labels, multiline, parser, time } = fields;
   const [type, second] = sourceKeys.filter((key) => fields[key] !== undefined);
   const source = type && fields[type];
   if (!source) field.refuse(`a pipeline needs a source: one of ${sourceKeys.join(', ')}`);
   if (second) fields[second]?.refuse(`this pipeline has the source "${type}"; begin another with "- name:"`);
-  const pipeline: Pipeline = {
+  const pipeline: PipelineSpec = {
     name: readName(name ?? field.refuse('a pipeline needs a "name"')),
     topic: readTopic(topic ?? field.refuse('a pipeline needs a "topic"')),
     labels: readLabels(labels),
@@ -141,7 +141,7 @@ function readTime(field: Field): EventTime {
 }
 
 /** The same text for pipelines that are the same, however they were written. */
-export function canonicalJson(pipeline: Pipeline): string {
+export function canonicalJson(pipeline: PipelineSpec): string {
   // The readers above give every object its keys in one order.
   return JSON.stringify(pipeline);
 }

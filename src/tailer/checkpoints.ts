@@ -10,7 +10,7 @@ import type { TrackedFiles } from './tracker.js';
  * Written before its batch is sent. Whether a crash came before or after the batch was stored, the next run sends the same
  * lines under the same numbers, and goes on from the same positions, even if the files are gone by then.
  */
-export interface Checkpoint {
+export interface TailerCheckpoint {
   /** The record number of the batch's first line. */
   readonly firstNumber: number;
   /** Empty once everything is acknowledged. */
@@ -21,14 +21,14 @@ export interface Checkpoint {
 
 export interface Checkpoints {
   /** Undefined when there is none, or none that can be trusted. */
-  load(): Promise<Checkpoint | undefined>;
+  load(): Promise<TailerCheckpoint | undefined>;
   /**
    * Durable when it resolves.
    *
    * @param isDue the former checkpoint stays until this resolves, and is kept if it resolves to false
    * @throws TakenOverError
    */
-  save(checkpoint: Checkpoint, isDue?: Promise<boolean>): Promise<void>;
+  save(checkpoint: TailerCheckpoint, isDue?: Promise<boolean>): Promise<void>;
 }
 
 /** For a run that nobody will resume. */
@@ -64,13 +64,13 @@ export class CheckpointFile implements Checkpoints {
     await rm(await this.#writeTemporary([]), { force: true });
   }
 
-  async load(): Promise<Checkpoint | undefined> {
+  async load(): Promise<TailerCheckpoint | undefined> {
     const bytes = await readFile(this.#path).catch(absentAs(Buffer.alloc(0)));
     this.#checksum = bytes.toString('latin1', 0, checksumLength);
     return decoded(bytes);
   }
 
-  async save({ firstNumber, files, batch }: Checkpoint, isDue = Promise.resolve(true)): Promise<void> {
+  async save({ firstNumber, files, batch }: TailerCheckpoint, isDue = Promise.resolve(true)): Promise<void> {
     const json = Buffer.from(`\n${JSON.stringify({ version: formatVersion, key: this.#key, firstNumber, files })}\n`);
     const checksum = sha256(json, batch.encoded);
     if (checksum === this.#checksum) return;
@@ -133,11 +133,14 @@ export async function removeObsolete<Key>(
   await Promise.allSettled(unused.slice(0, askedMax).map(remove));
 }
 
-function decoded<Key>(bytes: Buffer): (Checkpoint & { key: Key }) | undefined {
+function decoded<Key>(bytes: Buffer): (TailerCheckpoint & { key: Key }) | undefined {
   const body = bytes.subarray(checksumLength);
   if (sha256(body) !== bytes.toString('latin1', 0, checksumLength)) return undefined;
   const end = body.indexOf(10, 1);
-  const { version, ...saved } = JSON.parse(body.toString('utf8', 0, end)) as Checkpoint & { key: Key; version: number };
+  const { version, ...saved } = JSON.parse(body.toString('utf8', 0, end)) as TailerCheckpoint & {
+    key: Key;
+    version: number;
+  };
   return version === formatVersion ? { ...saved, batch: new Batch(body.subarray(end + 1)) } : undefined;
 }
 

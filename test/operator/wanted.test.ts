@@ -10,7 +10,7 @@ import type { Resource } from '../../src/operator/resources.js';
 import { statusOf } from '../../src/operator/status.js';
 import { pipelineName, restPipeline, wantedBy } from '../../src/operator/wanted.js';
 import type { Wanted } from '../../src/operator/wanted.js';
-import type { ContainersSource, Pipeline } from '../../src/pipelines/pipeline.js';
+import type { ContainersSource, PipelineSpec } from '../../src/pipelines/pipeline.js';
 import { parsePipeline } from '../../src/pipelines/schema.js';
 import { rounds } from '../support/rounds.js';
 
@@ -19,7 +19,7 @@ const resourceOf = (namespace: string, name: string, spec: object): Resource => 
   spec,
 });
 
-function pipelineOf({ definition }: Wanted): Pipeline {
+function pipelineOf({ definition }: Wanted): PipelineSpec {
   return parsePipeline({ ...definition, groups: undefined });
 }
 

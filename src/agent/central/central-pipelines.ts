@@ -4,7 +4,7 @@ import { backoffMs, withJitter } from '../../base/backoff.js';
 import type { Logger } from '../../base/ports/logger.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { HeartbeatAnswer, LogboomClient } from '../../client/index.js';
-import type { Pipeline } from '../../pipelines/pipeline.js';
+import type { PipelineSpec } from '../../pipelines/pipeline.js';
 import { parsePipeline } from '../../pipelines/schema.js';
 import { messageOf, Problem } from '../common/problem.js';
 import { SavedPipelines, type Version } from './saved-pipelines.js';
@@ -16,7 +16,7 @@ export interface CentralParts {
   readonly group: string;
   readonly agent: { readonly id: string; readonly host: string; readonly version: string };
   /** Starts a pipeline, or replaces the one of its name. If it throws, what ran before still runs. One call at a time. */
-  run(pipeline: Pipeline): Promise<void>;
+  run(pipeline: PipelineSpec): Promise<void>;
   stop(name: string): Promise<void>;
   /** For the next heartbeat. */
   progress?(): { readonly sourceCount: number; readonly lagBytes: number; readonly problem: string };

@@ -1,5 +1,5 @@
 import type { Logger } from '../../base/ports/logger.js';
-import type { Pipeline } from '../../pipelines/pipeline.js';
+import type { PipelineSpec } from '../../pipelines/pipeline.js';
 import type { LineProcessorFactory } from './line-processor.js';
 import type { Labels, SourceRegistry } from './source.js';
 
@@ -12,7 +12,7 @@ export interface CollectorParts {
 }
 
 /** A pipeline that is ready to run. An unchanged pipeline stays the same object. */
-export interface PreparedPipeline<Source extends Pipeline['source'] = Pipeline['source']> extends Pipeline {
+export interface PreparedPipeline<Source extends PipelineSpec['source'] = PipelineSpec['source']> extends PipelineSpec {
   readonly source: Source;
   readonly processor: LineProcessorFactory;
   /** Whether it may read the file at this real path. A central pipeline may read only what the agent's configuration allows. */

@@ -3,7 +3,7 @@
 export type Labels = Readonly<Record<string, string>>;
 
 /** Where a source stands. The server stores it with the records, atomically. Only entries that changed are sent. */
-export type Checkpoint = ReadonlyMap<string, Buffer>;
+export type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
 /** What a record may hold. Whoever writes one keeps within these. */
 export interface RecordLimits {
@@ -44,20 +44,20 @@ export interface Loss {
 export type TurnOutcome = 'more' | 'idle' | 'ended';
 
 /** One ordered origin of lines. Delivery never calls one source concurrently. */
-export interface Source {
+export interface AgentSource {
   /** The same in every run, whatever the pipeline and the topic: `file:/var/log/app.log`. */
   readonly id: string;
   /**
    * Comes before the first `read`; `saved` is empty for a new source. It comes again when records that were read turn out not
    * to be stored: the source then goes back, and keeps its files open.
    */
-  restore(saved: Checkpoint, limits: RecordLimits): Promise<void>;
+  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void>;
   /** A source that fails is tried again later, after another `restore`. */
   read(out: RecordOutput): Promise<TurnOutcome>;
   /** Behind all that `read` has written. An entry that has not changed should be the same Buffer as before. */
-  checkpoint(): Checkpoint;
+  checkpoint(): SourceCheckpoint;
   /** The server has stored all before this result of `checkpoint`, also of the last turn. For a source that may not be able to read it again. */
-  stored?(checkpoint: Checkpoint): void;
+  stored?(checkpoint: SourceCheckpoint): void;
   status(): SourceStatus;
   /** Nothing more will be written: the turns that follow also give what is held back. A dry run calls it after `restore`. */
   finish?(): void;
@@ -83,9 +83,9 @@ export interface SourceHandle {
 /** Delivery, as those who find sources see it. */
 export interface SourceRegistry {
   /** Never waits for the server. An id is free again as soon as `remove` was called, or a turn has answered `ended`. */
-  add(source: Source, topic: string): SourceHandle;
+  add(source: AgentSource, topic: string): SourceHandle;
   /** The checkpoints of the sources that this agent has sent to the topic, by id. Waits until they are known. */
-  saved(topic: string): Promise<ReadonlyMap<string, Checkpoint>>;
+  saved(topic: string): Promise<ReadonlyMap<string, SourceCheckpoint>>;
   /** Drops the checkpoint of a source that is not added and will not come back. */
   forget(id: string): void;
   /** For a loss that belongs to no source's turn. */

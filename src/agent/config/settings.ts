@@ -2,7 +2,7 @@
 import { formatBytes } from '../../base/units.js';
 import { filesInTotalMin, logFileLimits, rotationInterval, rotationIntervalRule } from '../../own-logs/limits.js';
 import type { Field } from '../../pipelines/field.js';
-import type { Pipeline } from '../../pipelines/pipeline.js';
+import type { PipelineSpec } from '../../pipelines/pipeline.js';
 import { readPipelines } from '../../pipelines/schema.js';
 import { readGlob, readLabels, readListenAddress, readName, readPath } from '../../pipelines/values.js';
 import type { LocalPlace } from '../../pipelines/values.js';
@@ -26,7 +26,7 @@ export interface GivenSettings {
   readonly containers: Readonly<Partial<Record<ContainerSetting, string>>>;
   readonly listeners: ListenerSettings;
   readonly log: LogSettings;
-  readonly pipelines: readonly Pipeline[];
+  readonly pipelines: readonly PipelineSpec[];
 }
 
 export interface AgentSettings extends GivenSettings {

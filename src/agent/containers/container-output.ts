@@ -4,11 +4,11 @@ import { assert } from '../../base/assert.js';
 import { Semaphore } from '../../base/semaphore.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type {
-  Checkpoint,
+  SourceCheckpoint,
   Labels,
   RecordLimits,
   RecordOutput,
-  Source,
+  AgentSource,
   SourceHandle,
   SourceStatus,
   TurnOutcome,
@@ -48,7 +48,7 @@ export const missedDetail = 'the container was removed before its log could be o
 const replacedDetail = 'the pod was re-created and its earlier logs were deleted, perhaps with unread lines';
 
 /** The stdout and stderr of a container, as one source: the kubelet's logs of its restarts are read one after the other. */
-export class ContainerOutput implements Source {
+export class ContainerOutput implements AgentSource {
   readonly id: string;
   isStored = false;
   isClosed = false;
@@ -132,7 +132,7 @@ export class ContainerOutput implements Source {
     this.#handle?.wake();
   }
 
-  async restore(saved: Checkpoint, limits: RecordLimits): Promise<void> {
+  async restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
     const origin = originOf(saved);
     this.#limits = limits;
     this.#current = undefined;
@@ -171,11 +171,11 @@ export class ContainerOutput implements Source {
     return 'ended';
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return this.#current ? withOrigin(this.#current.log.source.checkpoint(), this.#current.origin) : new Map();
   }
 
-  stored(checkpoint: Checkpoint): void {
+  stored(checkpoint: SourceCheckpoint): void {
     const restart = originOf(checkpoint)?.restart;
     if (restart === undefined) return;
     this.#firstNeeded = restart;
@@ -220,7 +220,7 @@ export class ContainerOutput implements Source {
     return { ...this.#options.parts.labels, ...this.pipeline.labels, ...this.#ownLabels };
   }
 
-  async #begin(restart: number, saved: Checkpoint): Promise<void> {
+  async #begin(restart: number, saved: SourceCheckpoint): Promise<void> {
     const log = this.#logs.get(restart);
     assert(log !== undefined && this.#limits !== undefined, () => `${this.id} has no log ${restart}`);
     await log.source.restore(saved, this.#limits);

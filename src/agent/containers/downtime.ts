@@ -1,4 +1,4 @@
-import type { Checkpoint, Loss, RecordOutput, Source, SourceStatus, TurnOutcome } from '../common/source.js';
+import type { SourceCheckpoint, Loss, RecordOutput, AgentSource, SourceStatus, TurnOutcome } from '../common/source.js';
 
 const downtimeId = 'containers:docker';
 
@@ -15,17 +15,17 @@ export interface DowntimeOptions {
  * Accounts for the Docker containers that left no trace but their events, because they were started and removed while the agent was
  * down. It has no records. Its checkpoint is the time before which every container has a checkpoint, is read, or is in the ledger.
  */
-export class Downtime implements Source {
+export class Downtime implements AgentSource {
   readonly id = downtimeId;
   readonly #options: DowntimeOptions;
-  #checkpoint: Checkpoint = new Map();
+  #checkpoint: SourceCheckpoint = new Map();
   #unsettledSinceMs: number | undefined;
 
   constructor(options: DowntimeOptions) {
     this.#options = options;
   }
 
-  async restore(saved: Checkpoint): Promise<void> {
+  async restore(saved: SourceCheckpoint): Promise<void> {
     const time = saved.get('t');
     this.#checkpoint = saved;
     this.#unsettledSinceMs = time && Number(time.toString());
@@ -43,7 +43,7 @@ export class Downtime implements Source {
     return 'idle';
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return this.#checkpoint;
   }
 

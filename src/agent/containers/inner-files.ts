@@ -6,7 +6,7 @@ import type { ContainersSource } from '../../pipelines/pipeline.js';
 import { encodingNamed } from '../../tailer/content/encoding.js';
 import { isAbsence } from '../../tailer/paths.js';
 import type { PreparedPipeline } from '../common/parts.js';
-import type { Checkpoint, Labels, Source, SourceHandle } from '../common/source.js';
+import type { SourceCheckpoint, Labels, AgentSource, SourceHandle } from '../common/source.js';
 import { FileSet } from '../files/file-set.js';
 import type { FileRule } from '../files/file-set.js';
 import { Globs } from '../files/globs.js';
@@ -129,7 +129,7 @@ export class InnerFiles {
   }
 
   /** Gives a source its origin and, if its file is mounted, the id that all containers have for it. */
-  #add(source: Source, topic: string): SourceHandle {
+  #add(source: AgentSource, topic: string): SourceHandle {
     const { registry, claims, hostRoot } = this.#parts;
     const file = source.id.slice(this.#prefix.length);
     const hostPath = this.#files.hostPathOf(this.#files.inRealDirectory(file));
@@ -154,7 +154,7 @@ export class InnerFiles {
           setImmediate(() => void handle.remove());
           return 'idle';
         },
-        checkpoint: (): Checkpoint => withOrigin(source.checkpoint(), origin),
+        checkpoint: (): SourceCheckpoint => withOrigin(source.checkpoint(), origin),
         stored: (checkpoint) => source.stored?.(checkpoint),
         status: () => source.status(),
         finish: () => source.finish?.(),

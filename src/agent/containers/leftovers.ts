@@ -1,4 +1,4 @@
-import type { Checkpoint, SourceHandle } from '../common/source.js';
+import type { SourceCheckpoint, SourceHandle } from '../common/source.js';
 import { FileSource } from '../files/file-source.js';
 import { outputIdOf } from './container-output.js';
 import type { ContainerParts } from './container-output.js';
@@ -39,7 +39,7 @@ export class Leftovers {
     await Promise.all([...this.#handles].map((handle) => handle.remove()));
   }
 
-  #finish(id: string, checkpoint: Checkpoint, pipeline: ContainersPipeline): void {
+  #finish(id: string, checkpoint: SourceCheckpoint, pipeline: ContainersPipeline): void {
     const { registry, resources, logger, claims } = this.#parts;
     const origin = originOf(checkpoint);
     if (!origin) return registry.forget(id);

@@ -1,7 +1,7 @@
 /** What a container's source adds to the checkpoint of its file, so that it can be settled when the container has gone. */
 import type { FileSystem } from '../../tailer/file-system.js';
 import type { LineProcessorOptions } from '../common/line-processor.js';
-import type { Checkpoint, Labels } from '../common/source.js';
+import type { SourceCheckpoint, Labels } from '../common/source.js';
 
 export interface Origin {
   /** Those that come from the container. */
@@ -17,9 +17,10 @@ const key = 'c';
 
 export const encodeOrigin = (origin: Origin): Buffer => Buffer.from(JSON.stringify(origin));
 
-export const withOrigin = (checkpoint: Checkpoint, origin: Buffer): Checkpoint => new Map(checkpoint).set(key, origin);
+export const withOrigin = (checkpoint: SourceCheckpoint, origin: Buffer): SourceCheckpoint =>
+  new Map(checkpoint).set(key, origin);
 
-export function originOf(checkpoint: Checkpoint): Origin | undefined {
+export function originOf(checkpoint: SourceCheckpoint): Origin | undefined {
   const bytes = checkpoint.get(key);
   return bytes && (JSON.parse(bytes.toString()) as Origin);
 }

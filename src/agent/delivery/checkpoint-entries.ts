@@ -7,13 +7,13 @@
  * ```
  */
 import { createHash } from 'node:crypto';
-import type { Checkpoint } from '../common/source.js';
+import type { SourceCheckpoint } from '../common/source.js';
 
 export interface StoredSource {
   /** See `Position`. */
   readonly generation: number;
   readonly hasEnded: boolean;
-  readonly checkpoint: Checkpoint;
+  readonly checkpoint: SourceCheckpoint;
 }
 
 /** By key; undefined removes an entry. */
@@ -98,7 +98,7 @@ function parseHeader(value: Buffer | undefined): Record<string, unknown> {
   }
 }
 
-function joinParts(hash: string, group: ReadonlyMap<string, Buffer>): Checkpoint {
+function joinParts(hash: string, group: ReadonlyMap<string, Buffer>): SourceCheckpoint {
   const checkpoint = new Map<string, Buffer>();
   const prefix = `${hash}/0/`;
   for (const [key, first] of group) {

@@ -2,7 +2,7 @@ import type { Logger } from '../../base/ports/logger.js';
 import { ledgerTopic } from '../../base/shards.js';
 import { nodePorts } from '../../client/common/ports.js';
 import type { ClientClock } from '../../client/common/ports.js';
-import type { Checkpoint, Labels, Loss, Source, SourceHandle, SourceRegistry } from '../common/source.js';
+import type { SourceCheckpoint, Labels, Loss, AgentSource, SourceHandle, SourceRegistry } from '../common/source.js';
 import { stateFilesIn } from '../common/state-files.js';
 import type { StateFiles } from '../common/state-files.js';
 import { Ledger } from '../ledger/ledger.js';
@@ -102,7 +102,7 @@ export class Delivery implements SourceRegistry {
     this.#ledgerFeed = this.#add(ledger, ledgerTopic);
   }
 
-  add(source: Source, topic: string): SourceHandle {
+  add(source: AgentSource, topic: string): SourceHandle {
     if (this.#isStopped) {
       let closing: Promise<void> | undefined;
       return { wake: () => {}, remove: () => (closing ??= source.close()) };
@@ -111,7 +111,7 @@ export class Delivery implements SourceRegistry {
     return { wake, remove };
   }
 
-  async saved(topic: string): Promise<ReadonlyMap<string, Checkpoint>> {
+  async saved(topic: string): Promise<ReadonlyMap<string, SourceCheckpoint>> {
     const lane = this.#laneOf(topic);
     const hasCopy = this.#positions.knows(topic);
     lane.users += 1;
@@ -183,7 +183,7 @@ export class Delivery implements SourceRegistry {
     return lane;
   }
 
-  #add(source: Source, topic: string): Feed {
+  #add(source: AgentSource, topic: string): Feed {
     const before = this.#feeds.get(source.id) ?? [];
     const lane = this.#laneOf(topic);
     const feed = new Feed(source, lane, this.#feedParts);

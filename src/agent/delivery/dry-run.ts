@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Labels, Loss, RecordOutput, Source, SourceRegistry } from '../common/source.js';
+import type { Labels, Loss, RecordOutput, AgentSource, SourceRegistry } from '../common/source.js';
 import { defaultLimits, recordLimitsOf } from './limits.js';
 
 export interface PrintedRecord {
@@ -26,7 +26,7 @@ const turnRecords = 1000;
 
 /** A registry for a dry run: it has no server and no state. */
 export function printingRegistry(printer: Printer): PrintingRegistry {
-  const waiting = new Map<Source, string>();
+  const waiting = new Map<AgentSource, string>();
   return {
     add(source, topic) {
       waiting.set(source, topic);
@@ -49,7 +49,7 @@ export function printingRegistry(printer: Printer): PrintingRegistry {
   };
 }
 
-async function print(source: Source, topic: string, printer: Printer): Promise<string | undefined> {
+async function print(source: AgentSource, topic: string, printer: Printer): Promise<string | undefined> {
   let attributes: { key: string; value: string }[] = [];
   let records = 0;
   const out: RecordOutput = {

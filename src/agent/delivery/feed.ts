@@ -3,7 +3,7 @@ import type { Timer } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import { messageOf, Problem } from '../common/problem.js';
-import type { Checkpoint, Source, SourceHandle, TurnOutcome } from '../common/source.js';
+import type { SourceCheckpoint, AgentSource, SourceHandle, TurnOutcome } from '../common/source.js';
 import { isMarked, withLosses } from '../ledger/ledger.js';
 import type { CountedLoss, Ledger, LossTotals } from '../ledger/ledger.js';
 import type { Lane } from './lane.js';
@@ -11,7 +11,7 @@ import { defaultLimits, recordLimitsOf } from './limits.js';
 import { noCheckpoint } from './positions.js';
 import type { Position, Positions } from './positions.js';
 import type { BufferPool } from './buffer-pool.js';
-import type { Scheduler, TurnTaker } from './scheduler.js';
+import type { Scheduler, Schedulable } from './scheduler.js';
 import { StoredCount } from './status.js';
 import type { DeliveredSourceStatus } from './status.js';
 import { TurnOutput } from './turn-output.js';
@@ -41,8 +41,8 @@ const hangingMs = 10_000;
 const retryLimits = { minMs: 200, maxMs: 10_000 };
 
 /** Drives one source: restores it, reads it in turns, and hands them to its lane. */
-export class Feed implements SourceHandle, TurnTaker {
-  readonly source: Source;
+export class Feed implements SourceHandle, Schedulable {
+  readonly source: AgentSource;
   readonly lane: Lane;
   /** `ended`: it stays open until its last turn is acknowledged, because that may have to be read again. */
   state: 'running' | 'ended' | 'removed' | 'done' = 'running';
@@ -56,7 +56,7 @@ export class Feed implements SourceHandle, TurnTaker {
   /** What the source was last restored for. It may be read only while this is the lane's session. */
   #restored: { readonly session: object; readonly position: Position } | undefined;
   /** The last that the source was given, by `restore` or `stored`. */
-  #given: Checkpoint | undefined;
+  #given: SourceCheckpoint | undefined;
   #hasArrived = false;
   #isAwake = false;
   #turn: Promise<number> | undefined;
@@ -67,7 +67,7 @@ export class Feed implements SourceHandle, TurnTaker {
   #removal: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(source: Source, lane: Lane, parts: FeedParts) {
+  constructor(source: AgentSource, lane: Lane, parts: FeedParts) {
     this.source = source;
     this.lane = lane;
     this.#parts = parts;
@@ -212,7 +212,7 @@ export class Feed implements SourceHandle, TurnTaker {
   }
 
   /** @param checkpoint undefined for the last turn */
-  #acknowledged(recordCount: number, valueBytes: number, checkpoint: Checkpoint | undefined): void {
+  #acknowledged(recordCount: number, valueBytes: number, checkpoint: SourceCheckpoint | undefined): void {
     this.#stored.add(recordCount, valueBytes, this.#parts.clock.wallMs());
     if (!this.#hasArrived) this.#parts.onArrived(this);
     this.#hasArrived = true;
@@ -257,7 +257,7 @@ export class Feed implements SourceHandle, TurnTaker {
   }
 
   /** A source that closes reports as lost what it holds beyond its checkpoint, so it must not be left with an outdated one. */
-  async #closeSource(acknowledged: Checkpoint | undefined): Promise<void> {
+  async #closeSource(acknowledged: SourceCheckpoint | undefined): Promise<void> {
     try {
       if (acknowledged !== undefined && acknowledged !== this.#given)
         await this.source.restore(acknowledged, recordLimitsOf(this.lane.limits ?? defaultLimits));

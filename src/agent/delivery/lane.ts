@@ -5,7 +5,7 @@ import type { Logger } from '../../base/ports/logger.js';
 import type { RecordSetWriter } from '../../base/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import { Problem } from '../common/problem.js';
-import type { Checkpoint } from '../common/source.js';
+import type { SourceCheckpoint } from '../common/source.js';
 import { adviceOn } from './advice.js';
 import { Batcher } from './batcher.js';
 import { bytesOfEdits, decodeEntries, SourceEntries } from './checkpoint-entries.js';
@@ -38,7 +38,7 @@ export interface Turn {
   readonly position: Position;
   readonly records: RecordSetWriter | undefined;
   readonly valueBytes: number;
-  readonly checkpoint: Checkpoint;
+  readonly checkpoint: SourceCheckpoint;
   readonly hasEnded: boolean;
   /** Resolves when the ledger has its losses. */
   readonly recorded: Promise<void> | undefined;

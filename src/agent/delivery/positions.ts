@@ -7,7 +7,7 @@
 import type { Clock, Timer } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
 import { messageOf, Problem } from '../common/problem.js';
-import type { Checkpoint } from '../common/source.js';
+import type { SourceCheckpoint } from '../common/source.js';
 import { groupCommit } from '../common/state-files.js';
 import type { StateFiles } from '../common/state-files.js';
 import type { StoredSource } from './checkpoint-entries.js';
@@ -18,8 +18,8 @@ export interface Position {
   /** Rises whenever a source comes to a topic. What a topic has under a lower one is left from an earlier stay. */
   readonly generation: number;
   /** Where the source stood when it came. It holds until the topic has a checkpoint of this generation. */
-  origin: Checkpoint;
-  acknowledged: Checkpoint;
+  origin: SourceCheckpoint;
+  acknowledged: SourceCheckpoint;
   /** A source of this run relies on it. */
   isClaimed?: boolean;
 }
@@ -47,7 +47,7 @@ const fileName = 'checkpoints.json';
 const formatVersion = 1;
 const saveAfterMs = 5000;
 
-export const noCheckpoint: Checkpoint = new Map();
+export const noCheckpoint: SourceCheckpoint = new Map();
 
 export class Positions {
   readonly #files: StateFiles;
@@ -100,8 +100,8 @@ export class Positions {
     return this.#topics.has(topic);
   }
 
-  of(topic: string): Map<string, Checkpoint> {
-    const checkpoints = new Map<string, Checkpoint>();
+  of(topic: string): Map<string, SourceCheckpoint> {
+    const checkpoints = new Map<string, SourceCheckpoint>();
     for (const [id, position] of this.#positions)
       if (position.topic === topic) checkpoints.set(id, position.acknowledged);
     return checkpoints;
@@ -122,7 +122,7 @@ export class Positions {
     return position;
   }
 
-  acknowledge(position: Position, checkpoint: Checkpoint): void {
+  acknowledge(position: Position, checkpoint: SourceCheckpoint): void {
     position.acknowledged = checkpoint;
     this.#saveLater();
   }
@@ -218,8 +218,8 @@ export class Positions {
   });
 }
 
-const encode = (checkpoint: Checkpoint): EncodedCheckpoint =>
+const encode = (checkpoint: SourceCheckpoint): EncodedCheckpoint =>
   Array.from(checkpoint, ([name, value]) => [name, value.toString('base64')]);
 
-const decode = (entries: EncodedCheckpoint): Checkpoint =>
+const decode = (entries: EncodedCheckpoint): SourceCheckpoint =>
   new Map(entries.map(([name, base64]) => [name, Buffer.from(base64, 'base64')]));

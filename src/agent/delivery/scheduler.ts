@@ -2,21 +2,21 @@ import type { Timer } from '../../base/ports/clock.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import type { Caps } from './caps.js';
 
-export interface TurnTaker {
+export interface Schedulable {
   /** Resolves to the bytes that it has to send; never rejects. Undefined when it has no use for a turn now. */
   takeTurn(quotaBytes: number): Promise<number> | undefined;
   /** Its turn is overdue, and should end soon. */
   cutShort(): void;
 }
 
-/** Where the records of some takers go. */
-export interface Outlet {
+/** Takes the records of its tasks, which get turns only while it has room. */
+export interface TaskDestination {
   /** Undefined while it takes nothing. */
   readonly session: object | undefined;
   readonly pendingBytes: number;
 }
 
-/** Of records that are read and not acknowledged. Outlets get equal shares, so one that is stuck leaves room for the others. */
+/** Of records that are read and not acknowledged. Destinations get equal shares, so one that is stuck leaves room for the others. */
 const pendingBytesMax = 12 * 1024 * 1024;
 const shareBytesMax = 3 * 1024 * 1024;
 const quotaBytesMax = 512 * 1024;
@@ -25,23 +25,23 @@ const turnsMax = 3;
 /** A turn that takes longer no longer counts among those: its read may hang for ever. */
 const overdueMs = 250;
 
-/** Gives turns round-robin: among outlets, and among the takers of each. */
+/** Gives turns round-robin: among destinations, and among the tasks of each. */
 export class Scheduler {
   readonly #clock: ClientClock;
   readonly #caps: Caps;
-  readonly #outletCount: () => number;
+  readonly #destinationCount: () => number;
   readonly #onTurnOver: () => void;
   /** Both in the order of their next turns. No queue is empty. */
-  readonly #queues = new Map<Outlet | undefined, Set<TurnTaker>>();
+  readonly #queues = new Map<TaskDestination | undefined, Set<Schedulable>>();
   #runningCount = 0;
   #isScheduled = false;
   #pauseTimer: Timer | undefined;
   #isStopped = false;
 
-  constructor(clock: ClientClock, caps: Caps, outletCount: () => number, onTurnOver: () => void) {
+  constructor(clock: ClientClock, caps: Caps, destinationCount: () => number, onTurnOver: () => void) {
     this.#clock = clock;
     this.#caps = caps;
-    this.#outletCount = outletCount;
+    this.#destinationCount = destinationCount;
     this.#onTurnOver = onTurnOver;
   }
 
@@ -50,26 +50,26 @@ export class Scheduler {
     return this.#runningCount > 0;
   }
 
-  isWanted(outlet: Outlet): boolean {
-    return this.#queues.has(outlet);
+  isWanted(destination: TaskDestination): boolean {
+    return this.#queues.has(destination);
   }
 
-  hasRoom({ session, pendingBytes }: Outlet): boolean {
+  hasRoom({ session, pendingBytes }: TaskDestination): boolean {
     return session !== undefined && pendingBytes < this.#shareBytes();
   }
 
-  /** @param outlet the turn waits until this has room */
-  request(taker: TurnTaker, outlet: Outlet | undefined): void {
-    this.#queues.set(outlet, (this.#queues.get(outlet) ?? new Set()).add(taker));
+  /** @param destination the turn waits until this has room */
+  request(task: Schedulable, destination: TaskDestination | undefined): void {
+    this.#queues.set(destination, (this.#queues.get(destination) ?? new Set()).add(task));
     this.poke();
   }
 
-  withdraw(taker: TurnTaker, outlet: Outlet | undefined): void {
-    const queue = this.#queues.get(outlet);
-    if (queue?.delete(taker) === true && queue.size === 0) this.#queues.delete(outlet);
+  withdraw(task: Schedulable, destination: TaskDestination | undefined): void {
+    const queue = this.#queues.get(destination);
+    if (queue?.delete(task) === true && queue.size === 0) this.#queues.delete(destination);
   }
 
-  /** An outlet may have room now. */
+  /** A destination may have room now. */
   poke(): void {
     if (this.#isScheduled || this.#pauseTimer !== undefined || this.#queues.size === 0) return;
     this.#isScheduled = true;
@@ -83,7 +83,7 @@ export class Scheduler {
   }
 
   #shareBytes(): number {
-    return Math.min(shareBytesMax, pendingBytesMax / this.#outletCount());
+    return Math.min(shareBytesMax, pendingBytesMax / this.#destinationCount());
   }
 
   readonly #giveTurns = (): void => {
@@ -98,26 +98,26 @@ export class Scheduler {
       return;
     }
     const quotaBytes = Math.min(quotaBytesMax, this.#shareBytes() / 4, this.#caps.turnBytesMax);
-    for (let taker; this.#runningCount < turnsMax && (taker = this.#next()) !== undefined;) {
-      const turn = taker.takeTurn(quotaBytes);
-      if (turn !== undefined) void this.#watch(taker, turn);
+    for (let task; this.#runningCount < turnsMax && (task = this.#next()) !== undefined;) {
+      const turn = task.takeTurn(quotaBytes);
+      if (turn !== undefined) void this.#watch(task, turn);
     }
     this.#onTurnOver();
   };
 
-  #next(): TurnTaker | undefined {
-    for (const [outlet, queue] of this.#queues) {
-      if (outlet !== undefined && !this.hasRoom(outlet)) continue;
-      const [taker] = queue;
-      queue.delete(taker as TurnTaker);
-      this.#queues.delete(outlet);
-      if (queue.size > 0) this.#queues.set(outlet, queue);
-      return taker;
+  #next(): Schedulable | undefined {
+    for (const [destination, queue] of this.#queues) {
+      if (destination !== undefined && !this.hasRoom(destination)) continue;
+      const [task] = queue;
+      queue.delete(task as Schedulable);
+      this.#queues.delete(destination);
+      if (queue.size > 0) this.#queues.set(destination, queue);
+      return task;
     }
     return undefined;
   }
 
-  async #watch(taker: TurnTaker, turn: Promise<number>): Promise<void> {
+  async #watch(task: Schedulable, turn: Promise<number>): Promise<void> {
     let counts = true;
     const release = (): void => {
       if (counts) this.#runningCount -= 1;
@@ -127,7 +127,7 @@ export class Scheduler {
     };
     this.#runningCount += 1;
     const timer = this.#clock.setTimer(overdueMs, () => {
-      taker.cutShort();
+      task.cutShort();
       release();
     });
     this.#caps.spend(await turn);

@@ -12,7 +12,7 @@ import type { Trail } from '../../tailer/edits.js';
 import type { Fingerprint } from '../../tailer/fingerprint.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
 import type { TrackedFiles } from '../../tailer/tracker.js';
-import type { Checkpoint } from '../common/source.js';
+import type { SourceCheckpoint } from '../common/source.js';
 
 type Mark = [offset: number, head: string, tail: string];
 
@@ -47,12 +47,12 @@ function pack(value: unknown): Buffer {
   return copy;
 }
 
-export function processorStateOf(checkpoint: Checkpoint): Buffer | undefined {
+export function processorStateOf(checkpoint: SourceCheckpoint): Buffer | undefined {
   return checkpoint.get('p');
 }
 
 /** @throws when the checkpoint is of a later version */
-export function filesOf(checkpoint: Checkpoint, source: string): TrackedFiles {
+export function filesOf(checkpoint: SourceCheckpoint, source: string): TrackedFiles {
   const found = checkpoint.get('v');
   if (found && !found.equals(version))
     throw new Error(`the position in ${source} was stored by a newer version of the agent; run that version`);
@@ -69,12 +69,12 @@ export function filesOf(checkpoint: Checkpoint, source: string): TrackedFiles {
 }
 
 /** The offsets of the generations that are not live, by id. */
-export function rotatedOffsetsOf(checkpoint: Checkpoint): Map<number, number> {
+export function rotatedOffsetsOf(checkpoint: SourceCheckpoint): Map<number, number> {
   const rotated = rowsOf(checkpoint).filter(([, state]) => states[state] !== 'live');
   return new Map(rotated.map((row) => [row[0], row[7][0]]));
 }
 
-function rowsOf(checkpoint: Checkpoint): Row[] {
+function rowsOf(checkpoint: SourceCheckpoint): Row[] {
   return [...checkpoint].flatMap(([key, value]) => (key.startsWith('g') ? (packr.unpack(value) as Row[]) : []));
 }
 
@@ -85,11 +85,11 @@ function keyOf({ id, state, position, finishedStamp }: GenerationRecord): string
 
 /** Makes one checkpoint after another, which share the entries that have not changed. */
 export class CheckpointWriter {
-  checkpoint: Checkpoint;
+  checkpoint: SourceCheckpoint;
   /** What each entry was made of. */
   #origins = new Map<string, string | Trail>();
 
-  constructor(saved: Checkpoint) {
+  constructor(saved: SourceCheckpoint) {
     this.checkpoint = saved;
   }
 

@@ -7,7 +7,7 @@ import type { GenerationRecord } from '../../tailer/generation.js';
 import { isAbsence, liveNamesOf, withoutArchiveSuffix } from '../../tailer/paths.js';
 import { isOwn } from '../../tailer/tracker.js';
 import type { PreparedPipeline } from '../common/parts.js';
-import type { Checkpoint, Labels, SourceHandle, SourceRegistry } from '../common/source.js';
+import type { SourceCheckpoint, Labels, SourceHandle, SourceRegistry } from '../common/source.js';
 import { heldBytesOf } from '../processing/state.js';
 import { notAllowed } from './access.js';
 import { filesOf, processorStateOf } from './checkpoint.js';
@@ -292,7 +292,7 @@ export class FileSet {
   }
 
   /** Takes up the logs that only a checkpoint knows of. */
-  async #recover(topic: string, saved: ReadonlyMap<string, Checkpoint>): Promise<void> {
+  async #recover(topic: string, saved: ReadonlyMap<string, SourceCheckpoint>): Promise<void> {
     const { idPrefix } = this.#options;
     for (const [id, checkpoint] of saved) {
       if (!id.startsWith(idPrefix)) continue;

@@ -14,11 +14,11 @@ import type { TrackedFiles } from '../../tailer/tracker.js';
 import type { LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type {
-  Checkpoint,
+  SourceCheckpoint,
   Labels,
   RecordLimits,
   RecordOutput,
-  Source,
+  AgentSource,
   SourceHandle,
   SourceRegistry,
   SourceStatus,
@@ -76,7 +76,7 @@ const trailGapMs = 200;
 const turnBytes = 4 * 1024 * 1024;
 
 /** The lines of one log: its live file and what rotation has made of it. */
-export class FileSource implements Source {
+export class FileSource implements AgentSource {
   readonly id: string;
   readonly #options: FileSourceOptions;
   readonly #follower: Follower;
@@ -84,7 +84,7 @@ export class FileSource implements Source {
   #registry: Pick<SourceRegistry, 'loss'> | undefined;
   #handle: SourceHandle | undefined;
   #run: Run | undefined;
-  #stored: Checkpoint = new Map();
+  #stored: SourceCheckpoint = new Map();
   #storedOffsets: Map<number, number> | undefined;
   #isReady: boolean;
   #isFinished = false;
@@ -171,7 +171,7 @@ export class FileSource implements Source {
     this.flush();
   }
 
-  restore(saved: Checkpoint, limits: RecordLimits): Promise<void> {
+  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
     return this.#follower.use(() => {
       const { path, pipeline, labels, format, encoding, resources } = this.#options;
       const reading = new Reading({
@@ -211,11 +211,11 @@ export class FileSource implements Source {
     });
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return this.#run?.writer.checkpoint ?? new Map();
   }
 
-  stored(checkpoint: Checkpoint): void {
+  stored(checkpoint: SourceCheckpoint): void {
     this.#stored = checkpoint;
     this.#storedOffsets = undefined;
   }

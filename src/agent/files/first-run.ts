@@ -1,19 +1,26 @@
 import type { FilesSource } from '../../pipelines/pipeline.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
-import type { Checkpoint, Source, SourceHandle, SourceRegistry, SourceStatus, TurnOutcome } from '../common/source.js';
+import type {
+  SourceCheckpoint,
+  AgentSource,
+  SourceHandle,
+  SourceRegistry,
+  SourceStatus,
+  TurnOutcome,
+} from '../common/source.js';
 
 /**
  * Remembers when a pipeline first ran, so that what is written later is read also if its log has no checkpoint. It is a source
  * without records. The one entry of its checkpoint is that time, in decimal milliseconds, under the pipeline's `start` as its key.
  */
-export class FirstRun implements Source {
+export class FirstRun implements AgentSource {
   readonly id: string;
   readonly topic: string;
   readonly start: FilesSource['start'];
   readonly ready: Promise<void>;
   readonly handle: SourceHandle;
   readonly #pipeline: string;
-  #checkpoint: Checkpoint;
+  #checkpoint: SourceCheckpoint;
   /** No earlier run is known. */
   isNow = true;
 
@@ -41,7 +48,7 @@ export class FirstRun implements Source {
     return BigInt(modified) < sinceNs || (BigInt(born) > 0n && BigInt(born) < sinceNs);
   }
 
-  restore(saved: Checkpoint): Promise<void> {
+  restore(saved: SourceCheckpoint): Promise<void> {
     const since = saved.get(this.start);
     if (since && !this.#checkpoint.get(this.start)?.equals(since)) {
       this.#checkpoint = saved;
@@ -54,7 +61,7 @@ export class FirstRun implements Source {
     return Promise.resolve('idle');
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return this.#checkpoint;
   }
 

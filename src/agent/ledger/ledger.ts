@@ -1,7 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import type { Clock } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
-import type { Checkpoint, Labels, Loss, RecordOutput, Source, SourceStatus, TurnOutcome } from '../common/source.js';
+import type {
+  SourceCheckpoint,
+  Labels,
+  Loss,
+  RecordOutput,
+  AgentSource,
+  SourceStatus,
+  TurnOutcome,
+} from '../common/source.js';
 import type { StateFiles } from '../common/state-files.js';
 import { Spool } from './spool.js';
 import type { SpooledEntry } from './spool.js';
@@ -51,7 +59,7 @@ export function withLosses(totals: LossTotals, losses: readonly CountedLoss[]): 
 }
 
 /** The loss ledger. To delivery it is one more source, whose checkpoint is the id of an entry. */
-export class Ledger implements Source {
+export class Ledger implements AgentSource {
   readonly id = 'ledger';
   readonly #options: LedgerOptions;
   readonly #spool: Spool;
@@ -60,7 +68,7 @@ export class Ledger implements Source {
   #number = 0;
   /** Entries at the head of the spool that are on their way. */
   #readCount = 0;
-  #checkpoint: Checkpoint = new Map();
+  #checkpoint: SourceCheckpoint = new Map();
   #totals: LossTotals = {};
   #overflowedEntries = 0;
   #isOverflowing = false;
@@ -105,7 +113,7 @@ export class Ledger implements Source {
     return { losses: this.#totals, ...counts, problem: problem.text };
   }
 
-  restore(saved: Checkpoint): Promise<void> {
+  restore(saved: SourceCheckpoint): Promise<void> {
     this.stored(saved);
     this.#readCount = 0;
     this.#checkpoint = saved;
@@ -125,11 +133,11 @@ export class Ledger implements Source {
     return Promise.resolve(this.#readCount < entries.length ? 'more' : 'idle');
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return this.#checkpoint;
   }
 
-  stored(checkpoint: Checkpoint): void {
+  stored(checkpoint: SourceCheckpoint): void {
     const droppedCount = this.#spool.dropThrough(checkpoint.get('last')?.toString());
     this.#readCount -= droppedCount;
     if (droppedCount > 0) this.#isTopicSilent = false;

@@ -8,11 +8,11 @@ import { LogboomError } from '../../base/errors.js';
 import { MessageRecords, writeRecord } from './message-records.js';
 import type { MessageOutput } from '../../protocols/common/fitting.js';
 import type {
-  Checkpoint,
+  SourceCheckpoint,
   Labels,
   RecordLimits,
   RecordOutput,
-  Source,
+  AgentSource,
   SourceStatus,
   TurnOutcome,
 } from '../common/source.js';
@@ -46,7 +46,7 @@ const positionKey = 'position';
 const isBefore = (left: Position, right: Position): boolean =>
   (left.body - right.body || left.record - right.record) < 0;
 
-export class MessageSource implements Source {
+export class MessageSource implements AgentSource {
   readonly id: string;
   /** Aborts when delivery has closed the source. */
   readonly closed: AbortSignal;
@@ -62,7 +62,7 @@ export class MessageSource implements Source {
   /** Of the body at `#next`. */
   #records: MessageRecord[] | undefined;
   #output: MessageRecords | undefined;
-  #checkpoint: Checkpoint = new Map();
+  #checkpoint: SourceCheckpoint = new Map();
 
   constructor(options: MessageSourceOptions) {
     this.id = options.id;
@@ -79,7 +79,7 @@ export class MessageSource implements Source {
     });
   }
 
-  restore(saved: Checkpoint, limits: RecordLimits): Promise<void> {
+  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
     // The server may have stored more than it could acknowledge.
     this.stored(saved);
     this.#output = new MessageRecords(this.#options.labels, limits, this.#options.bodyBytes);
@@ -102,11 +102,11 @@ export class MessageSource implements Source {
     return Promise.resolve(this.#bodies.has(number) ? 'more' : 'idle');
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return this.#checkpoint;
   }
 
-  stored(checkpoint: Checkpoint): void {
+  stored(checkpoint: SourceCheckpoint): void {
     const [run, ...numbers] = checkpoint.get(positionKey)?.toString().split(' ') ?? [];
     const [body = 0, record = 0] = numbers.map(Number);
     if (run !== this.#run || !isBefore(this.#stored, { body, record })) return;

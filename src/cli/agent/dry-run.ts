@@ -9,7 +9,7 @@ import type { Labels, Loss } from '../../agent/common/source.js';
 import type { AgentSettings } from '../../agent/config/settings.js';
 import type { PrintedRecord } from '../../agent/delivery/dry-run.js';
 import { dryRun, overSamples } from '../../agent/dry-run.js';
-import type { Pipeline } from '../../pipelines/pipeline.js';
+import type { PipelineSpec } from '../../pipelines/pipeline.js';
 import { asData, makeContext, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
@@ -40,7 +40,7 @@ export async function printDryRun(io: CommandIo, names: readonly string[], comma
   }
 }
 
-function choose(all: readonly Pipeline[], name: string | undefined, samples: readonly string[]): Pipeline[] {
+function choose(all: readonly PipelineSpec[], name: string | undefined, samples: readonly string[]): PipelineSpec[] {
   if (all.length === 0) throw new UsageError('a dry run needs a glob, - for standard input, or pipelines in --config');
   const known = all.map((pipeline) => pipeline.name).join(', ');
   const chosen = all.filter((pipeline) => name === undefined || pipeline.name === name);

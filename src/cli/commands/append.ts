@@ -17,7 +17,7 @@ import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { Progress } from '../output/progress.js';
 import { fileSource, streamSource } from '../input/sources.js';
-import type { Source } from '../input/sources.js';
+import type { InputSource } from '../input/sources.js';
 import { AppendTotals } from '../input/totals.js';
 
 interface AppendCommandOptions extends CommonOptions {
@@ -187,7 +187,7 @@ async function openSources(
   context: CommandContext,
   files: readonly string[],
   options: AppendCommandOptions,
-): Promise<Source[]> {
+): Promise<InputSource[]> {
   const { stdin } = context.io;
   if (options.producer === '') throw new UsageError('--producer: an id has 1 to 128 bytes');
   if (options.key === '') throw new UsageError('--key is empty; give a key, or leave the option out');
@@ -195,7 +195,7 @@ async function openSources(
   if (names.filter((name) => name === '-').length > 1)
     throw new UsageError('standard input (-) can be given only once');
   const { binary = false } = options;
-  const sources: Source[] = [];
+  const sources: InputSource[] = [];
   for (const name of names)
     try {
       sources.push(name === '-' ? streamSource('standard input', stdin, binary) : await fileSource(name, binary));
@@ -207,7 +207,7 @@ async function openSources(
   return sources;
 }
 
-function sumOf(sources: readonly Source[]): number | undefined {
+function sumOf(sources: readonly InputSource[]): number | undefined {
   let sum = 0;
   for (const { totalBytes } of sources) {
     if (totalBytes === undefined) return undefined;

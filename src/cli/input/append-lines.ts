@@ -9,7 +9,7 @@ import { lastValuesOf, lineBytesMaxOf } from '../../tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';
 import { admitLine, contentFailure } from './content.js';
 import type { LongLinePolicy } from './content.js';
-import type { Source } from './sources.js';
+import type { InputSource } from './sources.js';
 import { storedBy, usedShards } from './totals.js';
 import type { AppendTotals } from './totals.js';
 
@@ -41,7 +41,7 @@ export interface AppendLinesOptions {
 export async function appendLines(
   client: LogboomClient,
   topic: string,
-  sources: readonly Source[],
+  sources: readonly InputSource[],
   options: AppendLinesOptions,
   totals: AppendTotals,
 ): Promise<void> {
@@ -96,7 +96,7 @@ interface Run {
 }
 
 /** @param toEnd whether an incomplete last line is a record once the source ends */
-async function appendSource(source: Source, toEnd: boolean, run: Run): Promise<void> {
+async function appendSource(source: InputSource, toEnd: boolean, run: Run): Promise<void> {
   const { appender, stored, lineBytesMax, options, totals } = run;
   const { encoding, binary, signal } = options;
   const reader = new LineReader({ lineBytesMax, encoding, binary });

@@ -5,7 +5,7 @@ import { compressionOf, decompressed, headBytes } from '../../tailer/content/com
 import { CommandError } from '../common/failure.js';
 
 /** Bytes to be split into lines. */
-export interface Source {
+export interface InputSource {
   /** For messages. */
   readonly name: string;
   /** Undefined when it is not known how much will come. */
@@ -25,7 +25,7 @@ const chunkBytes = 256 * 1024;
  *
  * @param binary do not decompress it
  */
-export async function fileSource(path: string, binary: boolean): Promise<Source> {
+export async function fileSource(path: string, binary: boolean): Promise<InputSource> {
   const facts = await stat(path);
   if (facts.isDirectory()) throw new CommandError('EISDIR', `${path} is a directory`, 'Give the files in it.');
   // Opening and closing a named pipe would end its writer.
@@ -41,7 +41,7 @@ export async function fileSource(path: string, binary: boolean): Promise<Source>
   };
 }
 
-export function streamSource(name: string, stream: Readable, binary: boolean): Source {
+export function streamSource(name: string, stream: Readable, binary: boolean): InputSource {
   return {
     name,
     totalBytes: undefined,

@@ -46,7 +46,7 @@ export interface ReadOptions extends ReadPageOptions {
 type ReadResponse = ResponseOf<'Read'> & { readonly shardCount?: number; readonly filter?: string };
 
 /** What is read: one stream, or all shards of a topic. */
-export interface Source {
+export interface ReadTarget {
   readonly name: string;
   readonly isTopic: boolean;
 }
@@ -134,12 +134,16 @@ export function checkStart(start: ReadStart): void {
   if (given.length > 1) throw new RangeError(`a read takes only one start position, but got ${given.join(' and ')}`);
 }
 
-export async function readPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<Page> {
+export async function readPage(setup: ReaderSetup, source: ReadTarget, options: ReadPageOptions): Promise<Page> {
   return pageOf(setup, await fetchPage(setup, source, options), options);
 }
 
 /** A page as it comes, compressed. */
-export async function fetchPage(setup: ReaderSetup, source: Source, options: ReadPageOptions): Promise<ReadResponse> {
+export async function fetchPage(
+  setup: ReaderSetup,
+  source: ReadTarget,
+  options: ReadPageOptions,
+): Promise<ReadResponse> {
   checkStart(options);
   const value = {
     fromSeq: options.fromSeq,
@@ -168,7 +172,7 @@ export async function fetchPage(setup: ReaderSetup, source: Source, options: Rea
 
 async function fetchArchivePage(
   { connection }: ReaderSetup,
-  { name, isTopic }: Source,
+  { name, isTopic }: ReadTarget,
   value: RequestInit<'ReadArchive'>,
   options: ReadPageOptions,
 ): Promise<ReadResponse> {
@@ -189,7 +193,7 @@ async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = fa
 }
 
 /** Pages one after another until the limit or the end of the stream; the next is fetched while one is unpacked and used. */
-export async function* readPages(setup: ReaderSetup, source: Source, options: ReadOptions): AsyncGenerator<Page> {
+export async function* readPages(setup: ReaderSetup, source: ReadTarget, options: ReadOptions): AsyncGenerator<Page> {
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
   if (remaining <= 0) return;
   const limit = (): number => Math.min(remaining, pageRecordsMax);

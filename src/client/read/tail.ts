@@ -6,7 +6,7 @@ import type { ReadBound } from '../wire/read-bound.js';
 import { unpackBatches } from '../wire/records.js';
 import type { BatchRecords, LogRecord } from '../wire/records.js';
 import { checkStart } from './reader.js';
-import type { ReaderSetup, ReadStart, Source } from './reader.js';
+import type { ReaderSetup, ReadStart, ReadTarget } from './reader.js';
 import { resuming, tailSilenceMs } from './resuming.js';
 import type { ResumeOptions } from './resuming.js';
 import { abortError, expectListeners } from '../common/retry.js';
@@ -49,7 +49,11 @@ type Position =
  *
  * @throws LogboomError RECORD_TRIMMED when retention overtook the reader, STREAM_NOT_FOUND when the stream was deleted
  */
-export async function* tailPages(setup: ReaderSetup, source: Source, options: TailOptions): AsyncGenerator<TailPage> {
+export async function* tailPages(
+  setup: ReaderSetup,
+  source: ReadTarget,
+  options: TailOptions,
+): AsyncGenerator<TailPage> {
   checkStart(options);
   const { connection } = setup;
   const stream = leaderNeeded(source.name, options);
@@ -65,7 +69,7 @@ export async function* tailPages(setup: ReaderSetup, source: Source, options: Ta
 }
 
 /** A position that means the same on every attempt. */
-async function resolveStart(setup: ReaderSetup, source: Source, options: TailOptions): Promise<Position> {
+async function resolveStart(setup: ReaderSetup, source: ReadTarget, options: TailOptions): Promise<Position> {
   const { fromSeq, sinceMs, pageToken, last, signal, deadlineMs } = options;
   if (pageToken !== undefined) return { pageToken };
   if (sinceMs !== undefined) return { sinceMs: Math.trunc(sinceMs) };
@@ -111,7 +115,7 @@ async function* tailOnce(...args: Parameters<typeof tailResponses>): AsyncGenera
 /** The messages of one call as they come, compressed. */
 export async function* tailResponses(
   setup: ReaderSetup,
-  { name, isTopic }: Source,
+  { name, isTopic }: ReadTarget,
   position: Position,
   options: TailOptions,
   route: Route,

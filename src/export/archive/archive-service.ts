@@ -17,7 +17,7 @@ import { readArchiveResponse } from '../../proto/hot-messages.js';
 import { forkSeqOf, pageBytes, pageLimit } from '../../streams/index.js';
 import { readArchivePage } from './archive-pages.js';
 import { storeFailure } from './errors.js';
-import { Recent } from './recent.js';
+import { LruCache } from './lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
 import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedTopic } from './types.js';
 
@@ -49,9 +49,9 @@ export class ArchiveService implements ArchiveMethods, Archives {
       workers: parts.workers,
       loads: new Semaphore(loadsMax, waitingReads(waitingItems)),
       // Objects never change, but old ones may be deleted.
-      listings: new Recent(clock, { bytesMax: 8 * mib, ageMsMax: 10_000 }),
-      entries: new Recent(clock, { bytesMax: 8 * mib, ageMsMax: 600_000 }),
-      pieces: new Recent(clock, { bytesMax: 64 * mib, ageMsMax: 600_000 }),
+      listings: new LruCache(clock, { bytesMax: 8 * mib, ageMsMax: 10_000 }),
+      entries: new LruCache(clock, { bytesMax: 8 * mib, ageMsMax: 600_000 }),
+      pieces: new LruCache(clock, { bytesMax: 64 * mib, ageMsMax: 600_000 }),
     };
   }
 

@@ -10,7 +10,7 @@ import type { Piece } from '../files/index-entry.js';
 import type * as tasks from '../files/tasks.js';
 import type { FileSpec } from '../files/types.js';
 import { damagedObject, isLack, missingObject, notIndexed } from './errors.js';
-import type { Recent } from './recent.js';
+import type { LruCache } from './lru-cache.js';
 import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { ExportedShard, FeedOptions } from './types.js';
 
@@ -23,7 +23,7 @@ export interface ShardArchiveParts extends ShardIndexParts {
   readonly workers: Workers;
   /** Turns to fetch and decode a piece. */
   readonly loads: Semaphore;
-  readonly pieces: Recent<readonly Batch[]>;
+  readonly pieces: LruCache<readonly Batch[]>;
 }
 
 /** The records that were exported under one epoch. A restore begins another. */

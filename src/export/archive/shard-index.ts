@@ -4,7 +4,7 @@ import { isObjectStoreError, type ObjectStore } from '../../object-store/index.j
 import { decodeIndexEntry, entryBytesMax, indexVersion, type IndexEntry } from '../files/index-entry.js';
 import { indexBefore, indexName, indexPrefix, parseIndexName, type IndexedRange } from '../files/names.js';
 import { damagedObject, missingObject, type ArchivePlace } from './errors.js';
-import type { Recent } from './recent.js';
+import type { LruCache } from './lru-cache.js';
 
 /** The entries whose last seq is `fromSeq` or above, in order. */
 export interface Listing {
@@ -18,8 +18,8 @@ export interface ShardIndexParts {
   readonly store: ObjectStore;
   readonly place: ArchivePlace;
   readonly signal: AbortSignal;
-  readonly listings: Recent<Listing>;
-  readonly entries: Recent<IndexEntry>;
+  readonly listings: LruCache<Listing>;
+  readonly entries: LruCache<IndexEntry>;
 }
 
 /** A description leaves out the endpoint, and a name can be used again for another location. */

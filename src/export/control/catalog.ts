@@ -12,11 +12,11 @@ import { definitionSchema } from '../common/state.js';
 import type { Places } from '../places/places.js';
 import { definitionsOf } from './export-table.js';
 import { exportNotFound } from './methods.js';
-import { nextSeqOf, type Survey, type Surveyor } from './survey.js';
+import { nextSeqOf, type Survey, type ShardPoller } from './survey.js';
 
 export interface CatalogParts extends LeaderCallParts {
   readonly table: GroupTable;
-  readonly surveyor: Surveyor;
+  readonly poller: ShardPoller;
   readonly places: Places;
   readonly featureLevel: () => number;
   readonly partitionId: () => PartitionId;
@@ -47,7 +47,7 @@ export class Catalog implements ExportCatalog {
         // Every read of a trimmed record asks by topic, for a hint. That is not worth waking a partition.
         const table = await (by === 'topic' ? parts.table.readApplied() : parts.table.read(signal));
         const asked = definitionsOf(table).filter((definition) => definition[by] === value);
-        const surveys = await Promise.all(asked.map(({ name }) => parts.surveyor.survey(table, name, { signal })));
+        const surveys = await Promise.all(asked.map(({ name }) => parts.poller.survey(table, name, { signal })));
         return surveys.filter((survey) => survey !== undefined).map(entryOf);
       },
     });

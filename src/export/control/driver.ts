@@ -5,12 +5,12 @@ import type { Gauge, MetricLabels } from '../../base/ports/metrics.js';
 import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import type { Definition } from '../common/state.js';
 import { definitionsOf } from './export-table.js';
-import { describe, type Description, type Surveyor } from './survey.js';
+import { describe, type Description, type ShardPoller } from './survey.js';
 
 export interface DriverParts {
   readonly environment: Environment;
   readonly table: GroupTable;
-  readonly surveyor: Surveyor;
+  readonly poller: ShardPoller;
   readonly isCoordinator: () => boolean;
   readonly signal: AbortSignal;
 }
@@ -75,13 +75,13 @@ export class Driver {
 
   /** No round waits for it: a partition without a leader holds up only the exports that have a shard there. */
   async #drive(state: GroupsState, { id, name, topic }: Definition): Promise<void> {
-    const { surveyor, environment, signal } = this.#parts;
+    const { poller, environment, signal } = this.#parts;
     const driven: Driven = this.#driven.get(id) ?? { labels: { export: name, topic }, isBusy: false };
     this.#driven.set(id, driven);
     if (driven.isBusy) return;
     driven.isBusy = true;
     try {
-      const survey = await surveyor.survey(state, name, { signal });
+      const survey = await poller.survey(state, name, { signal });
       if (survey === undefined || this.#driven.get(id) !== driven) return;
       driven.newest = describe(survey, environment.clock.wallMs());
       this.#report(driven.newest, driven.labels);

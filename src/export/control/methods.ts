@@ -14,12 +14,12 @@ import type { Definition } from '../common/state.js';
 import type { Creation } from './creation.js';
 import { wantedOf } from './definition.js';
 import { definitionEdit, definitionOf, definitionsOf, deletionEdits } from './export-table.js';
-import { describe, nextSeqOf, type Description, type Survey, type SurveyOptions, type Surveyor } from './survey.js';
+import { describe, nextSeqOf, type Description, type Survey, type SurveyOptions, type ShardPoller } from './survey.js';
 
 export interface MethodsParts {
   readonly clock: Clock;
   readonly table: GroupTable;
-  readonly surveyor: Surveyor;
+  readonly poller: ShardPoller;
   readonly creation: Creation;
   readonly featureLevel: () => number;
   /** @throws LogboomError NOT_LEADER */
@@ -68,11 +68,11 @@ export class OperatorMethods implements ExportMethods {
   }
 
   async list({ topic }: RequestOf<'ListExports'>, context: CallContext): Promise<{ exports: Summary['export'][] }> {
-    const { surveyor, clock } = this.#parts;
+    const { poller, clock } = this.#parts;
     const table = await this.#read(context);
     const surveys = definitionsOf(table)
       .filter((each) => (topic === '' || each.topic === topic) && context.caller.mayOn(each.topic, rightsToSee))
-      .map(({ name }) => surveyor.survey(table, name, { signal: context.signal, isConfirmed: true }));
+      .map(({ name }) => poller.survey(table, name, { signal: context.signal, isConfirmed: true }));
     const found = (await Promise.all(surveys)).filter((survey) => survey !== undefined);
     return { exports: found.map((survey) => describe(survey, clock.wallMs()).export) };
   }
@@ -146,7 +146,7 @@ export class OperatorMethods implements ExportMethods {
   }
 
   async #survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey> {
-    const survey = await this.#parts.surveyor.survey(table, name, options);
+    const survey = await this.#parts.poller.survey(table, name, options);
     if (survey === undefined) throw exportNotFound(name);
     return survey;
   }

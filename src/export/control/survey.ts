@@ -33,7 +33,7 @@ export interface SurveyOptions {
   readonly until?: readonly (Position | undefined)[];
 }
 
-export class Surveyor {
+export class ShardPoller {
   readonly #router: Router;
   readonly #order: LeaderCall<Order, Report[]>;
 

@@ -18,7 +18,7 @@ export interface Task extends ShardOrder {
   readonly tableEpoch: number;
 }
 
-export interface Source {
+export interface ExportInput {
   readonly replica: StreamsReplica;
   readonly stream: StreamView;
   readonly definition: Definition;
@@ -74,7 +74,10 @@ export async function assess(
 }
 
 /** From `fromSeq` up to the file's size, the end of its prefix, a fork or the end of the stream. @throws LogboomError RECORD_TRIMMED */
-export async function buildFile(source: Source, fromSeq: number): Promise<FinishedFile & { readonly name: string }> {
+export async function buildFile(
+  source: ExportInput,
+  fromSeq: number,
+): Promise<FinishedFile & { readonly name: string }> {
   const { stream, definition, writers, signal } = source;
   const { spec, fileBytes } = definition;
   const history = historyOf(stream, fromSeq);
@@ -100,7 +103,7 @@ export async function buildFile(source: Source, fromSeq: number): Promise<Finish
 
 /** The file of a stored intent; undefined if retention has deleted some of its records. */
 export async function rebuildFile(
-  source: Source,
+  source: ExportInput,
   fromSeq: number,
   { toSeq, name }: { readonly toSeq: number; readonly name: string },
 ): Promise<FinishedFile | undefined> {
@@ -126,12 +129,12 @@ function takePiece(batches: Batch[], bytes: number, belongs: (batch: Batch) => b
   return batches.splice(0, count);
 }
 
-function read({ replica, stream, signal }: Source, fromSeq: number, toSeq: number): Promise<Batch[]> {
+function read({ replica, stream, signal }: ExportInput, fromSeq: number, toSeq: number): Promise<Batch[]> {
   signal.throwIfAborted();
   return localShard(replica, stream.id).load({ fromSeq, toSeq }, readBytesMax);
 }
 
-async function readUnlessTrimmed(source: Source, writer: FileWriter, toSeq: number): Promise<Batch[]> {
+async function readUnlessTrimmed(source: ExportInput, writer: FileWriter, toSeq: number): Promise<Batch[]> {
   try {
     return await read(source, writer.nextSeq, toSeq);
   } catch (error) {

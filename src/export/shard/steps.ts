@@ -15,7 +15,7 @@ import type { StreamView } from '../../streams/index.js';
 import { hasEnded, needsRecovery, withGap } from '../common/state.js';
 import type { Gap, Intent, Progress, ShardState } from '../common/state.js';
 import type { FileWriters, FinishedFile } from '../files/types.js';
-import { buildFile, rebuildFile, type Source, type Task } from './cutting.js';
+import { buildFile, rebuildFile, type ExportInput, type Task } from './cutting.js';
 import { historiesOf } from './histories.js';
 import { hasObject, recover, startOfLastRange } from './recovery.js';
 
@@ -152,7 +152,7 @@ export class ShardStep {
     return true;
   }
 
-  #source(stream: StreamView): Source {
+  #source(stream: StreamView): ExportInput {
     return { ...this.#parts, stream, definition: this.#task.definition };
   }
 }

@@ -3,7 +3,7 @@ import type { SystemTable, TableState } from '../../api/streams/system-table.js'
 import { assert } from '../../base/assert.js';
 import { topicOfStream } from '../../base/shards.js';
 import { keyOf, kinds, metadataBytesOf, topicsOf } from './group-entries.js';
-import type { Checkpoint, Generation, GroupEntries, Kind, Lease } from './group-entries.js';
+import type { CommittedPosition, Generation, GroupEntries, Kind, Lease } from './group-entries.js';
 import type { StoredGroup, Value, Values } from './group-entries.js';
 import { requireRoom } from './limits.js';
 
@@ -44,9 +44,11 @@ export class Draft {
   }
 
   /** With the edits so far. */
-  checkpoint(stream: string): Checkpoint | undefined {
+  checkpoint(stream: string): CommittedPosition | undefined {
     const key = keyOf('checkpoint', stream, this.name);
-    return this.edits.has(key) ? (this.edits.get(key) as Checkpoint | undefined) : this.stored.checkpoint.get(stream);
+    return this.edits.has(key)
+      ? (this.edits.get(key) as CommittedPosition | undefined)
+      : this.stored.checkpoint.get(stream);
   }
 
   /** With the edits so far. */

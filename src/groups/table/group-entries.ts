@@ -11,7 +11,7 @@ export interface Position {
   readonly epoch: number;
 }
 
-export interface Checkpoint extends Position {
+export interface CommittedPosition extends Position {
   readonly timeMs: number;
   readonly metadata?: string;
 }
@@ -31,7 +31,7 @@ export interface Lease extends Generation {
 /** The value of each kind of entry. */
 export interface Values {
   /** By stream. */
-  readonly checkpoint: Checkpoint;
+  readonly checkpoint: CommittedPosition;
   /** By stream. */
   readonly lease: Lease;
   /** By topic: its number of shards when the group first subscribed to it, or was first reset in all of them. */
@@ -89,7 +89,7 @@ export function topicsOf({ checkpointTopics, subscribed, hold }: StoredGroup): s
   return [...new Set([...checkpointTopics.keys(), ...subscribed.keys(), ...hold.keys()])].sort();
 }
 
-export const metadataBytesOf = (checkpoint: Checkpoint | undefined): number =>
+export const metadataBytesOf = (checkpoint: CommittedPosition | undefined): number =>
   Buffer.byteLength(checkpoint?.metadata ?? '');
 
 export class GroupEntries implements TableEntries<Value> {
@@ -176,7 +176,7 @@ export class GroupEntries implements TableEntries<Value> {
   #count(kind: Kind, value: Value | undefined, sign: 1 | -1): void {
     if (value === undefined) return;
     this.#counts[kind] += sign;
-    if (kind === 'checkpoint') this.#metadataBytes += sign * metadataBytesOf(value as Checkpoint);
+    if (kind === 'checkpoint') this.#metadataBytes += sign * metadataBytesOf(value as CommittedPosition);
   }
 }
 

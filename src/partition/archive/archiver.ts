@@ -29,7 +29,7 @@ import type { SnapshotSchedule } from './snapshot-schedule.js';
 import type { SnapshotThrottle } from './snapshot-throttle.js';
 
 /** A view of the state at exactly one LSN. The receiver must close `state`. */
-export interface Checkpoint {
+export interface PinnedCheckpoint {
   readonly state: StateSnapshot;
   readonly lsn: Lsn;
   readonly term: Term;
@@ -43,7 +43,7 @@ export interface ArchiverParts extends ArchivingContext {
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
   /** @throws LogboomError NOT_LEADER, LEADERSHIP_LOST, ... */
-  readonly checkpoint: () => Promise<Checkpoint>;
+  readonly checkpoint: () => Promise<PinnedCheckpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
 }
 

@@ -13,7 +13,7 @@ import { Semaphore } from '../../base/semaphore.js';
 import type { LogicalView, StateScan } from '../../base/state-machine.js';
 import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
 import type { SnapshotFacts } from '../../snapshot/common/types.js';
-import type { Checkpoint } from '../archive/archiver.js';
+import type { PinnedCheckpoint } from '../archive/archiver.js';
 import { decodePeerRequest, encodeOpenAnswer, manifestPartBytes } from './peer-messages.js';
 
 export interface SnapshotSenderParts {
@@ -27,7 +27,7 @@ export interface SnapshotSenderParts {
    *
    * @throws LogboomError NOT_LEADER, SNAPSHOT_NOT_CONFIRMED, STATE_DIVERGED, ...
    */
-  readonly pin: (signal: AbortSignal) => Promise<Checkpoint>;
+  readonly pin: (signal: AbortSignal) => Promise<PinnedCheckpoint>;
   readonly logicalView: (state: StateScan) => Promise<LogicalView>;
   /** Limits how many states the node offers at once. */
   readonly slots: Semaphore;

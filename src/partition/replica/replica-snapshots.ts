@@ -8,7 +8,7 @@ import type { StateMachine, StateReader } from '../../base/state-machine.js';
 import { isQuorum } from '../../raft/index.js';
 import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
-import { Archiver, type Checkpoint } from '../archive/archiver.js';
+import { Archiver, type PinnedCheckpoint } from '../archive/archiver.js';
 import type { ArchivingContext } from '../archive/archiving-context.js';
 import { BootstrapHolds } from '../archive/bootstrap-holds.js';
 import { CheckpointResponder } from '../archive/checkpoint-responder.js';
@@ -56,7 +56,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #bootstrap: Bootstrap;
   readonly #sender: SnapshotSender;
   readonly #comparison: StateComparison;
-  readonly #checkpoints = new PendingProposals<Checkpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
+  readonly #checkpoints = new PendingProposals<PinnedCheckpoint>({ itemsMax: 16, bytesMax: 1 << 20 });
   readonly #archives = new PendingProposals<undefined>({ itemsMax: 16, bytesMax: 1 << 20 });
   readonly #lastLsnAtStart: Lsn;
   readonly #endWatch: () => void;
@@ -344,12 +344,12 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#replica.trim();
   }
 
-  async #checkpoint(): Promise<Checkpoint> {
+  async #checkpoint(): Promise<PinnedCheckpoint> {
     return this.#proposeCommand({ type: 'checkpoint' }, this.#checkpoints);
   }
 
   /** Pins a state and checks it against the other replicas, to send it to a replica that needs it. */
-  async #pin(signal: AbortSignal): Promise<Checkpoint> {
+  async #pin(signal: AbortSignal): Promise<PinnedCheckpoint> {
     const replica = this.#replica;
     const asOfCheckpoint = this.#canCommit(() => true) ? await this.#pinCheckpoint(signal) : undefined;
     signal.throwIfAborted();
@@ -376,7 +376,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     return isQuorum(confState, (each) => ids.has(each));
   }
 
-  async #pinAsItIs(): Promise<Checkpoint> {
+  async #pinAsItIs(): Promise<PinnedCheckpoint> {
     const state = await this.#replica.store.snapshot();
     const lsn = state.appliedLsn;
     const term = this.#parts.log.termAt(lsn);
@@ -385,7 +385,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   }
 
   /** Undefined if the checkpoint is not committed in time. */
-  async #pinCheckpoint(signal: AbortSignal): Promise<Checkpoint | undefined> {
+  async #pinCheckpoint(signal: AbortSignal): Promise<PinnedCheckpoint | undefined> {
     const { environment, options } = this.#parts;
     const checkpoint = this.#checkpoint();
     const isThere = new AbortController();

@@ -37,7 +37,7 @@ interface Kind {
 }
 
 /** The one with the empty name is replaced without notice. */
-export class Named<Entry extends { readonly bytes: number; readonly rows?: Rows | undefined }> {
+export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?: Rows | undefined }> {
   readonly #kind: Kind;
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;
@@ -91,8 +91,8 @@ export class Named<Entry extends { readonly bytes: number; readonly rows?: Rows 
 }
 
 /** More than the caches of drivers hold: JDBC's has 256 statements, of 5 MiB. */
-export const preparedStatements = (): Named<Prepared> =>
-  new Named({
+export const preparedStatements = (): NameRegistry<Prepared> =>
+  new NameRegistry({
     what: 'prepared statement',
     countMax: 1000,
     bytesMax: 8 * 2 ** 20,
@@ -100,8 +100,8 @@ export const preparedStatements = (): Named<Prepared> =>
     duplicate: SqlState.duplicateStatement,
   });
 
-export const portals = (): Named<Portal> =>
-  new Named({
+export const portals = (): NameRegistry<Portal> =>
+  new NameRegistry({
     what: 'portal',
     countMax: 100,
     bytesMax: 4 * 2 ** 20,

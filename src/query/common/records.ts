@@ -92,7 +92,7 @@ export interface Requirements {
 }
 
 /** The selector and the stages of a log query, compiled. */
-export interface Pipeline {
+export interface QueryPipeline {
   readonly requirements: Requirements;
   /**
    * What labels alone say of the records that have them: `none` passes, or `all` pass with their lines and labels unchanged and

@@ -1,5 +1,5 @@
 /** Compiles the selector and the stages of a log query. */
-import type { Entry, Labels, Pipeline, RecordView, Requirements } from '../common/records.js';
+import type { Entry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
@@ -25,11 +25,11 @@ export { compileLabelFilter } from './label-filter.js';
  * @param query the same for all parts of a metric query
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
-export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): Pipeline {
+export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): QueryPipeline {
   return new CompiledPipeline(query, log);
 }
 
-class CompiledPipeline implements Pipeline {
+class CompiledPipeline implements QueryPipeline {
   readonly requirements: Requirements;
   readonly #stored = new StoredView();
   readonly #stages: CompiledStage[];

@@ -1,7 +1,7 @@
 /** The queries that this thread compiled last: one search sends it the same text with each task. */
 import { getHeapStatistics } from 'node:v8';
 import { invalidQuery } from '../common/errors.js';
-import type { Pipeline } from '../common/records.js';
+import type { QueryPipeline } from '../common/records.js';
 import type { MetricQuery, Query } from '../common/syntax.js';
 import { leavesOf } from '../logql/leaves.js';
 import { parseQuery } from '../logql/parse.js';
@@ -32,7 +32,7 @@ function cached<Value>(make: (text: string) => Value): (text: string) => Value {
 
 export const queryOf: (text: string) => Query = cached(parseQuery);
 
-export const pipelineOf: (text: string) => Pipeline = cached((text) => {
+export const pipelineOf: (text: string) => QueryPipeline = cached((text) => {
   const query = queryOf(text);
   if (query.type !== 'log') throw invalidQuery(text, 0, 'a log query is needed here, and this is a metric query.');
   return compilePipeline(text, query);
@@ -45,7 +45,7 @@ export function metricQueryOf(text: string): MetricQuery {
 }
 
 /** One for each range aggregation, from the left. */
-export const leafPipelinesOf: (text: string) => readonly Pipeline[] = cached((text) => {
+export const leafPipelinesOf: (text: string) => readonly QueryPipeline[] = cached((text) => {
   const compilation = compilationOf(text);
   return leavesOf(metricQueryOf(text)).map(({ log, unwrap }) => {
     // Only to check them: each collector of samples compiles its own.

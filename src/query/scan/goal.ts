@@ -1,5 +1,5 @@
 /** What a search wants of the records of a shard, ready for use in a worker. */
-import type { Entry, Pipeline, SourceCount, TimeRange } from '../common/records.js';
+import type { Entry, QueryPipeline, SourceCount, TimeRange } from '../common/records.js';
 import type { ShardSearch } from '../common/shard-search.js';
 import { SampleCollector } from '../metrics/samples.js';
 import { leafPipelinesOf, metricQueryOf, pipelineOf } from './compiled.js';
@@ -22,7 +22,7 @@ export interface Collector {
 }
 
 export interface Goal {
-  readonly pipeline: Pipeline;
+  readonly pipeline: QueryPipeline;
   readonly time: TimeRange;
   /** None for hits. */
   readonly collector?: Collector;
@@ -39,7 +39,7 @@ export function goalOf({ search, limits, shard }: Subject): Goal {
     case 'samples': {
       const { query, leaf, steps } = search;
       const collector = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits, shard);
-      return { pipeline: leafPipelinesOf(query)[leaf] as Pipeline, time: collector.time, collector };
+      return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, time: collector.time, collector };
     }
   }
 }

@@ -8,7 +8,7 @@ import { FileResources } from '../../../src/agent/files/resources.js';
 import type { FileResourcesOptions } from '../../../src/agent/files/resources.js';
 import { loadProcessor } from '../../../src/agent/processing/load-processor.js';
 import { noLogger } from '../../../src/base/ports/logger.js';
-import type { FilesSource, Pipeline } from '../../../src/pipelines/pipeline.js';
+import type { FilesSource, PipelineSpec } from '../../../src/pipelines/pipeline.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { MemoryRegistry } from '../support/memory-registry.js';
 import type { MemoryRegistryOptions } from '../support/memory-registry.js';
@@ -29,7 +29,7 @@ export async function scene(options: FileResourcesOptions & MemoryRegistryOption
   const pipeline = async (parts: PipelineParts = {}): Promise<FilesPipeline> => {
     const { paths = ['*.log'], exclude = [], start = 'beginning', encoding, ...rest } = parts;
     const source: FilesSource = { type: 'files', paths: paths.map(at), exclude: exclude.map(at), start, encoding };
-    const plain = { name: 'app', topic: 'logs', labels: {}, source, ...rest } satisfies Pipeline;
+    const plain = { name: 'app', topic: 'logs', labels: {}, source, ...rest } satisfies PipelineSpec;
     return { mayRead: () => true, processor: await loadProcessor(plain), ...plain };
   };
   const start = async (...pipelines: PipelineParts[]): Promise<FileCollector> => {

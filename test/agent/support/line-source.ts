@@ -1,8 +1,8 @@
 import type {
-  Checkpoint,
+  SourceCheckpoint,
   Labels,
   RecordOutput,
-  Source,
+  AgentSource,
   SourceHandle,
   SourceRegistry,
   SourceStatus,
@@ -50,7 +50,7 @@ export class LineLog {
 }
 
 /** It notes every breach of the contract in `breaches`, because delivery would swallow what it throws. */
-export class LineSource implements Source {
+export class LineSource implements AgentSource {
   readonly id: string;
   readonly labels: Labels;
   readonly breaches: string[] = [];
@@ -70,7 +70,7 @@ export class LineSource implements Source {
     this.labels = { file: log.id };
   }
 
-  restore(saved: Checkpoint): Promise<void> {
+  restore(saved: SourceCheckpoint): Promise<void> {
     return this.#call(() => {
       this.position = Number(saved.get('position')?.toString() ?? (this.#log.isDeleted ? this.#log.lines.length : 0));
       this.restoredAt.push(this.position);
@@ -93,7 +93,7 @@ export class LineSource implements Source {
     });
   }
 
-  checkpoint(): Checkpoint {
+  checkpoint(): SourceCheckpoint {
     return new Map([['position', Buffer.from(String(this.position))]]);
   }
 

@@ -1,10 +1,10 @@
 import type {
-  Checkpoint,
+  SourceCheckpoint,
   Labels,
   Loss,
   RecordLimits,
   RecordOutput,
-  Source,
+  AgentSource,
   SourceHandle,
   SourceRegistry,
 } from '../../../src/agent/common/source.js';
@@ -25,13 +25,13 @@ export interface MemoryRegistryOptions {
 }
 
 interface Added {
-  readonly source: Source;
+  readonly source: AgentSource;
   readonly topic: string;
   needsRestore: boolean;
   isAwake: boolean;
 }
 
-type Checkpoints = Map<string, { readonly topic: string; readonly checkpoint: Checkpoint }>;
+type Checkpoints = Map<string, { readonly topic: string; readonly checkpoint: SourceCheckpoint }>;
 
 const retryMs = 20;
 
@@ -55,7 +55,7 @@ export class MemoryRegistry implements SourceRegistry {
     this.#turnRecords = turnRecords;
   }
 
-  get sources(): Source[] {
+  get sources(): AgentSource[] {
     return [...this.#added.values()].map(({ source }) => source);
   }
 
@@ -64,7 +64,7 @@ export class MemoryRegistry implements SourceRegistry {
     return this.records.filter(({ source }) => id === undefined || source === id).map(({ text }) => text);
   }
 
-  add(source: Source, topic: string): SourceHandle {
+  add(source: AgentSource, topic: string): SourceHandle {
     if (this.#added.has(source.id)) throw new Error(`the source ${source.id} is added twice`);
     const added: Added = { source, topic, needsRestore: true, isAwake: false };
     this.#added.set(source.id, added);
@@ -72,7 +72,7 @@ export class MemoryRegistry implements SourceRegistry {
     return { wake: () => this.#wake(added), remove: () => this.#remove(added) };
   }
 
-  saved(topic: string): Promise<ReadonlyMap<string, Checkpoint>> {
+  saved(topic: string): Promise<ReadonlyMap<string, SourceCheckpoint>> {
     const ofTopic = [...this.checkpoints].filter(([, saved]) => saved.topic === topic);
     return Promise.resolve(new Map(ofTopic.map(([id, { checkpoint }]) => [id, checkpoint])));
   }

@@ -1,5 +1,5 @@
 /** Runs pipelines over records that are written out in a test. */
-import type { Entry, Pipeline, RecordView } from '../../../src/query/common/records.js';
+import type { Entry, QueryPipeline, RecordView } from '../../../src/query/common/records.js';
 import { parseQuery } from '../../../src/query/logql/parse.js';
 import { compilePipeline } from '../../../src/query/pipeline/pipeline.js';
 
@@ -25,7 +25,7 @@ export function recordOf(line: string | Uint8Array, labels: Values = {}, attribu
 }
 
 /** @param query may leave out an empty selector */
-export function pipelineOf(query: string): Pipeline {
+export function pipelineOf(query: string): QueryPipeline {
   const text = query.startsWith('{') ? query : `{} ${query}`;
   const log = parseQuery(text);
   if (log.type !== 'log') throw new Error(`${text} is no log query`);

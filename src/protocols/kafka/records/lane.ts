@@ -12,7 +12,7 @@ import type { KafkaParts } from '../wire/handler.js';
 import type { Sequence } from './batch-header.js';
 import type { ProducedBatch } from './from-kafka.js';
 import type { Position, ProducerState } from './numbering.js';
-import type { Pipeline, Sent } from './pipeline.js';
+import type { AppendPipeline, Sent } from './pipeline.js';
 
 type Context = RequestContext & { readonly signal: AbortSignal };
 type Appended = ResponseOf<'Append'>;
@@ -24,7 +24,7 @@ interface Numbering extends ProducerState {
 }
 
 /** These may only mean that the producer's state was not what this node took it for. */
-const surprises: readonly Reason[] = [
+const staleStateReasons: readonly Reason[] = [
   'PRODUCER_GAP',
   'PRODUCER_OVERLAP',
   'PRODUCER_CONFLICT',
@@ -32,7 +32,7 @@ const surprises: readonly Reason[] = [
   'CHECKPOINT_MISMATCH',
   'STREAM_EPOCH_MISMATCH',
 ];
-const isSurprise = (error: unknown): boolean => isLogboomError(error) && surprises.includes(error.reason);
+const mayBeStaleState = (error: unknown): boolean => isLogboomError(error) && staleStateReasons.includes(error.reason);
 const attemptsMax = 3;
 
 export class Lane {
@@ -41,14 +41,14 @@ export class Lane {
   /** It has told the client to send a batch again, and must still know that when the batch comes. */
   awaitsRetry = false;
   readonly #parts: Pick<KafkaParts, 'api' | 'featureLevel'>;
-  readonly #pipeline: Pipeline;
+  readonly #pipeline: AppendPipeline;
   readonly #stream: string;
   readonly #mutex = new Semaphore(1);
   #numbering: Numbering | undefined;
   /** The sequence of the batch that failed first since one was confirmed; NaN if it could not be read. */
   #failedSequence: number | undefined;
 
-  constructor(parts: Pick<KafkaParts, 'api' | 'featureLevel'>, pipeline: Pipeline, stream: string) {
+  constructor(parts: Pick<KafkaParts, 'api' | 'featureLevel'>, pipeline: AppendPipeline, stream: string) {
     this.#parts = parts;
     this.#pipeline = pipeline;
     this.#stream = stream;
@@ -98,7 +98,7 @@ export class Lane {
           return appended;
         },
         (error: unknown) => {
-          if (isSurprise(error)) return this.#mutex.run(() => this.#appendAlone(batch, sequence, context));
+          if (mayBeStaleState(error)) return this.#mutex.run(() => this.#appendAlone(batch, sequence, context));
           this.#failedSequence ??= sequence.first;
           throw error;
         },
@@ -134,7 +134,7 @@ export class Lane {
         return appended;
       } catch (error) {
         if (!begins) throw inKafkaTerms(error, sequence, producer, batch);
-        if (!isSurprise(error) || attempt === attemptsMax) throw error;
+        if (!mayBeStaleState(error) || attempt === attemptsMax) throw error;
       }
     }
   }

@@ -14,7 +14,7 @@ interface Open {
   turn: Promise<unknown>;
 }
 
-export class Pipeline {
+export class AppendPipeline {
   readonly #api: Api;
   readonly #context: RequestContext;
   #open: Open | undefined;

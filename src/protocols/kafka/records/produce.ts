@@ -7,7 +7,7 @@ import { ErrorCode, errorMessageOf, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { Lane } from './lane.js';
 import { initProducerIdApi, produceApi } from './messages.js';
-import { Pipeline } from './pipeline.js';
+import { AppendPipeline } from './pipeline.js';
 import { codeOf, noTransactions } from './refusal.js';
 import { streamOf } from './shards.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
@@ -60,12 +60,12 @@ export function initProducerIdHandler({ environment, sink }: KafkaParts): Handle
 
 class Connection {
   readonly #parts: KafkaParts;
-  readonly #pipeline: Pipeline;
+  readonly #pipeline: AppendPipeline;
   readonly #lanes = new Map<string, Lane>();
 
   constructor(parts: KafkaParts, context: KafkaCall['context']) {
     this.#parts = parts;
-    this.#pipeline = new Pipeline(parts.api, context);
+    this.#pipeline = new AppendPipeline(parts.api, context);
   }
 
   /** Lets the next request begin when all batches have their places in the lanes. */

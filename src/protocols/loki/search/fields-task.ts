@@ -1,7 +1,7 @@
 /** Runs in the query pool: the fields of a sample of lines, under the names that `| json` and `| logfmt` give them. */
 import { QueryResponse, type Hit } from '../../../proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../../proto/generated/logboom/v1/streams.js';
-import type { Labels, Pipeline, RecordView } from '../../../query/common/records.js';
+import type { Labels, QueryPipeline, RecordView } from '../../../query/common/records.js';
 import type { LogQuery } from '../../../query/common/syntax.js';
 import { parseQuery } from '../../../query/logql/parse.js';
 import { compilePipeline } from '../../../query/pipeline/pipeline.js';
@@ -85,7 +85,7 @@ function fieldsOf(hits: Iterable<Hit>, only: string | undefined): { fields: Map<
   return { fields, isCut: false };
 }
 
-function pipelineOf(text: string): Pipeline {
+function pipelineOf(text: string): QueryPipeline {
   return compilePipeline(text, parseQuery(text) as LogQuery);
 }
 

@@ -1,7 +1,7 @@
 /** A cache of a bounded size whose values expire. When it is full, the value that was not used for longest goes. */
 import type { Clock } from '../../base/ports/clock.js';
 
-export class Recent<Value> {
+export class LruCache<Value> {
   readonly #clock: Clock;
   readonly #bytesMax: number;
   readonly #ageMsMax: number;
