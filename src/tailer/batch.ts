@@ -1,3 +1,5 @@
+import { assert } from '../base/assert.js';
+
 /** Below this a loop is quicker than the way into Node's copy. */
 const loopBytesMax = 256;
 
@@ -66,6 +68,8 @@ export class Batch {
       parts.push(new Batch(buffer.subarray(from, end), count));
       [from, count] = [end, 0];
     });
+    const total = parts.reduce((sum, part) => sum + part.count, 0);
+    assert(total === this.count, () => `the parts have ${total} of the batch's ${this.count} lines`);
     return parts;
   }
 

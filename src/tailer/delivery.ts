@@ -1,3 +1,4 @@
+import { assert } from '../base/assert.js';
 import { Batch } from './batch.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { Sink } from './sink.js';
@@ -68,6 +69,7 @@ export class Delivery {
 
   /** Notes that everything is acknowledged. The sink could not say so any more once it has forgotten the producer. */
   settle(files: TrackedFiles): Promise<void> {
+    assert(this.pendingLines === 0, () => `settled while ${this.pendingLines} lines are not acknowledged`);
     return this.deliver(new Batch(), files);
   }
 
@@ -92,6 +94,7 @@ export class Delivery {
     for (const [index, part] of parts.entries()) {
       const outcome = index < acknowledged || (await this.#sink.send(this.nextNumber, part.values(), this.#signal));
       if (outcome === 'forgotten') return parts.slice(index);
+      assert(part.count <= this.pendingLines, () => `${part.count} lines stored, of ${this.pendingLines} pending`);
       this.nextNumber += part.count;
       this.pendingLines -= part.count;
     }

@@ -1,6 +1,7 @@
 /** Sends every line of some log files once: through rotations, restarts and outages. */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { assert, InvariantViolation } from '../base/assert.js';
 import { Batch } from './batch.js';
 import type { Checkpoints } from './checkpoints.js';
 import type { ContentError } from './content/content-error.js';
@@ -72,7 +73,7 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
     await run.start(await delivery.resume());
     await run.toEnd();
   } catch (error) {
-    if (!givingUp.signal.aborted) throw error;
+    if (!givingUp.signal.aborted || error instanceof InvariantViolation) throw error;
     totals.unsentLines = delivery.pendingLines + run.batch.count;
   } finally {
     signal.removeEventListener('abort', onStop);
@@ -160,7 +161,8 @@ class Run implements LineConsumer {
         await this.#scan();
         outcome = await this.#reading.readAll(this.#tracker, this);
       } catch (error) {
-        await this.#settle();
+        // Positions that a bug may have moved must not reach a checkpoint.
+        if (!(error instanceof InvariantViolation)) await this.#settle();
         throw error;
       }
       if (outcome === 'end' && !follow) break;
@@ -240,6 +242,7 @@ class Run implements LineConsumer {
   async #send(): Promise<void> {
     const { pollMs = 200, signal } = this.#options;
     const { batch } = this;
+    assert(this.#isProved, () => `${batch.count} lines are sent before the stored ones are passed`);
     const sent = this.#sending.then(() => true);
     this.#sending = this.#delivery.deliver(batch, this.#tracker.snapshot());
     // Its failure is thrown by the next wait for it.

@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.js';
 import type { Timer } from '../../base/ports/clock.js';
 import type { RecordSetWriter } from '../../base/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
@@ -68,6 +69,7 @@ export class Batcher {
 
   /** @throws when no batch can hold it; nothing has changed then */
   add({ records, edits, after, isUrgent = false, onStored }: Piece): void {
+    assert(!this.#isClosed, () => 'a piece is added to a closed batcher');
     const { writer, pool, clock } = this.#options;
     const recordCount = records?.recordCount ?? 0;
     const bytes = (records?.payloadBytes ?? 0) + recordCount + bytesOfEdits(edits) + pieceBytes;
@@ -160,6 +162,11 @@ export class Batcher {
     if (this.#isClosed) return;
     this.#sealedCount -= 1;
     this.pendingBytes -= batch.bytes;
+    const sealedBytes = this.pendingBytes - (this.#open?.bytes ?? 0);
+    assert(
+      Math.sign(sealedBytes) === Math.sign(this.#sealedCount),
+      () => `${this.#sealedCount} batches in flight have ${sealedBytes} bytes`,
+    );
     // Only here: the buffer of a batch that failed may still wait to be compressed.
     this.#options.pool.give(batch.records);
     if (this.#timer === undefined) this.#seal();

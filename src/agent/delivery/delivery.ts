@@ -1,3 +1,4 @@
+import { assert } from '../../base/assert.js';
 import type { Logger } from '../../base/ports/logger.js';
 import { ledgerTopic } from '../../base/shards.js';
 import { nodePorts } from '../../client/common/ports.js';
@@ -27,7 +28,7 @@ export interface DeliveryOptions extends CapOptions {
   /** Of the ledger's records. */
   readonly labels: Labels;
   readonly logger: Logger;
-  /** Another live agent has this identity. Nothing is sent any more. */
+  /** Another live agent has this identity, or an invariant is broken. Nothing is sent any more. */
   readonly onFatal: (error: Error) => void;
 }
 
@@ -83,17 +84,18 @@ export class Delivery implements SourceRegistry {
     this.#positions = positions;
     this.#ledger = ledger;
     this.#scheduler = scheduler;
+    const onFatal = (error: Error): void => {
+      this.#stop();
+      options.onFatal(error);
+    };
     this.#laneParts = {
       ...{ server, identity, positions, pool, clock, random, logger },
       onOpened: (lane) => this.#opened(lane),
       onChange: () => this.#changed(),
-      onRival: (error) => {
-        this.#stop();
-        options.onFatal(error);
-      },
+      onFatal,
     };
     this.#feedParts = {
-      ...{ scheduler, positions, ledger, pool, clock, logger },
+      ...{ scheduler, positions, ledger, pool, clock, logger, onFatal },
       claim: (feed) => this.#claim(feed),
       onArrived: (feed) => this.#dropObsolete(feed.source.id),
       onEnded: (id) => this.#forget(id),
@@ -200,7 +202,8 @@ export class Delivery implements SourceRegistry {
    */
   #claim(feed: Feed): Position | undefined {
     const { source, lane } = feed;
-    const first = this.#feeds.get(source.id)?.[0] as Feed;
+    const first = this.#feeds.get(source.id)?.[0];
+    assert(first !== undefined, () => `${source.id} claims its position after it is done`);
     // It would wait for ever for the acknowledgement of its last turn.
     if (first !== feed && first.state === 'ended' && first.lane !== lane && first.lane.isRefused) void first.close();
     if (first !== feed) first.lane.hurry();
@@ -221,6 +224,7 @@ export class Delivery implements SourceRegistry {
     const rest = this.#feeds.get(id)?.filter((other) => other !== feed) ?? [];
     if (rest.length === 0) this.#feeds.delete(id);
     else this.#feeds.set(id, rest);
+    assert(feed.lane.users > 0, () => `${id} leaves ${feed.lane.topic}, which has no users`);
     feed.lane.users -= 1;
     if (feed.isForgotten) this.#forget(id);
     this.#changed();

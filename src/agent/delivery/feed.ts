@@ -1,3 +1,4 @@
+import { assert, InvariantViolation } from '../../base/assert.js';
 import { backoffMs } from '../../base/backoff.js';
 import type { Timer } from '../../base/ports/clock.js';
 import type { Logger } from '../../base/ports/logger.js';
@@ -31,6 +32,8 @@ export interface FeedParts {
   readonly onEnded: (id: string) => void;
   /** It will commit nothing more. */
   readonly onDone: (feed: Feed) => void;
+  /** An invariant is broken. */
+  readonly onFatal: (error: Error) => void;
 }
 
 /** So long a source waits for the server's checkpoint, before it is given the local copy to follow its files meanwhile. */
@@ -180,11 +183,12 @@ export class Feed implements SourceHandle, Schedulable {
   #commit({ records, valueBytes, losses }: TurnOutput, outcome: TurnOutcome): number {
     const { source, lane } = this;
     const { ledger } = this.#parts;
+    assert(this.#restored !== undefined, () => `${source.id} commits a turn before it is restored`);
     const hasEnded = outcome === 'ended';
     const checkpoint = hasEnded ? noCheckpoint : new Map(source.checkpoint());
     const bytes = lane.commit({
       id: source.id,
-      position: this.#restored?.position as Position,
+      position: this.#restored.position,
       records,
       valueBytes,
       checkpoint,
@@ -231,6 +235,10 @@ export class Feed implements SourceHandle, Schedulable {
   /** What the turn has written is dropped, and the source goes back to its checkpoint. */
   #failed(error: unknown): number {
     this.#restored = undefined;
+    if (error instanceof InvariantViolation) {
+      this.#parts.onFatal(error);
+      return 0;
+    }
     if (this.state !== 'running') return 0;
     this.#problem.set(messageOf(error));
     this.#failures += 1;
@@ -242,6 +250,7 @@ export class Feed implements SourceHandle, Schedulable {
   }
 
   #finish(): Promise<void> {
+    assert(this.state !== 'done', () => `${this.source.id} is closed twice`);
     const { scheduler, positions, logger, onDone } = this.#parts;
     const acknowledged = positions.get(this.source.id)?.acknowledged;
     this.state = 'done';
@@ -251,7 +260,10 @@ export class Feed implements SourceHandle, Schedulable {
     scheduler.withdraw(this, this.lane);
     this.#closing = Promise.resolve(this.#turn)
       .then(() => this.#closeSource(acknowledged))
-      .catch((error: unknown) => logger.warn('a source could not be closed', { source: this.source.id, error }));
+      .catch((error: unknown) => {
+        if (error instanceof InvariantViolation) this.#parts.onFatal(error);
+        else logger.warn('a source could not be closed', { source: this.source.id, error });
+      });
     onDone(this);
     return this.#closing;
   }

@@ -1,3 +1,4 @@
+import { assert, InvariantViolation } from '../../base/assert.js';
 import { backoffMs, withJitter } from '../../base/backoff.js';
 import { isLogboomError } from '../../base/errors.js';
 import type { Timer } from '../../base/ports/clock.js';
@@ -29,7 +30,8 @@ export interface LaneParts {
   readonly onOpened: (lane: Lane) => void;
   /** It has opened or failed, or a batch was stored. */
   readonly onChange: () => void;
-  readonly onRival: (error: RivalError) => void;
+  /** Another agent has taken over, or an invariant is broken. */
+  readonly onFatal: (error: Error) => void;
 }
 
 /** One turn of a source, when it is over. */
@@ -136,7 +138,8 @@ export class Lane {
    * @throws when the turn is too large; nothing has changed then
    */
   commit(turn: Turn): number {
-    const { batcher, entries, pending } = this.#session as Session;
+    assert(this.#session !== undefined, () => `${turn.id} commits to ${this.topic}, which is not open`);
+    const { batcher, entries, pending } = this.#session;
     const { positions, clock } = this.#parts;
     const { id, position, records, valueBytes, checkpoint, hasEnded, recorded, isUrgent } = turn;
     const held = entries.get(id) ?? new SourceEntries(id);
@@ -146,6 +149,7 @@ export class Lane {
     const bytes = (records?.payloadBytes ?? 0) + bytesOfEdits(edits);
     const underWay = pending.get(id) ?? { turns: 0, valueBytes: 0 };
     const onStored = (): void => {
+      assert(pending.get(id) === underWay, () => `${id} is acknowledged with no turn pending`);
       underWay.turns -= 1;
       underWay.valueBytes -= valueBytes;
       if (underWay.turns === 0) pending.delete(id);
@@ -201,6 +205,7 @@ export class Lane {
   }
 
   #beginSession(writer: Writer): void {
+    assert(this.#session === undefined, () => `${this.topic} would have two writers`);
     const { positions, pool, clock } = this.#parts;
     const sources = writer.saved && decodeEntries(writer.saved);
     positions.reconcile(this.topic, writer.life, sources);
@@ -253,13 +258,13 @@ export class Lane {
   }
 
   #fail(error: unknown): void {
-    const { clock, random, onChange, onRival } = this.#parts;
+    const { clock, random, onChange, onFatal } = this.#parts;
     if (this.#closing.signal.aborted) return;
     const wasOpen = this.#session !== undefined;
     this.#endSession();
-    if (error instanceof RivalError) {
+    if (error instanceof RivalError || error instanceof InvariantViolation) {
       this.#problem.text = error.message;
-      return onRival(error);
+      return onFatal(error);
     }
     // Only of an attempt to open: after a batch has failed, the checkpoint may still be readable.
     this.isRefused =

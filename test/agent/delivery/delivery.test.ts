@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Caps } from '../../../src/agent/delivery/caps.js';
 import { printingRegistry } from '../../../src/agent/delivery/dry-run.js';
+import { InvariantViolation } from '../../../src/base/assert.js';
 import { ledgerTopic } from '../../../src/base/shards.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { LineLog } from '../support/line-source.js';
@@ -291,4 +292,23 @@ test('a dry run reads its sources to their end, and names those that fail', asyn
   expect(await registry.drain()).toEqual(new Map([['broken', 'EIO']]));
   expect(printed).toEqual([...log.lines.slice(0, -1).map((line) => `logs: ${line}`), 'truncated']);
   expect(source.isClosed).toBe(true);
+});
+
+test.each(['afterRead', 'stored'])('a broken invariant in %s stops delivery, and is not retried', async (call) => {
+  const world = new World();
+  const fatal: Error[] = [];
+  const delivery = await world.start({ onFatal: (error) => fatal.push(error) });
+  const violation = new InvariantViolation('broken');
+  const source = new LineLog('broken').write(1).addTo(delivery, 'logs');
+  Object.assign(source, {
+    [call]: () => {
+      throw violation;
+    },
+  });
+  await world.until(() => fatal.length > 0);
+  new LineLog('later').write(1).addTo(delivery, 'logs');
+  await world.pass(11_000, 200);
+  expect(fatal).toEqual([violation]);
+  expect(source.restoredAt).toEqual([0]);
+  expect(world.texts('later')).toEqual([]);
 });

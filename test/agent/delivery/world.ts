@@ -69,7 +69,10 @@ export class World {
     const times = { wallMs: () => this.clock.wallMs(), monotonicMs: () => this.clock.monotonicMs() };
     const clock = { ...times, setTimer, setAwaitedTimer: setTimer };
     const warn = (message: string, fields?: LogFields): void => void this.warnings.push({ message, fields });
-    const agent = { stateDirectory: '', identity: 'agent', labels: { host: 'here' }, onFatal: () => {} };
+    const onFatal = (error: Error): never => {
+      throw error;
+    };
+    const agent = { stateDirectory: '', identity: 'agent', labels: { host: 'here' }, onFatal };
     return Delivery.open(
       { ...agent, server: this.#server(run), logger: { ...noLogger, warn }, ...options },
       { clock, random: () => this.random.below(100) / 100, files: this.#stateFiles(clock) },
