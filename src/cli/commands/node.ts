@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { Configuration, RunningNode, SettingEntry } from '../../node/index.js';
 import { makeContext } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
-import { formatDuration } from '../common/format.js';
+import { formatDuration, formatFields } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
@@ -161,7 +161,10 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
     peers: links && `${links}, for other nodes that join`,
     data: node.isNewDirectory ? `${node.dataDirectory} (new)` : node.dataDirectory,
   };
-  const table = Object.entries(rows).flatMap(([name, text]) => (text ? [`${name.padEnd(6)} ${text}`] : []));
+  const table = formatFields(
+    Object.entries(rows).flatMap(([name, text]) => (text ? [[name, text]] : [])),
+    7,
+  );
   const trials = [
     append,
     ...(api === undefined ? [] : [curlToTry(api)]),

@@ -3,7 +3,7 @@ import type { ClusterInfo, Diagnosis, LogboomClient, StreamInfo } from '../../cl
 import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { formatBytes, formatDuration, formatTime, plural } from '../common/format.js';
+import { formatBytes, formatDuration, formatFields, formatTime, plural } from '../common/format.js';
 import type { Palette } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { partitionTable } from '../output/partition-view.js';
@@ -90,6 +90,6 @@ function nodeText(node: ClusterInfo['nodes'][number], palette: Palette): string 
         ['memory', formatBytes(node.memoryRssBytes)],
         ['started', `${formatTime(node.startedUnixMs)} (${formatDuration(upMs)} ago)`],
       ];
-  const lines = rows.map(([name, value]) => `  ${name?.padEnd(17)}${value}`);
+  const lines = formatFields(rows, 17).map((line) => `  ${line}`);
   return `${palette.bold(`node ${node.id} (${node.name})`)} ${state}\n${lines.join('\n')}\n`;
 }

@@ -3,7 +3,15 @@ import type { LogboomClient, StreamInfo } from '../../client/index.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
-import { formatBytes, formatCount, formatDuration, formatTable, formatTime, plural } from '../common/format.js';
+import {
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatFields,
+  formatTable,
+  formatTime,
+  plural,
+} from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { addResetTime } from './stream-reset-time.js';
@@ -168,7 +176,7 @@ Examples:
 }
 
 function description(info: StreamInfo): string {
-  return fieldsText([
+  return formatFields([
     ['name', info.name],
     ['epoch', String(info.epoch)],
     ['partition', String(info.partition)],
@@ -181,11 +189,7 @@ function description(info: StreamInfo): string {
     ['producers', formatCount(info.producerCount)],
     ...retentionRows(info),
     ['fencing token', info.fencingToken === '' ? 'none' : info.fencingToken],
-  ]);
-}
-
-export function fieldsText(fields: readonly (readonly [name: string, value: string])[]): string {
-  return fields.map(([name, value]) => `${name.padEnd(16)}${value}`).join('\n');
+  ]).join('\n');
 }
 
 function addUpdate(stream: Command, io: CommandIo): void {

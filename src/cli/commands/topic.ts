@@ -5,13 +5,13 @@ import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js
 import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { setHint, UsageError } from '../common/failure.js';
-import { formatBytes, formatCount, formatTable, plural } from '../common/format.js';
+import { formatBytes, formatCount, formatFields, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { suggestName } from '../common/stream-names.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { forecastTopicRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
 import type { RetentionOptions } from './stream-retention.js';
-import { fieldsText, lastAppendText, noneText, print, streamTable } from './stream.js';
+import { lastAppendText, noneText, print, streamTable } from './stream.js';
 
 interface TopicOptions extends CommonOptions, RetentionOptions {
   readonly shards?: number;
@@ -166,14 +166,14 @@ const describe: Action<string> = async (client, context, name) => {
 };
 
 function description(info: TopicInfo, columns: number | undefined): string {
-  const fields = fieldsText([
+  const fields = formatFields([
     ['name', info.name],
     ['shards', String(info.shardCount)],
     ['records', formatCount(recordsOf(info))],
     ['stored', formatBytes(storedOf(info))],
     ...retentionRows(info, ' per shard'),
     ['search index', info.indexDisabled ? 'off' : 'on'],
-  ]);
+  ]).join('\n');
   return `${fields}\n\n${streamTable(info.shards, columns).trimEnd()}`;
 }
 

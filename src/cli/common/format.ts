@@ -97,3 +97,8 @@ export function makePalette(enabled: boolean): Palette {
   const colours = { red: style(31), green: style(32), yellow: style(33), match: style('1;31') };
   return { isOn: enabled, dim: style(2), bold: style(1), ...colours };
 }
+
+/** Lines of a name and a value, with the values at column `width`. */
+export function formatFields(fields: readonly (readonly string[])[], width = 16): string[] {
+  return fields.map(([name = '', value = '']) => `${name.padEnd(width - 1)} ${value}`);
+}

@@ -5,6 +5,7 @@ import {
   formatBytes,
   formatCount,
   formatDuration,
+  formatFields,
   formatTable,
   formatTime,
   plural,
@@ -46,8 +47,9 @@ export function exportDescription(found: ExportDescription, columns: number | un
     written: `${plural(found.objects, 'file')}, ${formatBytes(found.objectBytes)}`,
     lag: lagText(found),
   };
+  const shown = Object.entries(fields).flatMap(([field, value]) => (value ? [[field, escapeControls(value)]] : []));
   const parts = [
-    Object.entries(fields).map(([field, value]) => value && `${field.padEnd(16)}${escapeControls(value)}\n`),
+    formatFields(shown).map((line) => `${line}\n`),
     shards.length === 0 ? [] : [shardTable(shards, columns)],
     shards.flatMap(({ shard, error, gaps }) =>
       [...gaps.map(gapText), ...(error === '' ? [] : [escapeControls(error)])].map(

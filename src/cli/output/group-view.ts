@@ -1,6 +1,14 @@
 /** Consumer groups as text. Their names, and those of members, are chosen by consumers, and so are escaped. */
 import type { CheckpointReset, GroupDescription, GroupInfo, GroupShard } from '../../client/index.js';
-import { escapeControls, formatBytes, formatCount, formatDuration, formatTable, plural } from '../common/format.js';
+import {
+  escapeControls,
+  formatBytes,
+  formatCount,
+  formatDuration,
+  formatFields,
+  formatTable,
+  plural,
+} from '../common/format.js';
 
 const countText = (count: number | undefined): string => (count === undefined ? '-' : formatCount(count));
 
@@ -37,7 +45,7 @@ export function groupDescription(group: GroupDescription, nowMs: number, columns
     escapeControls(memberId),
   ]);
   const parts = [
-    fields.map(([field = '', value]) => `${field.padEnd(16)}${value}\n`).join(''),
+    `${formatFields(fields).join('\n')}\n`,
     members.length === 0 ? '' : formatTable(['MEMBER', 'CLIENT', 'SHARDS', 'HEARD', 'ID'], memberRows, columns),
     shards.length === 0 ? '' : shardTable(shards, numbers, columns),
     shards.map(({ topic, shard, error }) => error && `${topic} shard ${shard}: ${escapeControls(error)}\n`).join(''),

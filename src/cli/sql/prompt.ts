@@ -1,7 +1,7 @@
 /** `logboom sql` in a terminal. */
 import { createInterface } from 'node:readline';
 import { failureText, UsageError } from '../common/failure.js';
-import { escapeControls } from '../common/format.js';
+import { escapeControls, formatFields } from '../common/format.js';
 import { someExportNames } from '../common/stream-names.js';
 import { runStatement, type SqlRun } from './run-statement.js';
 import { splitStatements } from './statements.js';
@@ -83,7 +83,8 @@ async function runCommand(run: SqlRun, command: string): Promise<void> {
     for (const name of await someExportNames(client)) lines.push(`archive.${quoted(name)}`);
   } else {
     const { columns } = await client.sql.query(`SELECT * FROM ${table} LIMIT 0`, { signal: context.signal });
-    for (const { name, type } of columns) lines.push(`${escapeControls(name).padEnd(12)} ${escapeControls(type)}`);
+    const fields = columns.map(({ name, type }) => [escapeControls(name), escapeControls(type)]);
+    lines.push(...formatFields(fields, 13));
   }
   await context.output.write(lines.map((line) => `${line}\n`).join(''));
 }
