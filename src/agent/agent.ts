@@ -26,12 +26,12 @@ export interface AgentOptions {
   /** As `configuration` gave them. */
   readonly settings: AgentSettings;
   readonly client: LogboomClient;
-  /** Of the client, for messages. */
+  /** The server's address, for messages. */
   readonly address: string;
   readonly logger: Logger;
   /** The log that `logger` writes to. The agent reports its drops, and stores it in its topic. */
   readonly log?: OwnLog;
-  /** Of this program. */
+  /** The version of this program. */
   readonly version: string;
   /** Stops the agent. */
   readonly signal: AbortSignal;

@@ -28,7 +28,7 @@ export async function localPolicy(settings: AgentSettings): Promise<ReadPolicy> 
   };
 }
 
-/** Of that, only what `allowedPaths` names. A directory stands for all below it. */
+/** Narrows `local` to what `allowedPaths` names. A directory stands for all below it. */
 export async function centralPolicy(local: ReadPolicy, allowedPaths: readonly string[]): Promise<ReadPolicy> {
   const having = (prefix: string): string[] =>
     allowedPaths.filter((entry) => entry.startsWith(prefix)).map((entry) => entry.slice(prefix.length));

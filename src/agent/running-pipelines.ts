@@ -29,7 +29,7 @@ export class RunningPipelines {
   #settings: AgentSettings | undefined;
   #central: readonly PipelineSpec[] = [];
   #entries: readonly Entry[] = [];
-  /** Of the collectors, by name. */
+  /** Why the collectors cannot run a pipeline, by its name. */
   #failures: ReadonlyMap<string, Error> = new Map();
   #told: ReadonlySet<string> = new Set();
   readonly #mutex = new Semaphore(1);

@@ -17,11 +17,11 @@ export interface RoundOptions {
   readonly client: LogboomClient;
   readonly logger: Logger;
   readonly signal: AbortSignal;
-  /** Of the agents. */
+  /** The group of agents that runs the pipelines. */
   readonly group: string;
   /** For the containers that no resource selects. */
   readonly restTopic?: string | undefined;
-  /** Of a new topic whose resource names none. */
+  /** The retention of a new topic whose resource names none. */
   readonly retentionAgeMs: number;
   readonly perNamespaceMax: number;
 }

@@ -45,7 +45,7 @@ const askedMax = 20;
 export class CheckpointFile implements Checkpoints {
   readonly #path: string;
   readonly #key: object;
-  /** Of the file as this process has last read or written it. */
+  /** The checksum of the file as this process has last read or written it. */
   #checksum = '';
 
   /** @param key says whose checkpoint it is */

@@ -15,7 +15,7 @@ export interface GenerationRecord {
   /** Behind the last line that was taken. */
   position: Fingerprint;
   lines: number;
-  /** Of a live file: finds the position again after an edit. */
+  /** A live file has this to find the position again after an edit. */
   trail?: Trail | undefined;
   /** As far as the content is known. It tells generations apart before they are read, and measures a loss. */
   seen: Fingerprint;

@@ -157,7 +157,7 @@ export class LogFile {
     return head.length === length && tail.length === length ? { offset, head, tail } : undefined;
   }
 
-  /** Of a file that is not compressed. */
+  /** The file must not be compressed. */
   bytesBefore(offset: number, lengthMax: number): Promise<Buffer> {
     const length = Math.min(offset, lengthMax);
     return this.#read(offset - length, length);

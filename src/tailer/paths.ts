@@ -37,7 +37,7 @@ export interface Obstacle {
   readonly source: string;
   readonly path: string;
   readonly error: Error;
-  /** Of a file that was found and cannot be opened. */
+  /** This is set for a file that was found and cannot be opened. */
   readonly entry?: Entry;
 }
 

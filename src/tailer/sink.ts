@@ -5,7 +5,7 @@ export interface Sink {
   /** The number that the sink expected next when it was opened; 0 also when it has forgotten the producer. */
   readonly nextNumber: number;
   readonly lineBytesMax: number;
-  /** Of one call of `send`. */
+  /** One call of `send` takes at most so many lines. */
   readonly batchLinesMax: number;
   /** The values of one call end with the line that takes them to this size, each counted with four bytes more. */
   readonly batchBytes: number;

@@ -55,7 +55,7 @@ export interface TrackerOptions {
 /** Keeps track of the generations of some logs, by looking at their files again and again. */
 export class Tracker {
   generations: Generation[] = [];
-  /** Of the last scan. */
+  /** What the last scan could not read. */
   obstacles: readonly Obstacle[] = [];
   readonly #options: TrackerOptions;
   readonly #sourceOfPath: ReadonlyMap<string, string>;

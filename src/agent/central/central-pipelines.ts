@@ -57,7 +57,7 @@ export class CentralPipelines {
   readonly #parts: CentralParts;
   readonly #saved: SavedPipelines;
   readonly #slots = new Map<string, Slot>();
-  /** Of the cluster that the pipelines are from. */
+  /** The epoch of the cluster that the pipelines are from. */
   #epoch = 0;
   #tag = '';
   readonly #problems: Readonly<Record<'server' | 'cluster' | 'disk', Problem>>;

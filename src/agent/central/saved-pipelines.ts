@@ -11,7 +11,7 @@ export interface Version {
 }
 
 export interface Saved {
-  /** Of the cluster that sent them. */
+  /** The epoch of the cluster that sent them. */
   readonly epoch: number;
   readonly pipelines: readonly Version[];
 }

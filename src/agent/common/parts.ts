@@ -7,7 +7,7 @@ import type { Labels, SourceRegistry } from './source.js';
 export interface CollectorParts {
   readonly registry: SourceRegistry;
   readonly logger: Logger;
-  /** Of every record of this agent: `host`, and those of its configuration. */
+  /** Every record of this agent gets these: `host`, and those of its configuration. */
   readonly labels: Labels;
 }
 

@@ -7,10 +7,10 @@ export type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
 /** What a record may hold. Whoever writes one keeps within these. */
 export interface RecordLimits {
-  /** Of the value and the attributes together. */
+  /** This limits the value and the attributes together. */
   readonly recordBytes: number;
   readonly attributes: number;
-  /** Of keys and values together. */
+  /** This limits keys and values together. */
   readonly attributeBytes: number;
 }
 

@@ -34,7 +34,7 @@ class Batch {
   readonly edits: Edits = new Map();
   readonly after: Promise<void>[] = [];
   readonly callbacks: (() => void)[] = [];
-  /** Of its pieces. Where they share labels or keys, the batch is smaller. */
+  /** The size of its pieces. Where they share labels or keys, the batch is smaller. */
   bytes = 0;
 }
 
@@ -52,7 +52,7 @@ const editsLingerMs = 1000;
 
 /** Gathers pieces into batches, and sends them in order through one writer. */
 export class Batcher {
-  /** Of the pieces that are not acknowledged. */
+  /** The size of the pieces that are not acknowledged. */
   pendingBytes = 0;
   readonly #options: BatcherOptions;
   #open: Batch | undefined;

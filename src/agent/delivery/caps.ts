@@ -1,9 +1,9 @@
 import type { Clock } from '../../base/ports/clock.js';
 
 export interface CapOptions {
-  /** Of records and checkpoints, before compression. */
+  /** This limits records and checkpoints, before compression. */
   readonly bandwidthBytesPerSecond?: number | undefined;
-  /** Of one core, for the whole process: 0.25 is a quarter. */
+  /** The share of one core, for the whole process: 0.25 is a quarter. */
   readonly cpuShare?: number | undefined;
 }
 

@@ -25,7 +25,7 @@ export interface DeliveryOptions extends CapOptions {
   readonly stateDirectory: string;
   /** The agent's producer id in every topic. */
   readonly identity: string;
-  /** Of the ledger's records. */
+  /** The ledger's records get these. */
   readonly labels: Labels;
   readonly logger: Logger;
   /** Another live agent has this identity, or an invariant is broken. Nothing is sent any more. */

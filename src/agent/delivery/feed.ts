@@ -49,7 +49,7 @@ export class Feed implements SourceHandle, Schedulable {
   readonly lane: Lane;
   /** `ended`: it stays open until its last turn is acknowledged, because that may have to be read again. */
   state: 'running' | 'ended' | 'removed' | 'done' = 'running';
-  /** Its checkpoint goes when it is done. */
+  /** The source's checkpoint is deleted when this feed is done. */
   isForgotten = false;
   readonly #parts: FeedParts;
   readonly #problem: Problem;
@@ -119,7 +119,7 @@ export class Feed implements SourceHandle, Schedulable {
       .then((bytes) => this.#restoreAndRead(bytes))
       .catch((error: unknown) => this.#failed(error))
       .finally(() => {
-        // Of a turn that is dropped. Its records are read again, but a source tells of a gap only once.
+        // These losses belong to a dropped turn. Its records are read again, but a source tells of a gap only once.
         void this.#record(this.#output?.losses.filter(({ cause }) => !isMarked(cause)) ?? []);
         this.#turn = undefined;
         this.#output = undefined;

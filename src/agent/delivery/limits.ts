@@ -7,7 +7,7 @@ export interface ServerLimits {
   readonly attributes: number;
   readonly labels: number;
   readonly labelBytes: number;
-  /** Of the records and the change of the checkpoint together. */
+  /** This limits the records and the change of the checkpoint together. */
   readonly batchBytes: number;
   readonly batchRecords: number;
   readonly changeEntries: number;

@@ -16,7 +16,7 @@ export interface TaskDestination {
   readonly pendingBytes: number;
 }
 
-/** Of records that are read and not acknowledged. Destinations get equal shares, so one that is stuck leaves room for the others. */
+/** This limits the records that are read and not acknowledged. Destinations get equal shares, so one that is stuck leaves room for the others. */
 const pendingBytesMax = 12 * 1024 * 1024;
 const shareBytesMax = 3 * 1024 * 1024;
 const quotaBytesMax = 512 * 1024;

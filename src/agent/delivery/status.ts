@@ -4,7 +4,7 @@ import type { Labels } from '../common/source.js';
 
 export interface Stored {
   readonly storedRecords: number;
-  /** Of the values. */
+  /** Only the values count. */
   readonly storedBytes: number;
   /** Since the Unix epoch. */
   readonly lastAcknowledgedMs: number | undefined;

@@ -52,7 +52,7 @@ export class Follower implements Holder, Polled {
   /** The generations of the first look, behind their last lines. */
   endRecords: GenerationRecord[] | undefined;
   readonly #options: FollowerOptions;
-  /** By the path of a live name: that of the log, and those that its links lead to. */
+  /** The key is the path of a live name: that of the log, and those that its links lead to. */
   readonly #watches = new Map<string, Watch | undefined>();
   #listing: Listing = { entries: [], obstacles: [], names: [] };
   /** The rotated files of the first look. Which of them are history may be known only later. */
@@ -104,7 +104,7 @@ export class Follower implements Holder, Polled {
   get unreadBytes(): number {
     return this.tracker.generations.reduce((sum, { record, entry }) => {
       if (!isOwn(record) || record.state === 'missing' || record.finishedStamp !== undefined) return sum;
-      // Of an archive only the size is known.
+      // Only the size of an archive is known.
       const bytes = record.position.offset === 0 ? Math.max(record.seen.offset, entry?.bytes ?? 0) : record.seen.offset;
       return sum + Math.max(0, bytes - record.position.offset);
     }, 0);

@@ -123,7 +123,7 @@ function isArchiveOf(archive: GenerationRecord, original: GenerationRecord): boo
   return original.state === 'rotated' && beginsAlike && secondOf(archive) === secondOf(original);
 }
 
-/** Of an archive only the beginning is seen. */
+/** Only the beginning of an archive is seen. */
 const endOf = ({ seen, position }: GenerationRecord): number => Math.max(seen.offset, position.offset);
 
 /** The part of a generation before `end` that no saved record knows of. Ids rise, so one that is absent and older is settled. */

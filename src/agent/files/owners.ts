@@ -22,7 +22,7 @@ interface Log {
 }
 
 export class Owners {
-  /** By the path of the source, as are the others. */
+  /** The key is the path of the source. */
   readonly #logs = new Map<string, Log>();
   readonly #ownerOfInode = new Map<string, string>();
   /** For each owner, the entries that other logs have found for it. */

@@ -18,7 +18,7 @@ export interface SpooledEntry {
 export interface Overflow {
   readonly cause: string;
   readonly topic: string | undefined;
-  /** Of the first. */
+  /** The time of the first loss. */
   readonly time: string;
   count: number;
   bytes: number;
@@ -29,7 +29,7 @@ const sentBytesMax = 64 * 1024;
 
 export class Spool {
   readonly entries: SpooledEntry[] = [];
-  /** Of the lines of `entries`. */
+  /** The size of the lines of `entries`. */
   bytes = 0;
   readonly problem: Problem;
   readonly #files: StateFiles;

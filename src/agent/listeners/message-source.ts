@@ -35,7 +35,7 @@ interface Body {
   readonly reject: (error: unknown) => void;
 }
 
-/** Of the next record. */
+/** Where the next record is. */
 interface Position {
   readonly body: number;
   readonly record: number;
@@ -59,7 +59,7 @@ export class MessageSource implements AgentSource {
   #received = 0;
   #stored: Position = { body: 0, record: 0 };
   #next = this.#stored;
-  /** Of the body at `#next`. */
+  /** The decoded records of the body at `#next`. */
   #records: MessageRecord[] | undefined;
   #output: MessageRecords | undefined;
   #checkpoint: SourceCheckpoint = new Map();

@@ -135,7 +135,7 @@ export class CsvRows implements Joiner {
     if (kind !== 'header') this.#writer.write(row, kind === 'row' ? this.#parse : undefined, out);
   }
 
-  /** Of a line at the top of a file. Only one that surely is the header is no record. */
+  /** Classifies a line at the top of a file. Only one that surely is the header is no record. */
   #examine(line: Buffer): 'header' | 'doubtful' | 'title' | 'row' {
     const { columns } = this.#options;
     const { delimiter, names } = this.#split(line);

@@ -19,7 +19,7 @@ export class Entry {
   /** Why it cannot be parsed. */
   problem: string | undefined = undefined;
 
-  /** Of CRLF, and of a container's terminal. */
+  /** A carriage return comes from CRLF, or from a container's terminal. */
   dropCarriageReturn(): void {
     if (this.end > this.start && this.buffer[this.end - 1] === 0x0d && this.cutBytes === 0) this.end -= 1;
   }

@@ -17,7 +17,7 @@ export class Multiline implements Joiner {
   readonly #timeoutMs: number;
   /** With its doubtful lines, which are at its end. */
   readonly #record = new HeldEntry();
-  /** Of each doubtful line: where it begins in the record, and what it would need as a record of its own. */
+  /** Where each doubtful line begins in the record, and what it would need as a record of its own. */
   readonly #starts: number[] = [];
   readonly #offsets: number[] = [];
   readonly #times: (bigint | undefined)[] = [];

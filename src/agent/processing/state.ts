@@ -17,7 +17,7 @@ const noBytes: Buffer = Buffer.alloc(0);
 
 export interface OutputState {
   readonly stream: number;
-  /** Of the last line that the joiner was given. */
+  /** The time of the last line that the joiner was given. */
   readonly timeNanos: bigint | undefined;
   readonly partial: Entry | undefined;
   readonly joiner: JoinerState | undefined;
@@ -97,7 +97,7 @@ export function decodeState(state: Buffer): ProcessorState {
   return { configuration, outputs };
 }
 
-/** Of the text that is in no record yet. A state that cannot be read counts whole. */
+/** The size of the text that is in no record yet. A state that cannot be read counts whole. */
 export function heldBytesOf(state: Buffer): number {
   try {
     const entries = decodeState(state).outputs.flatMap(({ partial, joiner }) => [partial, ...(joiner?.held ?? [])]);

@@ -48,7 +48,7 @@ export class LineReader {
   /** The size of the current line if it is over the limit, otherwise 0. Such a line is cut, before a character of UTF-8. */
   oversizeBytes = 0;
   warning: LineWarning | undefined;
-  /** Of the current line, from 1, counted from where this reader began. */
+  /** The number of the current line, from 1, counted from where this reader began. */
   lineNumber = 0;
   readonly #options: LineReaderOptions;
   #firstOffset: number;

@@ -11,7 +11,7 @@ const shortestHole = Buffer.alloc(16);
  *     splitter.push(chunk);
  *     while (splitter.next()) use(splitter.buffer, splitter.start, splitter.end);
  *
- * Of a line over `lineBytesMax` only that many bytes are kept, and `oversizeBytes` tells its length.
+ * A line over `lineBytesMax` is cut to that many bytes, and `oversizeBytes` tells its length.
  */
 export class LineSplitter {
   /** The line that `next` found: `[start, end)` of `buffer`, valid until the next call of `push`. */
