@@ -229,4 +229,10 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 60_000,
     found: 'a refused creation deleted its marker late, after the next export had adopted it (creation.ts)',
   },
+  {
+    seed: 721389219,
+    profile: 'exports',
+    durationMs: 60_000,
+    found: 'a client stayed with an isolated node, at which every call ran into its deadline (routes.ts)',
+  },
 ];

@@ -234,9 +234,9 @@ export class Connection {
         this.answered(route);
         return result;
       } catch (error) {
+        this.failed(route, error);
         // That the deadline passed says less than what the attempts before it met.
         if (call.idempotent && previous !== undefined && isLogboomError(error, 'DEADLINE_EXCEEDED')) throw previous;
-        this.failed(route, error);
         if (!isRetryable(error, call.idempotent))
           throw ofAllAttempts(error, previous, this.clock.monotonicMs() - startedMs);
         previous = moreTelling(previous, error as Error);

@@ -114,6 +114,10 @@ export class Routes {
     if (error.reason === 'SHUTTING_DOWN') this.#leave(route.address);
     // Another replica may be further.
     if (error.reason === 'REPLICA_LAGGING' && route.address === this.#home) this.#moveHome();
+    // An isolated node may look for a leader for longer than a call lasts. But the call may also just have been slow, which is
+    // no reason to risk an address that is only advertised.
+    if (error.reason === 'DEADLINE_EXCEEDED' && route.address === this.#home)
+      this.#moveHome((address) => this.#given.includes(address) || this.#proven.has(address));
     if (error.reason === 'NOT_LEADER') this.#refused(route, error.facts['leader_address']);
     return ['SHUTTING_DOWN', 'NOT_LEADER', 'LEADERSHIP_LOST'].includes(error.reason);
   }
@@ -142,11 +146,11 @@ export class Routes {
     if (address === this.#home) this.#moveHome();
   }
 
-  #moveHome(): void {
+  #moveHome(isEligible: (address: string) => boolean = () => true): void {
     const { addresses } = this;
     const index = addresses.indexOf(this.#turn);
     const inTurn = [...addresses.slice(index + 1), ...addresses.slice(0, index + 1)];
-    const others = inTurn.filter((address) => address !== this.#home);
+    const others = inTurn.filter((address) => address !== this.#home && isEligible(address));
     this.#home = this.#turn = others.find((address) => !this.#suspects.has(address)) ?? others[0] ?? this.#home;
   }
 }

@@ -364,6 +364,18 @@ describe('what is known of the cluster', () => {
     expect(routes.route().address).toBe('healthy');
   });
 
+  test('after a deadline has passed, the next request goes to another node that was given or has answered', () => {
+    const routes = new Routes(['node:1', 'node:2'], new Suspects(() => 0));
+    routes.learn(description([]));
+    const next = (): string => {
+      routes.failed(routes.route(), new LogboomError('DEADLINE_EXCEEDED', ''));
+      return routes.route().address;
+    };
+    expect([next(), next()]).toEqual(['node:2', 'node:1']);
+    routes.answered('node:3');
+    expect([next(), next()]).toEqual(['node:2', 'node:3']);
+  });
+
   test('refusals that another node would repeat change nothing', () => {
     const routes = new Routes(['node:1'], new Suspects(() => 0));
     routes.learn(description([{ partition: 7, node: 2, term: 5 }]));
