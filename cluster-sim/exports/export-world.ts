@@ -37,6 +37,7 @@ export class ExportWorld {
   readonly #cluster: ExportSurroundings;
   readonly #plan: ExportPlan;
   readonly #random: RandomStream;
+  readonly #stalls: RandomStream;
   readonly #objects = new WatchedObjects();
   #awayUntilMs = 0;
 
@@ -45,6 +46,7 @@ export class ExportWorld {
     this.#cluster = cluster;
     this.#plan = plan;
     this.#random = cluster.random('export store');
+    this.#stalls = cluster.random('export writers');
     this.book = new ExportBook(cluster.verdict);
     this.#objects.onData = (name, file) => {
       cluster.count('objects exported');
@@ -66,9 +68,15 @@ export class ExportWorld {
       isLink: () => Promise.resolve(false),
       writers: {
         check: () => Promise.resolve(),
-        open: (_spec, shard, fromSeq) => writerOf(shard, fromSeq, () => sleep(clock, this.#random.between(0, 30))),
+        open: (_spec, shard, fromSeq) => writerOf(shard, fromSeq, () => sleep(clock, this.#workMs())),
       },
     };
+  }
+
+  /** Some files take so long that their shard has another leader by then, and two writers compete. */
+  #workMs(): number {
+    const isSlow = this.#cluster.faultsOn && this.#stalls.chance(0.1);
+    return this.#random.between(0, isSlow ? 10_000 : 30);
   }
 
   #faultOf({ kind, name }: ObjectOperation): ObjectFault | undefined {
