@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 tests=(
-  test/{api,auth,client,cluster,config,contracts,ingest,kafka,node,object-store,platform,proto,protocols,restore,retention,state-store,transport,wal}/
+  test/{api,auth,client,cluster,config,contracts,ingest,kafka,node,object-store,platform,proto,protocols,restore,retention,state-store,transport,wal,zstd}/
   cluster-failover cluster-security graceful-stop kill-under-load tails
 )
 

@@ -57,8 +57,16 @@ export class ByteBuffer {
 
   /** A tag of one byte and a varint: the head of a length-delimited field, or the whole of a numeric one. */
   head(tag: number, value: number): void {
-    this.bytes[this.length] = tag;
-    this.length = writeVarint(this.bytes, this.length + 1, value);
+    const { bytes, length } = this;
+    bytes[length] = tag;
+    if (value < 0x80) {
+      bytes[length + 1] = value;
+      this.length = length + 2;
+    } else if (value < 0x4000) {
+      bytes[length + 1] = value | 0x80;
+      bytes[length + 2] = value >> 7;
+      this.length = length + 3;
+    } else this.length = writeVarint(bytes, length + 1, value);
   }
 
   /** A varint field of 64 bits, given as two words. */
@@ -79,14 +87,16 @@ export class ByteBuffer {
 
   copy(source: Uint8Array, start: number, end: number): void {
     const count = end - start;
-    if (count <= byteCopyBytesMax) {
+    if (source === this.#source && count <= wordCopyBytesMax) this.#copyWords(this.#sourceView, start, end);
+    else if (count <= byteCopyBytesMax) {
       const { bytes } = this;
       for (let from = start, at = this.length; from < end;) bytes[at++] = source[from++] as number;
       this.length += count;
     } else if (count === source.length) this.#copyAll(source);
     else if (count > wordCopyBytesMax) this.#copyAll(source.subarray(start, end));
     else {
-      if (source !== this.#source) this.#sourceView = viewOf((this.#source = source));
+      this.#source = source;
+      this.#sourceView = viewOf(source);
       this.#copyWords(this.#sourceView, start, end);
     }
   }

@@ -1,6 +1,5 @@
-import { ByteBuffer, utf8Bytes } from '../../base/byte-buffer.js';
-import { isUtf8 } from '../../base/protobuf.js';
-import { beginAttribute, beginAttributeValue, writeAttributes } from '../../base/records/writer.js';
+import { ByteBuffer } from '../../base/byte-buffer.js';
+import { writeBytesAttribute } from '../../base/records/writer.js';
 import type { RecordSetWriter } from '../../base/records/writer.js';
 import { encodeLabels } from '../../client/append/labels.js';
 import type { LabelSet } from '../../client/append/labels.js';
@@ -76,13 +75,7 @@ export class TurnOutput implements RecordOutput {
 
   attribute(key: string, value: Buffer, start: number, end: number): void {
     staged.length = this.#stagedBytes;
-    if (isUtf8(value, start, end)) {
-      const keyBytes = utf8Bytes(key);
-      beginAttribute(staged, keyBytes, end - start);
-      staged.text(key, keyBytes);
-      beginAttributeValue(staged, end - start);
-      staged.copy(value, start, end);
-    } else writeAttributes(staged, [[key, value.toString('utf8', start, end)]]);
+    writeBytesAttribute(staged, key, value, start, end);
     this.#stagedBytes = staged.length;
     this.#stagedCount += 1;
   }

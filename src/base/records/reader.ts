@@ -180,6 +180,15 @@ export class RecordReader {
   }
 }
 
+/** Where the value starts if the record in `[start, end)` has nothing but a short value, as most have; otherwise -1. */
+export function soleValueStart(bytes: Uint8Array, start: number, end: number): number {
+  if (bytes[start] !== valueTag) return -1;
+  let at = start + 2;
+  let length = bytes[start + 1] ?? 0;
+  if (length >= 0x80) length = (length & 0x7f) | ((bytes[at++] ?? 0) << 7);
+  return length < 0x4000 && at + length === end ? at : -1;
+}
+
 export interface AttributeVisitor {
   attribute(bytes: Buffer, keyStart: number, keyEnd: number, valueStart: number, valueEnd: number): void;
 }

@@ -4,18 +4,14 @@
  * The same input must give the same bytes in every version, because their CRC tells a repeated append from a conflict.
  */
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax, utf8Bytes } from '../byte-buffer.js';
+import { isUtf8 } from '../protobuf.js';
 import { varintBytes } from '../varint.js';
 import { RecordReader } from './reader.js';
-import {
-  recordTag,
-  labelSetTag,
-  valueTag,
-  timestampTag,
-  attributeTag,
-  labelSetNumberTag,
-  attributeKeyTag,
-  attributeValueTag,
-} from './tags.js';
+import * as tags from './tags.js';
+
+// V8 folds a module's own constants into hot loops, but not imported ones.
+const { recordTag, labelSetTag, valueTag, timestampTag, attributeTag, labelSetNumberTag } = tags;
+const { attributeKeyTag, attributeValueTag } = tags;
 
 const timestampFieldBytesMax = 11;
 /** A bigint becomes two words without arithmetic on bigints. */
@@ -65,6 +61,25 @@ export function writeAttribute(
   out.text(key, keyBytes);
   beginAttributeValue(out, valueBytes);
   out.text(value, valueBytes);
+}
+
+/** Bytes that are not UTF-8 become U+FFFD. It copies as if all were ASCII, and starts over in the rare case that this was wrong. */
+export function writeBytesAttribute(out: ByteBuffer, key: string, value: Buffer, start: number, end: number): void {
+  const before = out.length;
+  beginAttribute(out, key.length, end - start);
+  const { bytes } = out;
+  let at = out.length;
+  let keyBits = 0;
+  let valueBits = 0;
+  for (let from = 0; from < key.length; from += 1) keyBits |= bytes[at++] = key.charCodeAt(from);
+  out.length = at;
+  beginAttributeValue(out, end - start);
+  at = out.length;
+  for (let from = start; from < end; from += 1) valueBits |= bytes[at++] = value[from] as number;
+  out.length = at;
+  if (keyBits < 0x80 && (valueBits < 0x80 || isUtf8(value, start, end))) return;
+  out.length = before;
+  writeAttributes(out, [[key, value.toString('utf8', start, end)]]);
 }
 
 type Pair = readonly [key: string, value: string];
@@ -152,7 +167,10 @@ export class RecordSetWriter {
 
   /** The size of a record that `write` makes, as the record limit counts it. */
   recordBytes(labelSet: number, valueBytes: number, fieldsBytes: number): number {
-    return this.#valueFieldBytes(valueBytes) + fieldsBytes + this.#numberFieldBytes(labelSet);
+    let bytes = fieldsBytes;
+    if (valueBytes > 0 || this.#writesDefaults) bytes += 1 + varintBytes(valueBytes) + valueBytes;
+    if (labelSet > 0 || this.#writesDefaults) bytes += 1 + varintBytes(labelSet);
+    return bytes;
   }
 
   /** Writes a record: the value `source[start, end)`, the timestamp if any, the encoded `fields`, and the label set's number. */
@@ -190,7 +208,7 @@ export class RecordSetWriter {
 
   /** Makes room for a record and writes its head. So many bytes of encoded fields are to follow in `out`, and then `end`. */
   begin(labelSet: number, fieldsBytes: number): void {
-    const length = fieldsBytes + this.#numberFieldBytes(labelSet);
+    const length = fieldsBytes + (labelSet > 0 || this.#writesDefaults ? 1 + varintBytes(labelSet) : 0);
     this.out.reserve(fieldHeadBytesMax + length);
     this.out.head(recordTag, length);
   }
@@ -201,16 +219,10 @@ export class RecordSetWriter {
   }
 
   #beginWithValue(labelSet: number, valueBytes: number, fieldsBytes: number): void {
-    const valueFieldBytes = this.#valueFieldBytes(valueBytes);
-    this.begin(labelSet, valueFieldBytes + fieldsBytes);
-    if (valueFieldBytes > 0) this.out.head(valueTag, valueBytes);
-  }
-
-  #valueFieldBytes(valueBytes: number): number {
-    return valueBytes > 0 || this.#writesDefaults ? fieldBytes(valueBytes) : 0;
-  }
-
-  #numberFieldBytes(labelSet: number): number {
-    return labelSet > 0 || this.#writesDefaults ? 1 + varintBytes(labelSet) : 0;
+    const { out } = this;
+    const length = this.recordBytes(labelSet, valueBytes, fieldsBytes);
+    out.reserve(fieldHeadBytesMax + length);
+    out.head(recordTag, length);
+    if (valueBytes > 0 || this.#writesDefaults) out.head(valueTag, valueBytes);
   }
 }

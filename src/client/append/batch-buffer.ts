@@ -87,7 +87,8 @@ export class BatchBuffer extends RecordSetWriter {
 
   /** The same for a record that is a part of a larger buffer. */
   measureBytes(length: number): number {
-    return this.#measure(length, this.#labelling.shared.set);
+    const { set } = this.#labelling.shared;
+    return set === undefined ? this.#measured(length, noTail, set) : this.#measure(length, set);
   }
 
   /** The same for what `other` measured, when the record goes into this buffer instead. */

@@ -1,6 +1,6 @@
 import { Codec, isCodec } from '../../base/ports/compressor.js';
 import type { Compressor } from '../../base/ports/compressor.js';
-import { readAttributes, RecordReader } from '../../base/records/reader.js';
+import { readAttributes, RecordReader, soleValueStart } from '../../base/records/reader.js';
 import { ClientError } from '../common/errors.js';
 import type { BatchSliceMessage } from '../../proto/hot-messages.js';
 
@@ -68,8 +68,11 @@ export class LogRecord {
   }
 
   get value(): Buffer {
+    const { bytes } = this.batch;
+    const start = soleValueStart(bytes, this.#start, this.#end);
+    if (start >= 0) return bytes.subarray(start, this.#end);
     const { valueStart, valueEnd } = this.#enter();
-    return this.batch.bytes.subarray(valueStart, valueEnd);
+    return bytes.subarray(valueStart, valueEnd);
   }
 
   /** The value as UTF-8 text; what is not valid comes as U+FFFD. */
