@@ -1,6 +1,6 @@
 'use strict';
 
-const { layers, rooms, confinedPackages } = require('./scripts/layers.cjs');
+const { layers, rooms, filesBelowRooms, confinedPackages } = require('./scripts/layers.cjs');
 
 const literal = (text) => text.replace(/[.]/g, '[.]');
 
@@ -17,13 +17,13 @@ const layerRules = Object.entries(layers).map(([layer, allowed]) => ({
 
 const roomRules = Object.entries(rooms).flatMap(([layer, order]) =>
   order.map((room, index) => {
-    const allowed = order.slice(0, index + 1);
+    const allowed = [...order.slice(0, index + 1), ...(filesBelowRooms[`${layer}/${room}`] ?? [])];
     return {
       name: `room-${layer}/${room}`,
       comment: `src/${layer}/${room} may import from src/${layer} only: ${allowed.join(', ')} (see scripts/layers.cjs).`,
       severity: 'error',
       from: { path: `^src/${layer}/${room}/` },
-      to: { path: `^src/${layer}/`, pathNot: `^src/${layer}/(${allowed.join('|')})/` },
+      to: { path: `^src/${layer}/`, pathNot: `^src/${layer}/(${allowed.map(pathOf).join('|')})` },
     };
   }),
 );

@@ -212,6 +212,13 @@ const rooms = {
 };
 
 /**
+ * The files beside a sub-folder that it may import all the same.
+ *
+ * @type {Readonly<Record<string, readonly string[]>>}
+ */
+const filesBelowRooms = { 'base/records': ['byte-buffer.ts', 'errors.ts', 'protobuf.ts', 'varint.ts'] };
+
+/**
  * Packages that only some files of src/ may import, as regular expressions: a native module or a network library that
  * spreads cannot be swapped for the simulator's any more.
  *
@@ -232,4 +239,4 @@ const confinedPackages = [
   { name: 'command-line', package: 'commander', importers: '^src/cli/' },
 ];
 
-module.exports = { layers, rooms, confinedPackages };
+module.exports = { layers, rooms, filesBelowRooms, confinedPackages };
