@@ -2,6 +2,7 @@
 import { asBuffer } from '../base/byte-buffer.js';
 import { Codec, CompressionError } from '../base/ports/compressor.js';
 import type { Compressor } from '../base/ports/compressor.js';
+import { Semaphore } from '../base/semaphore.js';
 import { checked, level, loadNative } from './bindings.js';
 import { contentOfStoredFrame, requireContentBytes, storedZstdFrame, zstdContentBytes } from './frame.js';
 import { ZstdThreads } from './threads.js';
@@ -29,8 +30,7 @@ const native = await loadNative();
 /** Only the main thread may use it (see bindings.ts). Callers bound the inputs: each was admitted with its bytes. */
 export class ServerZstd implements Compressor {
   readonly #threads: ZstdThreads<'wasm'>;
-  #decompressing = 0;
-  readonly #waiting: (() => void)[] = [];
+  readonly #decompressing = new Semaphore(decompressingMax);
 
   constructor({ threads = 2 }: { threads?: number } = {}) {
     this.#threads = new ZstdThreads('wasm', threads);
@@ -58,17 +58,12 @@ export class ServerZstd implements Compressor {
   }
 
   async #inTurn(bytes: Uint8Array): Promise<Uint8Array> {
-    if (this.#decompressing < decompressingMax) this.#decompressing += 1;
-    else await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    const release = this.#decompressing.tryAcquire(1) ?? (await this.#decompressing.acquire(1));
     try {
       return await this.#threads.run('decompress', bytes);
     } finally {
       // In a later turn of the event loop: it would not go on as long as results come.
-      setImmediate(() => {
-        const next = this.#waiting.shift();
-        if (next === undefined) this.#decompressing -= 1;
-        else next();
-      });
+      setImmediate(release);
     }
   }
 
