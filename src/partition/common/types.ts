@@ -171,4 +171,6 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * @throws LogboomError NOT_LEADER
    */
   trim(options: { readonly dryRun: boolean }): Promise<TrimOutcome>;
+  /** Stops the replica, after a broken invariant. */
+  fail(error: unknown): void;
 }
